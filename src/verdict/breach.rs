@@ -1,4 +1,8 @@
-//! Broken promises: each as a sentence, with the trace entries that show it.
+//! Describes a *breach*, a broken promise such as a lost or duplicated message, for the user.
+//!
+//! The ledger has found what went wrong. Each function here turns one kind of finding into a
+//! sentence, and collects as evidence the trace entries that show it: the packets of the message,
+//! and the faults and reconnections around them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,15 +30,17 @@ impl Breach {
     }
 }
 
-/// The number of trace entries that show a breach.
+/// Once a breach has this many trace entries, no surrounding events are added.
 const MAX_ENTRIES: usize = 60;
 
 /// A message that a session never got.
 pub(super) fn lost(ledger: &Ledger, message: &Message, delivery: &Delivery) -> Breach {
-    let (broker, receiver) = (message.machine_name(), session_name(ledger, &delivery.to));
+    let broker = message.machine_name();
+    let receiver = session_name(ledger, &delivery.to);
     let description = if message.is_restored() {
         format!(
-            "`{broker}` restored a message on {} ({}) from its disk, but did not deliver it to {receiver}",
+            "`{broker}` restored a message on {} ({}) from its disk, but did not deliver it to \
+             {receiver}",
             message.topic, delivery.qos
         )
     } else {
@@ -52,10 +58,12 @@ pub(super) fn lost(ledger: &Ledger, message: &Message, delivery: &Delivery) -> B
     Breach { kind: BreachKind::Lost, description, entries: excerpt.into_entries() }
 }
 
-/// A retained message that only the machine had that has stepped down.
+/// A retained message that is lost because only one of a broker's two machines had it, and that
+/// machine has stepped down.
 pub(super) fn set_aside(ledger: &Ledger, message: &Message) -> Breach {
     let description = format!(
-        "`{}` acknowledged the retained message {}, but set it aside when it stepped down: the other machine never had it",
+        "`{}` acknowledged the retained message {}, but set it aside when it stepped down: the \
+         other machine never had it",
         message.machine_name(),
         describe(message)
     );
@@ -158,7 +166,8 @@ pub(super) fn wrong_delivery(ledger: &Ledger, wrong: &Anomaly<WrongDeliveryKind>
 
 /// A message that went round a loop of bridges.
 pub(super) fn looped(ledger: &Ledger, broker: &Endpoint, topic: &Topic, found: &Loop) -> Breach {
-    let seconds = found.between.1.saturating_sub(found.between.0).as_secs_f64();
+    let (first_return, last_return) = found.between;
+    let seconds = last_return.saturating_sub(first_return).as_secs_f64();
     let count = found.messages;
     let rate = if seconds > 0.0 {
         let count = u32::try_from(count).map_or(f64::from(u32::MAX), f64::from);
@@ -167,10 +176,10 @@ pub(super) fn looped(ledger: &Ledger, broker: &Endpoint, topic: &Topic, found: &
         String::new()
     };
     let path: Vec<String> =
-        found.path.iter().map(|(at, rule)| format!("{at} --({rule})--> ")).collect();
+        found.path.iter().map(|(sender, rule)| format!("{sender} --({rule})--> ")).collect();
     let description = format!(
-        "`{topic}` is in a loop: messages on it came back to `{broker}` {count} times{rate}, and the same \
-         message up to {} times; its path is {}{broker}",
+        "`{topic}` is in a loop: messages on it came back to `{broker}` {count} times{rate}, and \
+         the same message up to {} times; its path is {}{broker}",
         found.passes - 1,
         path.concat(),
     );
@@ -261,7 +270,8 @@ impl<'a> Excerpt<'a> {
     /// connections of the collected packets, and to the whole system.
     fn add_connection_events(&mut self, session: &SessionKey) {
         let Some(first) = self.entries.keys().next().copied() else { return };
-        let (mut connections, mut cables) = (BTreeSet::new(), BTreeSet::new());
+        let mut connections = BTreeSet::new();
+        let mut cables = BTreeSet::new();
         for entry in self.entries.values() {
             if let Event::Packet(event) = &entry.event {
                 connections.insert(event.connection.number);
@@ -272,10 +282,10 @@ impl<'a> Excerpt<'a> {
         let entries = self.ledger.entries().since(first + 1);
         let events = entries.filter(|entry| match &entry.event {
             Event::Packet(event) => {
-                let ours = connections.contains(&event.connection.number)
+                let is_related = connections.contains(&event.connection.number)
                     || cables.contains(&event.connection.cable)
                     || self.belongs_to(event, session);
-                ours && (is_connection_packet(event) || !event.outcome.arrived())
+                is_related && (is_connection_packet(event) || !event.outcome.arrived())
             }
             Event::ConnectionEnded { connection, .. } => {
                 connections.contains(&connection.number)
@@ -299,14 +309,14 @@ impl<'a> Excerpt<'a> {
     fn add_session_start(&mut self, session: &SessionKey, entry: &Arc<Entry>) {
         let earlier =
             self.ledger.entries().iter().take_while(|earlier| earlier.number < entry.number);
-        let last = earlier.filter(|entry| match &entry.event {
+        let connacks = earlier.filter(|entry| match &entry.event {
             Event::Packet(event) => {
                 let connack = matches!(event.packet(), Some(Packet::ConnAck(_)));
                 connack && self.belongs_to(event, session)
             }
             _ => false,
         });
-        if let Some(last) = last.last() {
+        if let Some(last) = connacks.last() {
             self.add_entry(last);
             self.add_connection_events(session);
             self.entries.retain(|number, _| *number <= entry.number);

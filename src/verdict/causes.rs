@@ -1,5 +1,8 @@
-//! Why something does not work as its owner expects, whether or not a promise of MQTT is broken. The ledger and
-//! `clients` find the causes. This file counts them, and puts them into words with their fixes.
+//! The *causes* of a run: the reasons why something does not work as its owner expects, whether or
+//! not a promise of MQTT is broken. An example is "two clients have the same id".
+//!
+//! The ledger and `clients` find the causes. [`Causes`] counts them for each session, and turns
+//! each into a [`Diagnosis`]: a sentence for the user, with its fix.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,9 +13,10 @@ use crate::broker::event::DropReason;
 use crate::mqtt::{Filter, Reason, Topic};
 use crate::trace::Endpoint;
 
-/// More of one kind would not help the reader.
+/// For how many sessions one cause is kept. More would not help the reader.
 const MAX_CAUSES: usize = 20;
-/// A client that has not noticed the end of its connection takes it over once.
+/// Fewer takeovers are not reported: a client that has not noticed the end of its connection takes
+/// it over once.
 const MIN_TAKEOVERS: u64 = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,13 +25,14 @@ pub(crate) enum Cause {
     Crashed,
     /// Both machines of a broker with a standby serve clients, or have done so.
     SplitBrain,
-    /// One of these machines has served clients without the newest state of the other one.
+    /// A machine of a broker with a standby has served clients without the other's newest state.
     Diverged,
     /// A step has given a broker an empty disk.
     DiskErased,
     /// A broker without persistence has ended.
     InMemory,
-    /// A broker has accepted a message while a bridge that should fetch it had no subscription there.
+    /// A broker has accepted a message while a bridge that should fetch it had no subscription
+    /// there.
     NotSubscribed,
     /// A standby has held messages of text clients, and has not taken over.
     LinesDropped,
@@ -38,18 +43,26 @@ pub(crate) enum Cause {
     Rumqttd(RumqttdLimit),
     /// The disk of a broker was full, or could not be written for another reason.
     StoreFails,
+    /// A broker has refused the CONNECT of a client.
     Refused,
     SubscriptionRefused,
+    /// Two clients have the same client id, and take the session from each other.
     SameId,
     /// A client has connected again without closing its last connection.
     LeftOpen,
+    /// A broker has disconnected a client that was silent for longer than its keep-alive.
     KeepAlive,
     /// A broker has ended a connection for another reason.
     Disconnected,
+    /// A client receives messages, but does not acknowledge them.
     Unacknowledged,
+    /// A client is connected, but its will message is still retained.
     StaleWill,
+    /// A program has come back with another client id, and has left a persistent session behind.
     AbandonedSession,
+    /// An MQTT 5 client wants to resume its session, but sets no Session Expiry Interval.
     NoExpiry,
+    /// A client has got a new session, and has not subscribed again.
     NoSubscribe,
     /// A client was offline, and its own subscription has QoS 0.
     Qos0Subscription,
@@ -57,22 +70,29 @@ pub(crate) enum Cause {
     Qos0Message,
     /// A client was offline, and had no session in which messages are queued.
     CleanSession,
+    /// A publisher has not finished a QoS 2 handshake.
     NoPubrel,
+    /// A client has received a message twice, because its filters overlap.
     Overlap,
+    /// A client has received a command again, because that is retained.
     RetainedCommand,
     /// Some retained messages have not come, as when a queue is full.
     RetainedMissing,
-    /// The broker does not seem to have them any more.
+    /// Retained messages have not come, and the broker does not seem to have them any more.
     RetainedGone,
-    /// The same after a restart of a broker without persistence.
+    /// Retained messages have not come, because a broker without persistence has restarted.
     NoPersistence,
     TooLarge,
+    /// A built-in program could not use a message.
     Ignored,
+    /// A client has replaced its retained state with its defaults at its start.
     Defaults,
     /// A client has restored its state from a topic with an older copy of it.
     OldCopy,
     Dropped(DropReason),
+    /// A bridge has brought back a message that it had sent.
     Echo,
+    /// A bridge has renamed the topic of a message, whose payload still contains an old topic.
     OldName,
 }
 
@@ -118,20 +138,21 @@ pub(crate) struct Diagnosis {
     pub session: SessionKey,
     pub what: String,
     pub fix: Option<&'static str>,
-    /// Whether only an earlier process of a program has caused it. The user may have corrected the program since.
+    /// Whether only an earlier process of a program has caused it. The user may have corrected the
+    /// program since.
     pub is_outdated: bool,
 }
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Causes {
-    found: BTreeMap<(Cause, SessionKey), Found>,
+    found: BTreeMap<(Cause, SessionKey), Occurrences>,
     /// Why the store of each broker has last failed.
     store_failures: BTreeMap<Endpoint, String>,
 }
 
 /// How often a cause has happened to a session.
 #[derive(Debug, Clone)]
-struct Found {
+struct Occurrences {
     count: u64,
     /// The sentence of the first time.
     what: String,
@@ -139,7 +160,8 @@ struct Found {
 }
 
 impl Causes {
-    /// `what` says what has happened, in a sentence without its full stop.
+    /// Counts that a cause has happened to a session. `what` describes that in a sentence without
+    /// its full stop, and is called only the first time.
     pub(super) fn add(
         &mut self,
         cause: Cause,
@@ -148,7 +170,7 @@ impl Causes {
     ) {
         let key = (cause, session.clone());
         if self.found.contains_key(&key)
-            || self.found.keys().filter(|(own, _)| *own == cause).count() < MAX_CAUSES
+            || self.found.keys().filter(|(other, _)| *other == cause).count() < MAX_CAUSES
         {
             let store_failure = self.store_failures.get(&session.broker);
             let first = || {
@@ -157,26 +179,28 @@ impl Causes {
                     Some(why) => what().replace(&DropReason::Store.to_string(), why),
                     None => what(),
                 };
-                Found { count: 0, what, is_outdated: false }
+                Occurrences { count: 0, what, is_outdated: false }
             };
             let found = self.found.entry(key).or_insert_with(first);
-            (found.count, found.is_outdated) = (found.count + 1, false);
+            found.count += 1;
+            found.is_outdated = false;
         }
     }
 
-    /// Marks what this client has caused so far, until it happens again.
+    /// Marks what this client has caused so far as outdated, until it happens again.
     pub(super) fn outdate(&mut self, session: &SessionKey) {
-        for (_, found) in self.found.iter_mut().filter(|((_, own), _)| own == session) {
+        for (_, found) in self.found.iter_mut().filter(|((_, owner), _)| owner == session) {
             found.is_outdated = true;
         }
     }
 
-    /// A client has come back with another client id.
+    /// Moves the causes of a client that has come back with another client id.
     pub(super) fn rename(&mut self, old: &SessionKey, new: &SessionKey) {
         if old != new {
-            let own: Vec<_> = self.found.extract_if(.., |(_, session), _| session == old).collect();
+            let moved: Vec<_> =
+                self.found.extract_if(.., |(_, session), _| session == old).collect();
             self.found
-                .extend(own.into_iter().map(|((cause, _), found)| ((cause, new.clone()), found)));
+                .extend(moved.into_iter().map(|((cause, _), found)| ((cause, new.clone()), found)));
         }
     }
 
@@ -215,6 +239,7 @@ impl Causes {
         });
     }
 
+    /// Forgets the earlier refusals of a client that has connected now.
     pub(super) fn connected(&mut self, session: &SessionKey) {
         for refusal in [Cause::Refused, Cause::Rumqttd(RumqttdLimit::Connect)] {
             self.found.remove(&(refusal, session.clone()));
@@ -233,17 +258,19 @@ impl Causes {
         }
     }
 
-    /// Looks for an old topic in a message that a bridge has renamed. Announcements of devices have such texts.
+    /// Looks for an old topic in a message that a bridge has renamed. Announcements of devices have
+    /// such texts.
     pub(super) fn bridged(
         &mut self,
         session: &SessionKey,
-        (old, new): (&Topic, &Topic),
+        old: &Topic,
+        new: &Topic,
         payload: &[u8],
     ) {
-        let Some(level) = old.levels().next().filter(|level| Some(*level) != new.levels().next())
-        else {
+        let Some(level) = old.levels().next() else { return };
+        if new.levels().next() == Some(level) {
             return;
-        };
+        }
         let mut texts = std::str::from_utf8(payload).unwrap_or_default().split('"');
         if let Some(named) = texts.find(|text| {
             text.len() < 200 && text.strip_prefix(level).is_some_and(|rest| rest.starts_with('/'))
@@ -251,24 +278,23 @@ impl Causes {
             self.add(Cause::OldName, session, || {
                 let broker = &session.broker;
                 format!(
-                    "at `{broker}`, {old} arrives as {new}, but its payload still contains the topic `{named}`"
+                    "at `{broker}`, {old} arrives as {new}, but its payload still contains the \
+                     topic `{named}`"
                 )
             });
         }
     }
 
     pub(super) fn into_diagnoses(self) -> Vec<Diagnosis> {
-        let all = self.found.into_iter().filter_map(
-            |((cause, session), Found { count, what, is_outdated })| {
-                let what = match (cause, count) {
-                    (Cause::SameId | Cause::LeftOpen, ..MIN_TAKEOVERS) => return None,
-                    (_, 1) => what,
-                    _ => format!("{count} times: {what}"),
-                };
-                Some(Diagnosis { cause, session, what, fix: cause.fix(), is_outdated })
-            },
-        );
-        all.collect()
+        let mut diagnoses = Vec::new();
+        for ((cause, session), Occurrences { count, what, is_outdated }) in self.found {
+            if matches!(cause, Cause::SameId | Cause::LeftOpen) && count < MIN_TAKEOVERS {
+                continue;
+            }
+            let what = if count == 1 { what } else { format!("{count} times: {what}") };
+            diagnoses.push(Diagnosis { cause, session, what, fix: cause.fix(), is_outdated });
+        }
+        diagnoses
     }
 }
 
@@ -319,10 +345,12 @@ impl Cause {
     pub(crate) fn fix(self) -> Option<&'static str> {
         Some(match self {
             Self::SplitBrain | Self::Diverged => {
-                "write `without_standby refuse` in both config files; the primary then refuses clients while its standby is away"
+                "write `without_standby refuse` in both config files; the primary then refuses \
+                 clients while its standby is away"
             }
             Self::LinesDropped => {
-                "let the publisher wait for each ACK, and go back to the primary when the standby answers ERROR"
+                "let the publisher wait for each ACK, and go back to the primary when the standby \
+                 answers ERROR"
             }
             Self::Rumqttd(RumqttdLimit::Connect | RumqttdLimit::Packet) => {
                 "change that in the client, or use the engine native or mosquitto"
@@ -334,51 +362,63 @@ impl Cause {
             Self::InMemory => "write `persistence true` in its config file",
             Self::SameId => "give each client an id of its own",
             Self::KeepAlive => {
-                "keep the library's network loop running, and do slow work outside of its callbacks; send DISCONNECT before a sleep"
+                "keep the library's network loop running, and do slow work outside of its \
+                 callbacks; send DISCONNECT before a sleep"
             }
             Self::Unacknowledged => {
                 "keep the library's network loop running, and do slow work outside of its callbacks"
             }
             Self::StaleWill => {
-                "after each connection, publish the status on the topic of the will, with the retain flag"
+                "after each connection, publish the status on the topic of the will, with the \
+                 retain flag"
             }
             Self::AbandonedSession => "use the same client id at each start, or a clean session",
             Self::CleanSession => {
-                "if it needs them, give it a fixed client id and a persistent session, and use QoS 1"
+                "if it needs them, give it a fixed client id and a persistent session, and use \
+                 QoS 1"
             }
             Self::RetainedGone => {
-                "if the broker has restarted since they were published, it needs `persistence true`; otherwise, check its ACL"
+                "if the broker has restarted since they were published, it needs \
+                 `persistence true`; otherwise, check its ACL"
             }
             Self::NoPersistence => {
-                "write `persistence true` in the broker's config file, or publish the state again after each connection"
+                "write `persistence true` in the broker's config file, or publish the state again \
+                 after each connection"
             }
             Self::NoExpiry => "set a Session Expiry Interval in its CONNECT",
             Self::NoSubscribe => {
-                "subscribe after each connection: in the library's connect callback (in paho: `on_connect`), or after each call of `connect`"
+                "subscribe after each connection: in the library's connect callback (in paho: \
+                 `on_connect`), or after each call of `connect`"
             }
             Self::Qos0Subscription => "subscribe with QoS 1, because a broker does not queue QoS 0",
             Self::Qos0Message => {
-                "publish with QoS 1, because a broker does not queue QoS 0; if the library cannot, as PubSubClient, retain the message"
+                "publish with QoS 1, because a broker does not queue QoS 0; if the library \
+                 cannot, as PubSubClient, retain the message"
             }
             Self::NoPubrel => {
-                "keep the library's network loop running until each message is complete (in paho: `wait_for_publish`)"
+                "keep the library's network loop running until each message is complete (in paho: \
+                 `wait_for_publish`)"
             }
             Self::Overlap => "use filters that do not overlap, or keep only the wider one",
             Self::RetainedCommand => {
-                "publish commands without the retain flag, and delete this one with an empty retained message"
+                "publish commands without the retain flag, and delete this one with an empty \
+                 retained message"
             }
             Self::RetainedMissing => {
-                "raise the broker's `max_queued_messages`, or subscribe with QoS 0; also check its ACL"
+                "raise the broker's `max_queued_messages`, or subscribe with QoS 0; also check \
+                 its ACL"
             }
             Self::TooLarge => "send smaller messages, or raise the limit",
             Self::Ignored => {
-                "change the payload, or the sensor's `key`, `values` or `range` in scenario.toml, so that they fit"
+                "change the payload, or the sensor's `key`, `values` or `range` in scenario.toml, \
+                 so that they fit"
             }
             Self::Defaults => "after subscribing, wait for the retained state before you publish",
             Self::OldCopy => "restore from the topic on which the client itself publishes",
             Self::Dropped(DropReason::InFlight) => "for a bridge, see `twinboard check --losses`",
             Self::Echo => {
-                "write `try_private true`, or use rules that do not match the same topics in both directions"
+                "write `try_private true`, or use rules that do not match the same topics in both \
+                 directions"
             }
             Self::Crashed
             | Self::DiskErased

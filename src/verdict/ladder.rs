@@ -1,5 +1,6 @@
-//! Trace entries as a ladder diagram: endpoints are columns, packets are arrows, other events are
-//! lines. This module only makes the data; it does not draw.
+//! Lays out trace entries as a ladder (sequence) diagram: clients and brokers are columns, packets
+//! are arrows between them, and other events are lines of text. This module only makes the data,
+//! which the windows and reports draw.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -73,7 +74,8 @@ impl Row {
     /// Makes the row of an entry, with its time counted from `start`. Returns none if it has no
     /// row.
     pub fn of(columns: &[Endpoint], entry: &Entry, start: Duration) -> Option<Self> {
-        let (number, after) = (entry.number, entry.at.saturating_sub(start));
+        let number = entry.number;
+        let after = entry.at.saturating_sub(start);
         Some(Self { number, after, what: row_content(columns, entry)? })
     }
 }
@@ -85,7 +87,7 @@ pub struct Columns {
     brokers: BTreeSet<Endpoint>,
     /// Each broker with one of its clients, in the order in which they came.
     clients: Vec<(Endpoint, Endpoint)>,
-    /// The same, to find them quickly.
+    /// The items of `clients` as a set, to find them quickly.
     known_clients: BTreeSet<(Endpoint, Endpoint)>,
 }
 
@@ -130,23 +132,23 @@ impl Columns {
     pub fn list(&self) -> Vec<Endpoint> {
         let mut columns: Vec<Endpoint> = Vec::new();
         let count = self.brokers.len();
-        for (at, broker) in self.brokers.iter().enumerate() {
-            let mut own: Vec<Endpoint> = Vec::new();
+        for (index, broker) in self.brokers.iter().enumerate() {
+            let mut clients: Vec<Endpoint> = Vec::new();
             for (_, client) in self.clients.iter().filter(|(target, _)| target == broker) {
-                if !own.contains(client) && !columns.contains(client) {
-                    own.push(client.clone());
+                if !clients.contains(client) && !columns.contains(client) {
+                    clients.push(client.clone());
                 }
             }
             // With several brokers, the first has its clients on its left and the last on its
             // right. So no arrow of a bridge crosses a client.
-            let split = match (at, count) {
-                (0, 1) => own.len().div_ceil(2).max(1),
-                (0, _) => own.len(),
-                (at, count) if at + 1 == count => 0,
-                _ => own.len().div_ceil(2),
+            let left_count = match (index, count) {
+                (0, 1) => clients.len().div_ceil(2).max(1),
+                (0, _) => clients.len(),
+                (index, count) if index + 1 == count => 0,
+                _ => clients.len().div_ceil(2),
             };
-            let right = own.split_off(split.min(own.len()));
-            columns.extend(own);
+            let right = clients.split_off(left_count.min(clients.len()));
+            columns.extend(clients);
             columns.push(broker.clone());
             columns.extend(right);
         }

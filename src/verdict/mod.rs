@@ -1,4 +1,6 @@
-//! Judges a run: what was promised, and whether the promises were kept.
+//! Judges a run: what the brokers have promised, and whether they have kept it. The input is the
+//! trace, which lists all packets and events of the run. A broken promise is called a *breach*, and
+//! a *delivery* is one message to one session.
 //!
 //! ```text
 //! Ledger ---> judge(settled) ---> Verdict: counts, breaches (each with its trace entries), notes
@@ -10,9 +12,9 @@
 //! comes again with each new subscription. If the trace is incomplete, a breach is only what was
 //! certain before the gap.
 //!
-//! `tracker` follows connections and sessions, `protocol` reports broken rules, `clients` finds the mistakes of the
-//! user's own clients, and `ledger` knows what is owed. Each may use those before it. `journey` is what the ledger
-//! tells of one message.
+//! `tracker` follows connections and sessions, `protocol` reports broken rules, `clients` finds the
+//! mistakes of the user's own clients, and `ledger` knows what is owed. Each may use those before
+//! it. `journey` is what the ledger tells of one message.
 
 mod breach;
 mod causes;
@@ -51,7 +53,8 @@ use crate::conf::scenario::BreachKind;
 use crate::mqtt::Topic;
 use crate::trace::Endpoint;
 
-/// If a broker could send an acknowledged message for this time, but does not, the message counts as lost.
+/// If a broker could send an acknowledged message for this time, but does not, the message counts
+/// as lost.
 pub const LOST_AFTER: Duration = Duration::from_secs(2);
 
 /// The number of breaches of one kind that are described. The others are only counted.
@@ -148,8 +151,8 @@ pub fn judge(ledger: &Ledger, settled: bool) -> Verdict {
     })
 }
 
-/// Gives the final verdict of a run. An owed delivery to a connected session is lost, unless it may still be on its way.
-/// `settled` says that no cable holds a packet.
+/// Gives the final verdict of a run. An owed delivery to a connected session is lost, unless it may
+/// still be on its way. `settled` says that no cable holds a packet.
 fn conclude(ledger: &Ledger, settled: bool) -> Verdict {
     let transit = Transit::of(ledger, !settled);
     let mut verdict = judge_deliveries(ledger, settled, |message, delivery| {
@@ -202,13 +205,13 @@ fn judge_deliveries(
     let diagnoses = ledger.diagnoses();
     verdict.notes.extend(diagnoses.iter().map(cause_note));
     verdict.add_anomalies(ledger);
-    verdict.add_protocol_violations(ledger, settled.then(|| ledger.now()));
+    verdict.add_protocol_violations(ledger, settled);
     for (reason, count) in dropped {
         verdict.notes.push(format!("{} dropped: {reason}", count_with_verb(count, "delivery")));
     }
     verdict.add_notes(
         ledger.sent_wills(),
-        diagnoses.iter().any(|own| own.cause == Cause::RetainedCommand),
+        diagnoses.iter().any(|diagnosis| diagnosis.cause == Cause::RetainedCommand),
     );
     verdict.breaches.sort_by_key(|breach| breach.kind);
     verdict
@@ -223,6 +226,7 @@ fn count_with_verb(count: u64, noun: &str) -> String {
     }
 }
 
+/// The ledger's own counts, with its anomalies added. The open deliveries are not counted yet.
 fn initial_counts(ledger: &Ledger) -> Counts {
     let anomalies = ledger.anomalies();
     Counts {
@@ -254,32 +258,33 @@ impl Verdict {
         for forgotten in &anomalies.forgotten_sessions.kept {
             self.add_breach(BreachKind::Forgot, || breach::forgotten_session(ledger, forgotten));
         }
-        let mut known: Vec<(&Topic, BTreeSet<&(Endpoint, String)>)> = Vec::new();
+        let mut reported_loops: Vec<(&Topic, BTreeSet<&(Endpoint, String)>)> = Vec::new();
         for ((broker, topic), found) in &anomalies.loops {
             // The same loop is found at each of its brokers.
             let path = (topic, found.path.iter().collect());
-            if !known.contains(&path) {
-                known.push(path);
+            if !reported_loops.contains(&path) {
+                reported_loops.push(path);
                 self.add_breach(BreachKind::Loop, || breach::looped(ledger, broker, topic, found));
             }
         }
     }
 
-    /// Adds what the standard forbids. At `settled_at`, this includes packets that should have been
-    /// sent.
-    fn add_protocol_violations(&mut self, ledger: &Ledger, settled_at: Option<Duration>) {
+    /// Adds what the standard forbids. If no more packets are expected (`settled`), this includes
+    /// the packets that should have been sent.
+    fn add_protocol_violations(&mut self, ledger: &Ledger, settled: bool) {
         for wrong in &ledger.anomalies().wrong_deliveries.kept {
             self.add_breach(BreachKind::Conduct, || breach::wrong_delivery(ledger, wrong));
         }
         let protocol = ledger.protocol();
-        let omitted = settled_at.map(|now| protocol.omitted(now)).unwrap_or_default();
+        let omitted = if settled { protocol.omitted(ledger.now()) } else { Vec::new() };
         for (_, violation) in protocol.violations().iter().chain(&omitted) {
             self.add_breach(BreachKind::Conduct, || violation.clone());
         }
     }
 
     /// Explains numbers that may look like a breach.
-    /// `has_retained_command` says that a retained message has done harm, so that no note may call it harmless.
+    /// `has_retained_command` says that a retained message has done harm, so that no note may call
+    /// it harmless.
     fn add_notes(&mut self, sent_wills: u64, has_retained_command: bool) {
         let Counts {
             waiting,
@@ -296,18 +301,21 @@ impl Verdict {
             (
                 waiting,
                 "delivery",
-                "still queued at the end, for a client that is offline or does not acknowledge; that does not count as a loss",
+                "still queued at the end, for a client that is offline or does not acknowledge; \
+                 that does not count as a loss",
             ),
             (
                 stalled,
                 "delivery",
-                "stalled: a packet was dropped, and MQTT repeats it only on the next connection [MQTT-4.4.0-1]",
+                "stalled: a packet was dropped, and MQTT repeats it only on the next connection \
+                 [MQTT-4.4.0-1]",
             ),
             (repeats, "QoS 1 message", "delivered more than once, which QoS 1 allows"),
             (
                 if has_retained_command { 0 } else { sent_as_retained },
                 "retained message",
-                "sent again for a new subscription or connection; MQTT requires that, so it does not count as a duplicate",
+                "sent again for a new subscription or connection; MQTT requires that, so it does \
+                 not count as a duplicate",
             ),
             (lost_on_the_way, "QoS 0 message", "lost on the way, which QoS 0 allows"),
             (sent_wills, "will message", "delivered, for a client that had lost its connection"),

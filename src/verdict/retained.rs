@@ -1,5 +1,11 @@
-//! Checks that both ends of each bridge retain the same messages for the topics that they share, and
-//! that brokers retain the last message that they acknowledged. [MQTT-3.3.1-5]
+//! Checks what the brokers retain. The caller has asked each broker for its retained messages (the
+//! *inspection*), and the ledger knows what was published.
+//!
+//! - [`disagreements`]: both ends of a bridge must retain the same for the topics that they share.
+//! - [`stale_retained`]: a broker must retain the last message that it acknowledged. [MQTT-3.3.1-5]
+//!
+//! A difference is a *breach*, a broken promise, only if nothing excuses it. Most of this file
+//! looks for excuses, such as QoS 0, a disconnected bridge, or a message that is still in flight.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,7 +29,8 @@ pub type RetainedTopics = BTreeMap<Endpoint, BTreeMap<Topic, Bytes>>;
 /// Compares the ends of all bridges. Returns the differences that are breaches, and as text those
 /// that are allowed.
 pub fn disagreements(ledger: &Ledger, inspection: &RetainedTopics) -> (Vec<Breach>, Vec<String>) {
-    let (mut breaches, mut notes) = (Vec::new(), Vec::new());
+    let mut breaches = Vec::new();
+    let mut notes = Vec::new();
     let messages = LazyCell::new(|| by_topic(ledger.messages()));
     let transit = LazyCell::new(|| Transit::of(ledger, true));
     let indexes: BTreeMap<_, _> =
@@ -31,43 +38,47 @@ pub fn disagreements(ledger: &Ledger, inspection: &RetainedTopics) -> (Vec<Breac
     for (broker, retained) in inspection {
         if may_be_incomplete(ledger, broker, retained) {
             notes.push(format!(
-                "`{broker}` may retain more than the {} messages that rumqttd sends for one filter; only those were checked",
+                "`{broker}` may retain more than the {} messages that rumqttd sends for one \
+                 filter; only those were checked",
                 rumqttd::MAX_RETAINED
             ));
         }
     }
     for bridge in ledger.bridges() {
-        let (Some(here), Some(there)) =
+        let (Some(local_retained), Some(remote_retained)) =
             (inspection.get(&bridge.local), inspection.get(&bridge.remote))
         else {
             continue;
         };
-        for (local, remote, rule) in
-            shared(bridge, &indexes[&bridge.local], &indexes[&bridge.remote])
+        for SharedTopic { local, remote, rule } in
+            shared_topics(bridge, &indexes[&bridge.local], &indexes[&bridge.remote])
         {
-            let (ours, theirs) = (here.get(&local), there.get(&remote));
-            let is_unknown = ours.is_none() && may_be_incomplete(ledger, &bridge.local, here)
-                || theirs.is_none() && may_be_incomplete(ledger, &bridge.remote, there);
-            if ours == theirs || is_unknown {
+            let local_payload = local_retained.get(&local);
+            let remote_payload = remote_retained.get(&remote);
+            let is_unknown = local_payload.is_none()
+                && may_be_incomplete(ledger, &bridge.local, local_retained)
+                || remote_payload.is_none()
+                    && may_be_incomplete(ledger, &bridge.remote, remote_retained);
+            if local_payload == remote_payload || is_unknown {
                 continue;
             }
-            let [ours, theirs] = from_difference([ours, theirs]);
-            let differ = format!(
+            let [local_payload, remote_payload] = from_difference([local_payload, remote_payload]);
+            let difference = format!(
                 "`{}` retains {}, but `{}` retains {}",
                 bridge.local,
-                describe(&local, ours.as_ref()),
+                describe(&local, local_payload.as_ref()),
                 bridge.remote,
-                describe(&remote, theirs.as_ref()),
+                describe(&remote, remote_payload.as_ref()),
             );
             let why =
                 harmless_reason(ledger, &messages, bridge, rule, &local, &remote).or_else(|| {
                     reason_in_transit(ledger, &transit, &messages, bridge, &local, &remote)
                 });
             if let Some(why) = why {
-                notes.push(format!("{differ}: {why}"));
+                notes.push(format!("{difference}: {why}"));
             } else {
                 let description =
-                    format!("{differ}, although {} forwards it ({rule})", bridge.cable);
+                    format!("{difference}, although {} forwards it ({rule})", bridge.cable);
                 breaches.push(Breach::without_entries(BreachKind::Disagree, description));
             }
         }
@@ -88,28 +99,35 @@ fn index(retained: &BTreeMap<Topic, Bytes>) -> TopicIndex<&Topic> {
     index
 }
 
-/// The topics that a bridge shares: the local name, the remote name and the rule.
-fn shared<'a>(
+/// A topic that a rule of a bridge forwards, with its name at each end.
+struct SharedTopic<'a> {
+    local: Topic,
+    remote: Topic,
+    rule: &'a BridgeRule,
+}
+
+/// The topics that a bridge forwards from a broker that retains them, sorted and each once.
+fn shared_topics<'a>(
     bridge: &'a BridgeFacts,
-    here: &TopicIndex<&Topic>,
-    there: &TopicIndex<&Topic>,
-) -> Vec<(Topic, Topic, &'a BridgeRule)> {
+    at_local: &TopicIndex<&Topic>,
+    at_remote: &TopicIndex<&Topic>,
+) -> Vec<SharedTopic<'a>> {
     let matched = |direction, retained: &TopicIndex<&Topic>| -> BTreeSet<Topic> {
         let filters = bridge.rules.subscribing(direction).map(|(_, rule)| rule.filter(direction));
         let topics = filters.flat_map(|filter| retained.overlapping(&TopicSet::of(filter)));
         topics.map(|&topic| topic.clone()).collect()
     };
-    let out = matched(Direction::Out, here).into_iter().filter_map(|local| {
+    let outgoing = matched(Direction::Out, at_local).into_iter().filter_map(|local| {
         let (rule, remote) = bridge.rules.forward(Direction::Out, &local)?;
-        Some((local, remote, rule))
+        Some(SharedTopic { local, remote, rule })
     });
-    let back = matched(Direction::In, there).into_iter().filter_map(|remote| {
+    let incoming = matched(Direction::In, at_remote).into_iter().filter_map(|remote| {
         let (rule, local) = bridge.rules.forward(Direction::In, &remote)?;
-        Some((local, remote, rule))
+        Some(SharedTopic { local, remote, rule })
     });
-    let mut all: Vec<_> = out.chain(back).collect();
-    all.sort_by(|one, other| (&one.0, &one.1).cmp(&(&other.0, &other.1)));
-    all.dedup_by(|one, other| one.0 == other.0 && one.1 == other.1);
+    let mut all: Vec<_> = outgoing.chain(incoming).collect();
+    all.sort_by(|a, b| (&a.local, &a.remote).cmp(&(&b.local, &b.remote)));
+    all.dedup_by(|a, b| a.local == b.local && a.remote == b.remote);
     all
 }
 
@@ -171,22 +189,27 @@ fn harmless_reason(
     let written = |broker: &Endpoint, topic: &Topic, by: &ClientId| {
         ledger.broker(broker).is_some_and(|broker| is_written(broker, topic, by))
     };
-    let here = written(&bridge.local, local, &bridge.local_session);
-    let there = written(&bridge.remote, remote, &bridge.remote_session);
-    if here && there {
+    let is_written_locally = written(&bridge.local, local, &bridge.local_session);
+    let is_written_remotely = written(&bridge.remote, remote, &bridge.remote_session);
+    if is_written_locally && is_written_remotely {
         return Some(
-            "clients published on this topic at both brokers, so the two messages may have crossed on the bridge"
+            "clients published on this topic at both brokers, so the two messages may have \
+             crossed on the bridge"
                 .to_owned(),
         );
     }
-    (!here && !there).then(|| "no client published it since the trace began".to_owned())
+    if !is_written_locally && !is_written_remotely {
+        return Some("no client published it since the trace began".to_owned());
+    }
+    None
 }
 
 fn not_connected(bridge: &BridgeFacts) -> String {
     format!("{} is not connected; it sends the missing messages when it connects", bridge.cable)
 }
 
-/// Why the message that would end a difference may still be on its way; none if nothing is on its way.
+/// Why the message that would end a difference may still be on its way; none if nothing is on its
+/// way.
 fn reason_in_transit(
     ledger: &Ledger,
     transit: &Transit<'_>,
@@ -203,12 +226,14 @@ fn reason_in_transit(
         at_local.iter().chain(messages_on(messages, &link.remote, remote))
     };
     let mut links = vec![bridge];
-    // A peer does not pass a message on. So each end gets it over its own link to the broker at which it was published.
+    // A peer does not pass a message on. So each end gets it over its own link to the broker at
+    // which it was published.
     if is_peer(bridge) {
         let ends = [&bridge.local, &bridge.remote];
-        let known = messages_at_ends(bridge);
-        let sources: BTreeSet<_> =
-            known.filter_map(|message| transit.came_from(message)).chain(ends).collect();
+        let sources: BTreeSet<_> = messages_at_ends(bridge)
+            .filter_map(|message| transit.came_from(message))
+            .chain(ends)
+            .collect();
         let joins =
             |end: &Endpoint, source: &Endpoint| ends.contains(&end) && sources.contains(source);
         links.extend(ledger.bridges().iter().filter(|link| {
@@ -234,7 +259,8 @@ fn reason_in_transit(
     None
 }
 
-/// Whether a broker has got one of these messages again after the last one. Only with QoS 2 would it recognize that.
+/// Whether a broker has got one of these messages again after the last one. Only with QoS 2 would
+/// it recognize that.
 fn is_repeated_after_newest(oldest_first: &[&Message]) -> bool {
     let last_publish = |message: &Message| {
         let mut entries = message.incoming_packets.iter();
@@ -260,19 +286,20 @@ fn is_written(broker: &BrokerState, topic: &Topic, bridge: &ClientId) -> bool {
     })
 }
 
-/// Two payloads. If their previews would look the same, both begin shortly before their first difference.
+/// Prepares two payloads for display. If their previews would look the same, both are cut so that
+/// they begin shortly before their first difference.
 fn from_difference(payloads: [Option<&Bytes>; 2]) -> [Option<Bytes>; 2] {
-    /// So many equal characters stay.
+    /// At most this many equal characters stay.
     const CONTEXT: usize = 12;
-    let [Some(Ok(one)), Some(Ok(other))] = payloads.map(|own| own.map(|own| str::from_utf8(own)))
-    else {
+    let texts = payloads.map(|payload| payload.map(|bytes| str::from_utf8(bytes)));
+    let [Some(Ok(left)), Some(Ok(right))] = texts else {
         return payloads.map(Option::<&_>::cloned);
     };
-    if payload_preview(one.as_bytes()) != payload_preview(other.as_bytes()) {
+    if payload_preview(left.as_bytes()) != payload_preview(right.as_bytes()) {
         return payloads.map(Option::<&_>::cloned);
     }
-    let equal = one.chars().zip(other.chars()).take_while(|(one, other)| one == other).count();
-    [one, other].map(|text| {
+    let equal = left.chars().zip(right.chars()).take_while(|(left, right)| left == right).count();
+    [left, right].map(|text| {
         let rest = text.chars().skip(equal.saturating_sub(CONTEXT));
         Some(std::iter::once('…').chain(rest).collect::<String>().into())
     })
@@ -285,8 +312,9 @@ fn describe(topic: &Topic, found: Option<&Bytes>) -> String {
     }
 }
 
-/// Finds topics for which a broker does not retain the message that it acknowledged last. Brokers that `durable`
-/// accepts must never lose one. The others lose it when they stop, as their settings say.
+/// Finds topics for which a broker does not retain the message that it acknowledged last. Brokers
+/// that `durable` accepts must never lose one. The others lose it when they stop, as their settings
+/// say.
 pub fn stale_retained(
     ledger: &Ledger,
     inspection: &RetainedTopics,
@@ -301,34 +329,37 @@ pub fn stale_retained(
         by_topic(ledger.messages().filter(|message| message.retain && !message.topic.is_dollar()));
     for (broker, retained) in inspection.iter().filter(|(broker, _)| !ledger.is_diverged(broker)) {
         let is_durable = durable(broker);
-        for (&topic, all) in writes.get(broker).into_iter().flatten() {
+        for (&topic, published) in writes.get(broker).into_iter().flatten() {
             if !retained.contains_key(topic) && may_be_incomplete(ledger, broker, retained) {
                 continue;
             }
-            let Some(allowed) = allowed(ledger, broker, topic, all) else { continue };
+            let Some(allowed) = allowed_payloads(ledger, broker, topic, published) else {
+                continue;
+            };
             let found = retained.get(topic).cloned().unwrap_or_default();
-            if !allowed.contains(&found)
-                && !all.iter().any(|message| transit.awaits_pubrel(message))
+            if allowed.contains(&found)
+                || published.iter().any(|message| transit.awaits_pubrel(message))
             {
-                let last =
-                    allowed.last().map_or_else(String::new, |payload| payload_preview(payload));
-                let found = describe(topic, Some(&found).filter(|found| !found.is_empty()));
-                let description = format!(
-                    "`{broker}` retains {found}, although the last message that it acknowledged was {last}"
-                );
-                let newest = all.iter().rfind(|message| message.promised);
-                let has_ended = newest.is_some_and(|message| {
-                    ledger.has_ended_since(broker, message.accepted_between().0)
-                });
-                let (kind, rule) = if is_durable {
-                    (BreachKind::Conduct, " [MQTT-3.3.1-5]")
-                } else if has_ended {
-                    (BreachKind::Lost, ", because it had not saved that message to disk")
-                } else {
-                    (BreachKind::Lost, "")
-                };
-                breaches.push(Breach::without_entries(kind, description + rule));
+                continue;
             }
+            let last = allowed.last().map_or_else(String::new, |payload| payload_preview(payload));
+            let found = describe(topic, if found.is_empty() { None } else { Some(&found) });
+            let description = format!(
+                "`{broker}` retains {found}, although the last message that it acknowledged was \
+                 {last}"
+            );
+            let newest = published.iter().rfind(|message| message.promised);
+            let has_ended = newest.is_some_and(|message| {
+                ledger.has_ended_since(broker, message.accepted_between().0)
+            });
+            let (kind, suffix) = if is_durable {
+                (BreachKind::Conduct, " [MQTT-3.3.1-5]")
+            } else if has_ended {
+                (BreachKind::Lost, ", because it had not saved that message to disk")
+            } else {
+                (BreachKind::Lost, "")
+            };
+            breaches.push(Breach::without_entries(kind, description + suffix));
         }
     }
     breaches
@@ -354,41 +385,41 @@ fn messages_on<'a>(
 }
 
 /// The payloads that a broker may retain for a topic; empty means no message. Returns none if this
-/// is not certain: a message may expire, was refused or was erased, or the topic is that of a will. `all` are the
-/// retained messages that were published to it.
-fn allowed(
+/// is not certain: a message may expire, was refused or was erased, or the topic is that of a will.
+/// `all` are the retained messages that were published to it.
+fn allowed_payloads(
     ledger: &Ledger,
     broker: &Endpoint,
     topic: &Topic,
-    all: &[&Message],
+    published: &[&Message],
 ) -> Option<Vec<Bytes>> {
     let state = ledger.broker(broker)?;
-    let willed = state.has_will_on(topic);
+    let is_will_topic = state.has_will_on(topic);
     let now = ledger.now();
     // Among peers the newest message wins, which need not be the last that came.
     let from_peer = |message: &&Message| {
         state.sessions.get(&message.publisher.client).is_some_and(|session| session.peer)
     };
-    if willed
-        || all.iter().any(|message| message.expires_at.is_some() || message.refused.is_some())
-        || all.iter().any(from_peer)
+    if is_will_topic
+        || published.iter().any(|message| message.expires_at.is_some() || message.refused.is_some())
+        || published.iter().any(from_peer)
     {
         return None;
     }
     // A message replaces all that were acknowledged before it came.
-    let settled = all.iter().filter(|message| {
-        let fresh = message.incoming_packets.iter().any(|entry| entry.at + RECENT > now);
-        message.promised && !fresh
+    let settled = published.iter().filter(|message| {
+        let is_recent = message.incoming_packets.iter().any(|entry| entry.at + RECENT > now);
+        message.promised && !is_recent
     });
     let newest = settled.map(|message| message.accepted_between().0).max()?;
     if ledger.is_erased_since(broker, newest) {
         return None;
     }
-    let may_be = all.iter().filter(|message| {
+    let candidates = published.iter().filter(|message| {
         let (_, last) = message.accepted_between();
         last.is_none_or(|last| last >= newest)
     });
-    Some(may_be.map(|message| message.payload.clone()).collect())
+    Some(candidates.map(|message| message.payload.clone()).collect())
 }
 
 #[cfg(test)]
@@ -398,9 +429,9 @@ mod tests {
     #[test]
     fn two_long_payloads_are_shown_where_they_differ() {
         let shown = |texts: [&'static str; 2]| {
-            let [one, other] = texts.map(Bytes::from);
-            from_difference([Some(&one), Some(&other)])
-                .map(|own| payload_preview(&own.expect("a payload")))
+            let [left, right] = texts.map(Bytes::from);
+            from_difference([Some(&left), Some(&right)])
+                .map(|payload| payload_preview(&payload.expect("a payload")))
         };
         assert_eq!(shown(["on", "off"]), ["on", "off"]);
         assert_eq!(

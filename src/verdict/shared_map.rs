@@ -1,12 +1,17 @@
-//! A map from numbers to values, of which each snapshot can have a copy.
+//! An ordered map from numbers to values that is cheap to clone.
+//!
+//! The ledger keeps thousands of messages, and each snapshot for a window needs its own view of
+//! them. So the map is split into blocks behind `Arc`s, and a block is copied only when it is
+//! changed while shared.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// So many consecutive numbers are in one block.
+/// This many consecutive numbers are in one block.
 const BLOCK: u64 = 256;
 
-/// Copies share all blocks that have not changed since. So a copy is cheap if only the newest values change.
+/// Copies share all blocks that have not changed since. So a copy is cheap if only the newest
+/// values change.
 #[derive(Debug, Clone)]
 pub(super) struct SharedMap<V> {
     blocks: BTreeMap<u64, Arc<BTreeMap<u64, V>>>,
@@ -49,7 +54,9 @@ impl<V: Clone> SharedMap<V> {
 
     /// Removes the blocks that have only smaller keys.
     pub(super) fn forget_before(&mut self, key: u64) {
-        while let Some(block) = self.blocks.first_entry().filter(|own| *own.key() < key / BLOCK) {
+        while let Some(block) = self.blocks.first_entry()
+            && *block.key() < key / BLOCK
+        {
             self.len -= block.remove().len();
         }
     }

@@ -1,4 +1,8 @@
-//! Tests of verdicts, with traces that are made packet by packet. The broker may be of any kind.
+//! Tests of the verdict: which sequences of packets break a broker's promise, and which only look
+//! so.
+//!
+//! No broker runs here. Each test writes the packets of both sides into a [`TestTrace`], and asks
+//! for the verdict. The other tests of `verdict` use that helper, too.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,7 +52,8 @@ impl TestTrace {
     }
 
     fn with_bridges(bridges: Vec<BridgeFacts>) -> Self {
-        let (mut ledger, event) = (Ledger::default(), Event::Bridges(bridges));
+        let mut ledger = Ledger::default();
+        let event = Event::Bridges(bridges);
         ledger.record(&Arc::new(Entry { number: 0, at: Duration::ZERO, event }));
         Self {
             builder: TraceBuilder::default(),
@@ -67,7 +72,8 @@ impl TestTrace {
         Self { target: Endpoint::Outside("broker".to_owned()), ..Self::new() }
     }
 
-    /// Adds a client `sub` that subscribes to `t`, and a client `pub`.
+    /// Adds a client `sub` that subscribes to `t`, and a client `pub`. Returns their connections in
+    /// that order.
     pub(super) fn with_clients(mut self) -> (Self, ConnectionNumber, ConnectionNumber) {
         let subscriber = self.subscriber("sub", "t");
         let publisher = self.client("pub", false);
@@ -126,11 +132,11 @@ impl TestTrace {
         dialer: Option<Endpoint>,
         to: Endpoint,
         client_id: &str,
-        present: bool,
+        session_present: bool,
     ) -> ConnectionNumber {
         let connect = self.connect_packet(client_id, false);
         let connection = self.open(cable, dialer, to, connect);
-        self.accept(connection, present);
+        self.accept(connection, session_present);
         connection
     }
 
@@ -143,13 +149,13 @@ impl TestTrace {
         }
     }
 
-    pub(super) fn accept(&mut self, connection: ConnectionNumber, present: bool) {
-        let answer = ConnAck { session_present: present, ..ConnAck::default() };
+    pub(super) fn accept(&mut self, connection: ConnectionNumber, session_present: bool) {
+        let answer = ConnAck { session_present, ..ConnAck::default() };
         self.broker_sends(connection, &Packet::ConnAck(answer));
     }
 
-    pub(super) fn client(&mut self, client_id: &str, present: bool) -> ConnectionNumber {
-        self.connect("front", None, self.target.clone(), client_id, present)
+    pub(super) fn client(&mut self, client_id: &str, session_present: bool) -> ConnectionNumber {
+        self.connect("front", None, self.target.clone(), client_id, session_present)
     }
 
     /// A client that connects with a clean start.
@@ -215,6 +221,7 @@ impl TestTrace {
         self.client_sends(connection, &Packet::PubComp(id(number).into()));
     }
 
+    /// Cuts a connection, without a DISCONNECT packet.
     pub(super) fn disconnect(&mut self, connection: ConnectionNumber) {
         self.end(connection, "cut");
     }
@@ -324,10 +331,10 @@ fn a_message_that_the_access_list_forbids_is_not_owed() {
     assert_eq!(trace.verdict().counts.delivered, 1, "the next one is");
 }
 
-/// Such brokers acknowledge what they refuse, and say nothing.
+/// Other brokers than Twinboard's acknowledge what their ACL refuses, and report nothing.
 #[test]
 fn the_access_list_of_another_broker_is_known() {
-    let list = |permission| {
+    let lost_with = |permission| {
         let rule = Rule { permission, filter: Filter::parse("t").expect("a filter") };
         let acl = Acl { anonymous: vec![rule], ..Acl::default() };
         let mut trace = TestTrace::new();
@@ -336,9 +343,9 @@ fn the_access_list_of_another_broker_is_known() {
         trace.publish(publisher, 1, "a");
         trace.verdict().counts.lost
     };
-    assert_eq!(list(Permission::ReadWrite), 1);
-    assert_eq!(list(Permission::Read), 0, "nobody may publish it");
-    assert_eq!(list(Permission::Write), 0, "nobody may read it");
+    assert_eq!(lost_with(Permission::ReadWrite), 1);
+    assert_eq!(lost_with(Permission::Read), 0, "nobody may publish it");
+    assert_eq!(lost_with(Permission::Write), 0, "nobody may read it");
 }
 
 #[test]
@@ -447,20 +454,20 @@ fn the_broker_may_not_know_a_message_without_acknowledgement() {
         }
         (trace, subscriber)
     };
-    for (middle, got) in [
+    for (middle, received) in [
         (&[][..], &["a"][..]),
         (&[], &["a", "a"]),
         (&["b"], &["b", "a"]),
         (&["b"], &["a", "b", "a"]),
     ] {
         let (mut trace, subscriber) = begun(middle);
-        for (number, payload) in (1..).zip(got) {
+        for (number, payload) in (1..).zip(received) {
             trace.deliver(subscriber, number, payload);
         }
         let verdict = judge(&trace.ledger, false);
         let counts = verdict.counts;
-        assert!(verdict.is_kept(), "{got:?}: {verdict:?}");
-        assert_eq!((counts.under_way, counts.unexplained), (0, 0), "{got:?}");
+        assert!(verdict.is_kept(), "{received:?}: {verdict:?}");
+        assert_eq!((counts.under_way, counts.unexplained), (0, 0), "{received:?}");
     }
     let (mut trace, subscriber) = begun(&["b"]);
     trace.deliver(subscriber, 1, "b");
@@ -611,7 +618,8 @@ fn messages_may_arrive_while_a_subscription_begins_or_ends() {
 fn nothing_is_owed_after_expiry() {
     let expiry = vec![Property::SessionExpiryInterval(60)];
     let mut trace = TestTrace::new();
-    (trace.level, trace.properties) = (ProtocolLevel::V5, expiry.clone());
+    trace.level = ProtocolLevel::V5;
+    trace.properties = expiry.clone();
     let subscriber = trace.subscriber("sub", "t");
     trace.disconnect(subscriber);
     let publisher = trace.client("pub", false);
@@ -625,7 +633,8 @@ fn nothing_is_owed_after_expiry() {
     assert_eq!(breaches_after(&mut early, 30), [BreachKind::Lost, BreachKind::Forgot]);
     assert_eq!(breaches_after(&mut trace, 90), [], "its session had ended");
     let mut trace = TestTrace::new();
-    (trace.level, trace.properties) = (ProtocolLevel::V5, expiry.clone());
+    trace.level = ProtocolLevel::V5;
+    trace.properties = expiry.clone();
     trace.subscriber("sub", "t");
     let publisher = trace.client("pub", false);
     let mut short = Publish::of(&message("a"), Some(id(1)));
@@ -660,7 +669,8 @@ impl TestTrace {
             .iter()
             .find(|bridge| bridge.local == board(local) && bridge.remote == board(remote));
         let facts = facts.expect("a bridge").clone();
-        let (cable, client_id) = (facts.cable.as_str(), facts.remote_session.as_str());
+        let cable = facts.cable.as_str();
+        let client_id = facts.remote_session.as_str();
         self.connect(cable, Some(board(local)), board(remote), client_id, false)
     }
 }

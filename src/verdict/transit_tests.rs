@@ -1,4 +1,6 @@
-//! Tests of the final verdict on messages that have not arrived, with traces that are made packet by packet.
+//! Tests whether the final verdict calls a missing message lost or still in flight. That depends on
+//! the faults on its way, such as a delay on the subscriber's cable (the lab's proxy on a
+//! connection). No broker runs here: the traces are made packet by packet.
 
 use std::time::Duration;
 
@@ -34,7 +36,8 @@ impl Scene {
         scene
     }
 
-    /// The numbers of deliveries in flight and of lost ones, if the run ends after this further time.
+    /// The numbers of deliveries in flight and of lost ones, if the run ends after this further
+    /// time.
     fn ends_after(mut self, seconds: u64, are_packets_held: bool) -> (u64, u64) {
         self.trace.now += Duration::from_secs(seconds);
         self.trace.add_event(Event::Note("the end".to_owned()));

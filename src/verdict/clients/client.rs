@@ -1,4 +1,7 @@
-//! One of the user's clients, as its packets show it. It judges nothing.
+//! What the packets show of one of the user's own MQTT clients: its CONNECT, its subscriptions, its
+//! last messages, and what it has not acknowledged. A [`Client`] lasts over reconnections.
+//!
+//! This file only records. The other modules of `clients` read it to find the client's mistakes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -13,11 +16,11 @@ use crate::trace::{Endpoint, PacketEvent, payload_preview};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::tracker::{SessionKey, Subscriptions, TrackedConnection};
 
-/// So many of its last messages are kept.
+/// At most this many of its last messages are kept.
 const MAX_MESSAGES: usize = 10;
-/// So many of its topics are followed.
+/// At most this many of its topics are followed.
 const MAX_TOPICS: usize = 100;
-/// So many of its subscriptions are followed.
+/// At most this many of its subscriptions are followed.
 const MAX_SUBSCRIPTIONS: usize = 100;
 
 #[derive(Debug, Clone)]
@@ -33,7 +36,7 @@ pub(crate) struct Client {
     pub connection: Option<u64>,
     /// Since when it is connected, or disconnected.
     pub since: Duration,
-    /// The first of those that the tracker has for its last connection.
+    /// The subscriptions of its last connection, at most [`MAX_SUBSCRIPTIONS`].
     pub subscriptions: Arc<Subscriptions>,
     pub published: u64,
     pub received: u64,
@@ -100,7 +103,8 @@ impl Client {
         self.program.as_ref() == Some(program)
     }
 
-    /// Whether it is a client from this machine that belongs to no program, at this broker if one is given.
+    /// Whether it is a client from this machine that belongs to no program, at this broker if one
+    /// is given.
     pub(crate) fn is_stranger_at(&self, board: Option<&HostName>) -> bool {
         self.program.is_none()
             && self.address.is_none_or(|address| address.ip().is_loopback())
@@ -113,13 +117,16 @@ impl Client {
 
     /// How many messages of its present connection it has not acknowledged.
     pub(super) fn unacknowledged(&self) -> usize {
-        self.connection.map_or(0, |_| self.unacknowledged.len())
+        if self.connection.is_some() { self.unacknowledged.len() } else { 0 }
     }
 
     /// Whether it has owed an acknowledgement for some time, and has sent nothing in that time.
     pub(super) fn is_stuck(&self, now: Duration) -> bool {
-        let oldest = self.unacknowledged.values().min().filter(|_| self.connection.is_some());
-        oldest.is_some_and(|oldest| now >= self.last_sent.max(*oldest) + LOST_AFTER)
+        if self.connection.is_none() {
+            return false;
+        }
+        let Some(oldest) = self.unacknowledged.values().min() else { return false };
+        now >= self.last_sent.max(*oldest) + LOST_AFTER
     }
 
     /// Whether it has left the choice of its id to the broker.
@@ -138,8 +145,8 @@ impl Client {
         }
     }
 
-    /// Whether a connection with another client id is probably this client again: one of the same program, or one
-    /// without an id that has the same CONNECT and comes from the same machine.
+    /// Whether a connection with another client id is probably this client again: one of the same
+    /// program, or one without an id that has the same CONNECT and comes from the same machine.
     pub(super) fn continues_as(&self, new: &Self) -> bool {
         let machine = |client: &Self| client.address.map(|address| address.ip());
         let is_same = match &new.program {
@@ -147,7 +154,8 @@ impl Client {
             None => {
                 self.program.is_none()
                     && new.is_anonymous()
-                    && (&self.connect, machine(self)) == (&new.connect, machine(new))
+                    && self.connect == new.connect
+                    && machine(self) == machine(new)
             }
         };
         is_same
@@ -156,7 +164,8 @@ impl Client {
             && self.session.broker == new.session.broker
     }
 
-    /// Whoever has left without an id does not come back: the next such client is another process.
+    /// Whether it is a client from outside, without an id, that has sent DISCONNECT. The next such
+    /// client is another process.
     pub(super) fn is_gone_for_good(&self) -> bool {
         self.has_left && self.is_anonymous() && self.program.is_none()
     }
@@ -164,7 +173,8 @@ impl Client {
     /// Goes on with the connection of `new`.
     pub(super) fn reconnect(&mut self, new: Self) {
         let Self { published, received, .. } = *self;
-        let (messages, topics) = (Arc::clone(&self.messages), Arc::clone(&self.topics));
+        let messages = Arc::clone(&self.messages);
+        let topics = Arc::clone(&self.topics);
         let has_started_clean = self.has_started_clean || new.has_started_clean;
         *self = Self { published, received, messages, topics, has_started_clean, ..new };
     }
@@ -191,7 +201,11 @@ impl Client {
                 Arc::make_mut(&mut self.unacknowledged).remove(&ack.id);
             }
             Packet::Publish(publish) if !publish.dup => {
-                *if is_sent { &mut self.published } else { &mut self.received } += 1;
+                if is_sent {
+                    self.published += 1;
+                } else {
+                    self.received += 1;
+                }
                 let topic = event.topic().unwrap_or(&publish.topic).clone();
                 if is_sent && (self.topics.len() < MAX_TOPICS || self.topics.contains_key(&topic)) {
                     Arc::make_mut(&mut self.topics).insert(topic.clone(), at);

@@ -1,12 +1,18 @@
-//! Follows the user's own clients through the trace, and finds their usual mistakes. These are the clients from outside
-//! the system, the programs of the kind `command`, and the lines of the console.
+//! Follows the user's own clients through the trace, and finds their usual mistakes. These are the
+//! clients from outside the system, the programs of the kind `command`, and the lines of the
+//! console.
 //!
 //! ```text
 //! tracker, packets ---> Client: session, subscriptions, messages ---> one module for each kind of mistake ---> Causes
 //! ```
 //!
-//! A mistake is named only when it has had an effect. Some are the absence of a packet: they stay open while the client
-//! can still send it, and [`Clients::add_open`] adds them to a report.
+//! A mistake is named only when it has had an effect. Some are the absence of a packet: they stay
+//! open while the client can still send it, and [`Clients::add_open`] adds them to a report.
+//!
+//! The mistakes are in `presence`, `publishing`, `restoring`, `retaining`, `subscribing`,
+//! `takeovers` and `unseen_twin`; this file passes each event on to them. A client is not blamed
+//! for missing packets while it is *disturbed*: its cable (the lab's proxy on its connection) has a
+//! fault, or its broker is frozen.
 
 mod client;
 mod presence;
@@ -50,21 +56,24 @@ use crate::system::{Action, NodeName};
 use crate::trace::fact::{Fact, SystemFacts};
 use crate::trace::{CableFaults, Connection, Endpoint, Entry, Event, PacketEvent};
 
-/// So many clients are followed. The one that was disconnected first makes room for a new one.
+/// At most this many clients are followed. The one that was disconnected first makes room for a new
+/// one.
 const MAX_CLIENTS: usize = 200;
-/// So many packets are followed that a client sends before its CONNACK.
-const MAX_EARLY: usize = 100;
+/// At most this many packets are followed that a client sends before its CONNACK.
+const MAX_EARLY_PACKETS: usize = 100;
 /// A connection that ends within this time after a command may have been ended by it.
 const COMMAND_EFFECT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Clients {
+    /// What the trace says about the system: the user's programs, and the settings of its brokers.
     pub(super) lab: Arc<SystemFacts>,
-    /// By the numbers of their first connections.
-    all: BTreeMap<u64, Followed>,
+    /// The followed clients, by the numbers of their first connections.
+    all: BTreeMap<u64, FollowedClient>,
     /// For each accepted connection, the key of its client in `all`.
     accepted: BTreeMap<u64, u64>,
-    /// The packets of each connection that has no CONNACK yet. A client need not wait for that. [MQTT 3.1.1, section 3.1.4]
+    /// The packets of each connection that has no CONNACK yet. A client need not wait for that.
+    /// [MQTT 3.1.1, section 3.1.4]
     early: BTreeMap<u64, Vec<PacketEvent>>,
     addresses: BTreeMap<u64, SocketAddr>,
     retained: RetainedTable,
@@ -83,14 +92,14 @@ pub(crate) struct Clients {
 
 /// A client, and what is needed to find its mistakes.
 #[derive(Debug, Clone)]
-struct Followed {
+struct FollowedClient {
     client: Client,
     subscribing: Subscribing,
     publishing: Publishing,
     retaining: Retaining,
     restoring: Restoring,
     /// Why its broker has ended its connection, if it has said that.
-    dismissal: Option<String>,
+    disconnect_reason: Option<String>,
 }
 
 /// A message that a broker has accepted.
@@ -117,10 +126,13 @@ impl Clients {
                 self.takeovers.note_end(*connection);
             }
             Fact::ProgramStarted { program } => self.program_started(program, causes),
-            // Its next message is no default.
+            // After a click, the program publishes the user's choice, and not its defaults.
             Fact::Click { program } => {
-                let all = self.all.values_mut().filter(|own| own.client.belongs_to(program));
-                all.for_each(|own| own.restoring.clicked());
+                for followed in self.all.values_mut() {
+                    if followed.client.belongs_to(program) {
+                        followed.restoring.clicked();
+                    }
+                }
             }
             _ => {}
         }
@@ -137,14 +149,15 @@ impl Clients {
         self.addresses.get(&connection).copied()
     }
 
-    /// Whether the client of a session owes acknowledgements and does nothing, so that its broker must wait.
+    /// Whether the client of a session owes acknowledgements and does nothing, so that its broker
+    /// must wait.
     pub(super) fn is_stuck(&self, session: &SessionKey, now: Duration) -> bool {
         self.iter().any(|client| client.session == *session && client.is_stuck(now))
     }
 
     /// The clients in the order of their first connections.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Client> + Clone {
-        self.all.values().map(|own| &own.client)
+        self.all.values().map(|followed| &followed.client)
     }
 
     /// Whether a mistake may still appear without another packet.
@@ -166,17 +179,19 @@ impl Clients {
     pub(super) fn take_over(
         &mut self,
         session: &SessionKey,
-        (old, new): (&Connection, &Connection),
+        old: &Connection,
+        new: &Connection,
         is_same_connect: bool,
         causes: &mut Causes,
     ) {
-        let [first, second] = [old, new].map(|own| self.origin(own));
+        let [first, second] = [old, new].map(|connection| self.origin(connection));
         let both = if first == second {
             format!("two connections of {first}")
         } else {
             format!("{first} and {second}")
         };
-        let machine = |own: &Connection| self.addresses.get(&own.number).map(SocketAddr::ip);
+        let machine =
+            |connection: &Connection| self.addresses.get(&connection.number).map(SocketAddr::ip);
         let may_be_one = is_same_connect
             && self.follows(old)
             && old.cable == new.cable
@@ -189,9 +204,10 @@ impl Clients {
         }
     }
 
-    /// Whether this client has begun with a clean session. Libraries such as paho then ask to resume it by themselves.
+    /// Whether this client has begun with a clean session. Libraries such as paho then ask to
+    /// resume it by themselves.
     pub(super) fn has_started_clean(&self, session: &SessionKey) -> bool {
-        self.iter().any(|own| own.session == *session && own.has_started_clean)
+        self.iter().any(|client| client.session == *session && client.has_started_clean)
     }
 
     /// The name of the one who has opened a connection, with its address if it is from outside.
@@ -206,7 +222,8 @@ impl Clients {
         }
     }
 
-    /// `tracker` has followed this entry already, and `transition` is what the entry has changed there.
+    /// Follows the next entry of the trace. `tracker` has followed it already, and `transition` is
+    /// what it has changed there.
     pub(super) fn record(
         &mut self,
         entry: &Entry,
@@ -214,7 +231,7 @@ impl Clients {
         transition: Option<&Transition>,
         causes: &mut Causes,
     ) {
-        let same = &tracker.same_brokers;
+        let same_brokers = &tracker.same_brokers;
         self.cables.record(&entry.event);
         self.twins.record(entry, &self.lab, causes);
         if entry.event.is_command() {
@@ -237,38 +254,43 @@ impl Clients {
                 if !matches!(Ending::parse(reason), Some(Ending::TakenOver | Ending::Shutdown)) =>
             {
                 let session = SessionKey {
-                    broker: same.broker(&Endpoint::Board(board.clone())),
+                    broker: same_brokers.broker(&Endpoint::Board(board.clone())),
                     client: client.clone(),
                 };
-                for own in self.all.values_mut().filter(|own| own.client.session == session) {
-                    own.dismissal = Some(reason.clone());
+                for followed in
+                    self.all.values_mut().filter(|followed| followed.client.session == session)
+                {
+                    followed.disconnect_reason = Some(reason.clone());
                 }
             }
-            Event::Node { node, action } => self.act(entry.at, node, *action),
+            Event::Node { node, action } => self.record_node_action(entry.at, node, *action),
             Event::Power { board, on: false } => {
                 self.restart(entry.at, Endpoint::Board(board.clone()));
             }
             Event::Broker { board, event: broker::Event::Dropped { message: None, topic, .. } } => {
-                self.retained.remove(&same.broker(&Endpoint::Board(board.clone())), topic);
+                self.retained.remove(&same_brokers.broker(&Endpoint::Board(board.clone())), topic);
             }
-            // What has not been seen may be the packet that seems to be missing.
-            Event::Missed { .. } | Event::Fresh => {
-                let (lab, addresses) = (Arc::clone(&self.lab), std::mem::take(&mut self.addresses));
-                let mut all = std::mem::take(&mut self.all);
-                all.retain(|_, _| entry.event != Event::Fresh);
-                for own in all.values_mut() {
-                    *own = Followed::new(own.client.clone());
-                }
-                let mut accepted = std::mem::take(&mut self.accepted);
-                accepted.retain(|_, key| all.contains_key(key));
-                let cables = std::mem::take(&mut self.cables);
-                *self = Self { lab, all, accepted, addresses, cables, ..Self::default() };
+            // A gap in the trace may hide the very packet that a client seems to have omitted.
+            Event::Missed { .. } => self.forget_expectations(),
+            Event::Fresh => {
+                self.all.clear();
+                self.forget_expectations();
             }
             _ => {}
         }
     }
 
-    fn act(&mut self, at: Duration, node: &NodeName, action: Action) {
+    /// Keeps the clients and their connections, but begins the search for mistakes anew.
+    fn forget_expectations(&mut self) {
+        let Self { lab, mut all, mut accepted, addresses, cables, .. } = std::mem::take(self);
+        for followed in all.values_mut() {
+            *followed = FollowedClient::new(followed.client.clone());
+        }
+        accepted.retain(|_, key| all.contains_key(key));
+        *self = Self { lab, all, accepted, addresses, cables, ..Self::default() };
+    }
+
+    fn record_node_action(&mut self, at: Duration, node: &NodeName, action: Action) {
         if action == Action::Freeze {
             self.frozen.insert(node.to_string());
             return;
@@ -282,10 +304,9 @@ impl Clients {
     }
 
     fn restart(&mut self, at: Duration, broker: Endpoint) {
-        self.retained.restart(
-            &broker,
-            broker.as_board().is_none_or(|board| !self.lab.without_persistence.contains(board)),
-        );
+        let has_persistence =
+            broker.as_board().is_none_or(|board| !self.lab.without_persistence.contains(board));
+        self.retained.restart(&broker, has_persistence);
         self.wills.restart(&broker);
         if self.iter().any(|client| client.session.broker == broker) {
             self.restarts.insert(broker, at);
@@ -294,11 +315,14 @@ impl Clients {
 
     /// Notes that a program is a new process, which knows nothing of its earlier state.
     fn program_started(&mut self, program: &NodeName, causes: &mut Causes) {
-        for own in self.all.values_mut().filter(|own| own.client.belongs_to(program)) {
-            own.client.connection.into_iter().for_each(|old| self.takeovers.note_end(old));
-            own.client.has_started_clean = false;
-            own.restoring.started();
-            causes.outdate(&own.client.session);
+        for followed in self.all.values_mut().filter(|followed| followed.client.belongs_to(program))
+        {
+            if let Some(old) = followed.client.connection {
+                self.takeovers.note_end(old);
+            }
+            followed.client.has_started_clean = false;
+            followed.restoring.started();
+            causes.outdate(&followed.client.session);
         }
     }
 
@@ -313,9 +337,11 @@ impl Clients {
         if is_at_rumqttd && rumqttd::check_message(topic, &publish.payload, publish.qos).is_err() {
             return;
         }
-        for own in self.all.values_mut().filter(|own| own.client.session.broker == *broker) {
-            own.subscribing.message(&own.client, at, message);
-            own.retaining.message(message);
+        for followed in
+            self.all.values_mut().filter(|followed| followed.client.session.broker == *broker)
+        {
+            followed.subscribing.message(&followed.client, at, message);
+            followed.retaining.message(message);
         }
         self.wills.message(message);
         if message.publish.retain {
@@ -333,7 +359,8 @@ impl Clients {
         transition: Option<&Transition>,
         causes: &mut Causes,
     ) {
-        let (Some(packet), number) = (event.packet(), event.connection.number) else { return };
+        let Some(packet) = event.packet() else { return };
+        let number = event.connection.number;
         if !matches!(packet, Packet::PingReq | Packet::PingResp) {
             self.last_packet = Some(at);
         }
@@ -356,7 +383,7 @@ impl Clients {
             }
             _ => {
                 if let Some(early) = self.early.get_mut(&number) {
-                    if early.len() < MAX_EARLY {
+                    if early.len() < MAX_EARLY_PACKETS {
                         early.push(event.clone());
                     }
                 } else if let Some(followed) =
@@ -368,12 +395,13 @@ impl Clients {
                     ) {
                         followed.client.subscriptions = first_subscriptions(tracked);
                     }
-                    followed.packet(at, (event, packet), transition, &mut self.retained, causes);
+                    followed.packet(at, event, packet, transition, &mut self.retained, causes);
                 }
             }
         }
     }
 
+    /// Records that a broker has accepted a connection, of a new client or of one that returns.
     fn accept(
         &mut self,
         at: Duration,
@@ -384,78 +412,92 @@ impl Clients {
         let connection = &tracked.ends;
         let address = self.addresses.get(&connection.number).copied();
         let new = Client::new(at, tracked, address);
-        let same = self.all.iter().find(|(_, old)| old.client.session == new.session);
-        let known =
-            same.or_else(|| self.all.iter().rfind(|(_, old)| old.client.continues_as(&new)));
-        let key = known.map_or(connection.number, |(key, _)| *key);
-        if !self.all.contains_key(&key) && self.all.len() >= MAX_CLIENTS {
-            let ended = self.all.iter().filter(|(_, own)| own.client.connection.is_none());
-            let Some((&oldest, _)) = ended.min_by_key(|(_, own)| own.client.since) else { return };
-            if let Some(mut gone) = self.all.remove(&oldest) {
-                gone.publishing.abandon(&gone.client, causes);
-            }
+        let same_session = self.all.iter().find(|(_, old)| old.client.session == new.session);
+        let returning = same_session
+            .or_else(|| self.all.iter().rfind(|(_, old)| old.client.continues_as(&new)));
+        let key = returning.map_or(connection.number, |(key, _)| *key);
+        if !self.all.contains_key(&key) && !self.make_room(causes) {
+            return;
         }
-        let own = self.all.entry(key).or_insert_with(|| Followed::new(new.clone()));
-        if let Some(old) = own.client.connection.filter(|old| *old != connection.number) {
+        let followed = self.all.entry(key).or_insert_with(|| FollowedClient::new(new.clone()));
+        if let Some(old) = followed.client.connection
+            && old != connection.number
+        {
             self.accepted.remove(&old);
-            if !answer.session_present && !own.client.has_left {
-                self.wills.publish(&own.client);
+            if !answer.session_present && !followed.client.has_left {
+                self.wills.publish(&followed.client);
             }
         }
-        own.dismissal = None;
+        followed.disconnect_reason = None;
         self.accepted.insert(connection.number, key);
         let is_resumed = !tracked.is_new_session();
-        own.subscribing.connect(&own.client, &new, is_resumed);
-        own.publishing.connect(&own.client, answer, is_resumed, causes);
-        own.retaining.connect(&own.client);
-        own.restoring.connect(at);
-        causes.rename(&own.client.session, &new.session);
-        own.client.reconnect(new);
+        followed.subscribing.connect(&followed.client, &new, is_resumed);
+        followed.publishing.connect(&followed.client, answer, is_resumed, causes);
+        followed.retaining.connect(&followed.client);
+        followed.restoring.connect(at);
+        causes.rename(&followed.client.session, &new.session);
+        followed.client.reconnect(new);
     }
 
+    /// If the table is full, forgets the client that was disconnected first. Returns whether there
+    /// is room for a new client.
+    fn make_room(&mut self, causes: &mut Causes) -> bool {
+        if self.all.len() < MAX_CLIENTS {
+            return true;
+        }
+        let offline = self.all.iter().filter(|(_, followed)| followed.client.connection.is_none());
+        let Some((&oldest, _)) = offline.min_by_key(|(_, followed)| followed.client.since) else {
+            return false;
+        };
+        if let Some(mut gone) = self.all.remove(&oldest) {
+            gone.publishing.abandon(&gone.client, causes);
+        }
+        true
+    }
+
+    /// Records the end of a connection, and reports what its client has omitted on it.
     fn end(&mut self, at: Duration, connection: &Connection, reason: &str, causes: &mut Causes) {
         self.addresses.remove(&connection.number);
         self.early.remove(&connection.number);
-        let is_own_end =
+        let is_by_client =
             self.takeovers.end(connection.number, reason != cable::CLOSED_BY_TARGET, causes);
         let is_by_broker =
-            !is_own_end && [cable::CLOSED_BY_BOTH, cable::CLOSED_BY_TARGET].contains(&reason);
+            !is_by_client && [cable::CLOSED_BY_BOTH, cable::CLOSED_BY_TARGET].contains(&reason);
         let Some(key) = self.accepted.remove(&connection.number) else { return };
         let is_by_lab = self.last_command.is_some_and(|command| at < command + COMMAND_EFFECT);
-        let Some(is_disturbed) = self.all.get(&key).map(|own| self.is_disturbed(&own.client))
-        else {
-            return;
-        };
-        let Some(own) = self.all.get_mut(&key) else { return };
+        let Some(followed) = self.all.get(&key) else { return };
+        let is_disturbed = self.is_disturbed(&followed.client);
+        let Some(followed) = self.all.get_mut(&key) else { return };
         // The time since a command is no proof that the client has omitted something.
         let until = if is_by_lab { self.last_command.unwrap_or(at) } else { at };
         if !is_disturbed {
-            own.add_absences(until, &self.wills, &self.lab, causes);
+            followed.add_absences(until, &self.wills, &self.lab, causes);
         }
         // After a fault, its last packets may not have arrived.
         if is_by_broker
             && !is_disturbed
             && !is_by_lab
-            && self.last_command <= Some(own.client.last_sent)
+            && self.last_command <= Some(followed.client.last_sent)
         {
-            presence::report_drop(&own.client, at, own.dismissal.as_deref(), causes);
+            presence::report_drop(
+                &followed.client,
+                at,
+                followed.disconnect_reason.as_deref(),
+                causes,
+            );
         }
-        if !own.client.has_left
-            && self.restarts.get(&own.client.session.broker) < Some(&own.client.since)
-        {
-            self.wills.publish(&own.client);
+        let last_restart = self.restarts.get(&followed.client.session.broker);
+        let has_broker_ended = last_restart.is_some_and(|at| *at >= followed.client.since);
+        if !followed.client.has_left && !has_broker_ended {
+            self.wills.publish(&followed.client);
         }
-        let limit = own
-            .client
-            .session
-            .broker
-            .as_board()
-            .and_then(|board| self.lab.packet_limits.get(board))
-            .copied();
-        own.publishing.end(&own.client, at, (is_by_lab || is_disturbed, limit), causes);
-        own.subscribing.end();
-        own.retaining.end();
-        (own.client.connection, own.client.since) = (None, at);
+        let board = followed.client.session.broker.as_board();
+        let limit = board.and_then(|board| self.lab.packet_limits.get(board)).copied();
+        followed.publishing.end(&followed.client, at, is_by_lab || is_disturbed, limit, causes);
+        followed.subscribing.end();
+        followed.retaining.end();
+        followed.client.connection = None;
+        followed.client.since = at;
     }
 
     /// Whether its packets may be missing because of a fault.
@@ -473,16 +515,16 @@ impl Clients {
     pub(super) fn add_open(&self, now: Duration, causes: &mut Causes) {
         self.takeovers.add_open(causes);
         presence::add_abandoned(&self.iter(), causes);
-        for own in self.all.values().filter(|own| !self.is_disturbed(&own.client)) {
-            own.publishing.add_open(&own.client, now, causes);
-            if own.client.connection.is_some() {
-                own.add_absences(now, &self.wills, &self.lab, causes);
+        for followed in self.all.values().filter(|followed| !self.is_disturbed(&followed.client)) {
+            followed.publishing.add_open(&followed.client, now, causes);
+            if followed.client.connection.is_some() {
+                followed.add_absences(now, &self.wills, &self.lab, causes);
             }
         }
     }
 }
 
-impl Followed {
+impl FollowedClient {
     fn new(client: Client) -> Self {
         Self {
             client,
@@ -490,7 +532,7 @@ impl Followed {
             publishing: Publishing::default(),
             retaining: Retaining::default(),
             restoring: Restoring::default(),
-            dismissal: None,
+            disconnect_reason: None,
         }
     }
 
@@ -513,7 +555,8 @@ impl Followed {
     fn packet(
         &mut self,
         at: Duration,
-        (event, packet): (&PacketEvent, &Packet),
+        event: &PacketEvent,
+        packet: &Packet,
         transition: Option<&Transition>,
         retained: &mut RetainedTable,
         causes: &mut Causes,
@@ -523,11 +566,13 @@ impl Followed {
         // What a fault has taken from the client is not its mistake.
         if !is_sent && !event.outcome.arrived() {
             publishing.lost(packet);
-            event.topic().into_iter().for_each(|topic| retaining.excuse(topic));
+            if let Some(topic) = event.topic() {
+                retaining.excuse(topic);
+            }
             return;
         }
         client.packet(at, event, packet);
-        publishing.packet(client, at, (event, packet), causes);
+        publishing.packet(client, at, event, packet, causes);
         match (packet, event.topic()) {
             (Packet::Subscribe(request), _) => subscribing.subscribe(request),
             (Packet::SubAck(answers), _) => {
@@ -548,13 +593,13 @@ impl Followed {
             (Packet::Publish(publish), Some(topic)) if is_sent => {
                 subscribing.publish();
                 let before = retained.get(&client.session.broker, topic);
-                restoring.publish(client, at, (topic, publish), before, causes);
+                restoring.publish(client, at, topic, publish, before, causes);
             }
             (Packet::Publish(publish), Some(topic)) if !event.repeated => {
-                subscribing.receive(client, at, (topic, publish), causes);
-                retaining.receive(client, at, (topic, publish), causes);
+                subscribing.receive(client, at, topic, publish, causes);
+                retaining.receive(client, at, topic, publish, causes);
                 let retained = retained.get(&client.session.broker, topic);
-                restoring.receive(client, at, (topic, publish), retained, causes);
+                restoring.receive(client, at, topic, publish, retained, causes);
             }
             _ => {}
         }
@@ -562,6 +607,8 @@ impl Followed {
 }
 
 impl Client {
+    /// Reports a mistake of this client. `predicate` is the rest of a sentence that begins with its
+    /// name.
     fn report(&self, causes: &mut Causes, cause: Cause, predicate: impl FnOnce() -> String) {
         causes.add(cause, &self.session, || format!("{} {}", self.subject(), predicate()));
     }

@@ -1,4 +1,6 @@
-//! What happens between the connections of a client, and the correct clients that look most like each mistake.
+//! Tests the diagnoses for clients that lose their connection or come back: a missed keep-alive, a
+//! stale will, a shared client id, missed messages. Correct clients that look alike must not be
+//! blamed. No broker runs here: each test writes the packets of both sides into a [`TestTrace`].
 
 use std::sync::Arc;
 
@@ -26,7 +28,7 @@ impl TestTrace {
 
     fn causes(&mut self) -> Vec<Cause> {
         self.wait(10);
-        self.ledger.diagnoses().iter().map(|own| own.cause).collect()
+        self.ledger.diagnoses().iter().map(|diagnosis| diagnosis.cause).collect()
     }
 }
 
@@ -89,7 +91,7 @@ fn only_a_retained_status_replaces_a_will() {
             trace.disconnect(first);
         }
         let second = trace.client_with(second_id, will);
-        trace.send(second, "pump/status", "online", is_retained);
+        trace.publish_qos1(second, "pump/status", "online", is_retained);
         let words = if second_id == "pump" {
             "without the retain flag"
         } else {
@@ -105,7 +107,7 @@ fn a_subscriber_to_all_topics_does_not_miss_a_fence() {
     let logger = trace.clean_subscriber("logger", "#");
     let monitor = trace.client("monitor", false);
     trace.disconnect(logger);
-    trace.send(monitor, "twinboard/fence/monitor", "1", false);
+    trace.publish_qos1(monitor, "twinboard/fence/monitor", "1", false);
     trace.clean_subscriber("logger", "#");
     trace.expect(None);
 }
@@ -116,17 +118,17 @@ fn a_clean_session_misses_what_is_not_retained() {
         [(false, false, true), (true, false, false), (false, true, true), (true, true, false)]
     {
         let mut trace = TestTrace::outside();
-        let (logger, publisher) =
-            (trace.clean_subscriber("logger", "t"), trace.client("pub", false));
+        let logger = trace.clean_subscriber("logger", "t");
+        let publisher = trace.client("pub", false);
         if leaves {
             trace.leave(logger);
         } else {
             trace.disconnect(logger);
         }
-        (0..3).for_each(|_| trace.send(publisher, "t", "21", is_retained));
+        (0..3).for_each(|_| trace.publish_qos1(publisher, "t", "21", is_retained));
         let logger = trace.clean_subscriber("logger", "t");
         if is_retained {
-            trace.pass(logger, "t", "21", true);
+            trace.deliver_qos1(logger, "t", "21", true);
         }
         trace.expect(is_missed.then_some((Cause::CleanSession, "missed 3 messages on t")));
     }
@@ -167,7 +169,8 @@ fn a_device_that_forgets_its_connection_or_closes_it_first_is_not_two_clients() 
 
 /// A trace with the program `door`, and a function that connects it with an id.
 fn with_program() -> (TestTrace, impl Fn(&mut TestTrace, &str, bool) -> ConnectionNumber) {
-    let (mut trace, program) = (TestTrace::new(), NodeName::new("door"));
+    let mut trace = TestTrace::new();
+    let program = NodeName::new("door");
     Arc::make_mut(&mut trace.ledger.clients.lab).own_programs.insert(program.clone());
     (trace, move |trace: &mut TestTrace, id: &str, is_clean| {
         let connect = trace.connect_packet(id, is_clean);
@@ -221,16 +224,17 @@ fn a_restart_without_persistence_explains_a_missing_retained_message() {
         [(false, false, true), (false, true, false), (true, false, false)]
     {
         let mut trace = TestTrace::new();
-        Arc::make_mut(&mut trace.ledger.clients.lab)
-            .without_persistence
-            .extend((!has_persistence).then(|| HostName::new("one")));
+        if !has_persistence {
+            let lab = Arc::make_mut(&mut trace.ledger.clients.lab);
+            lab.without_persistence.insert(HostName::new("one"));
+        }
         let boiler = trace.clean_client("boiler");
-        trace.send(boiler, "status", "online", true);
+        trace.publish_qos1(boiler, "status", "online", true);
         trace.add_event(Event::Node { node: NodeName::new("one"), action: Action::Restart });
         trace.disconnect(boiler);
         let panel = trace.clean_subscriber("panel", "#");
         if is_published_again {
-            trace.pass(panel, "status", "online", true);
+            trace.deliver_qos1(panel, "status", "online", true);
         }
         assert_eq!(trace.causes(), Vec::from_iter(is_named.then_some(Cause::NoPersistence)));
     }
@@ -239,14 +243,15 @@ fn a_restart_without_persistence_explains_a_missing_retained_message() {
 #[test]
 fn a_message_that_is_not_retained_does_not_hide_a_retained_command() {
     let mut trace = TestTrace::outside();
-    let (plug, hub) = (trace.clean_subscriber("plug", "cmnd/#"), trace.client("hub", false));
+    let plug = trace.clean_subscriber("plug", "cmnd/#");
+    let hub = trace.client("hub", false);
     for (payload, retain) in [("OFF", true), ("", false)] {
-        trace.send(hub, "cmnd/power", payload, retain);
-        trace.pass(plug, "cmnd/power", payload, false);
+        trace.publish_qos1(hub, "cmnd/power", payload, retain);
+        trace.deliver_qos1(plug, "cmnd/power", payload, false);
     }
     trace.disconnect(plug);
     let plug = trace.clean_subscriber("plug", "cmnd/#");
-    trace.pass(plug, "cmnd/power", "OFF", true);
+    trace.deliver_qos1(plug, "cmnd/power", "OFF", true);
     assert_eq!(trace.causes(), [Cause::RetainedCommand]);
     assert_eq!(judge(&trace.ledger, true).notes.len(), 1, "no note calls that message harmless");
 }
@@ -255,12 +260,12 @@ fn a_message_that_is_not_retained_does_not_hide_a_retained_command() {
 fn a_client_that_only_reads_a_retained_state_misses_nothing() {
     let mut trace = TestTrace::outside();
     let publisher = trace.client("pub", false);
-    trace.send(publisher, "t", "state", true);
+    trace.publish_qos1(publisher, "t", "state", true);
     for _ in 0..2 {
         let reader = trace.clean_subscriber("reader", "t");
-        trace.pass(reader, "t", "state", true);
+        trace.deliver_qos1(reader, "t", "state", true);
         trace.leave(reader);
-        trace.send(publisher, "t", "event", false);
+        trace.publish_qos1(publisher, "t", "event", false);
     }
     trace.expect(None);
 }

@@ -1,4 +1,10 @@
-//! The mistakes of a publisher: it does not finish the handshake of QoS 2, or its packet is too large.
+//! Finds two mistakes of a user's client as a publisher, and reports each as a [`Cause`]:
+//!
+//! - It publishes with QoS 2 and never sends PUBREL, for example because it exits too early.
+//! - Its packet is too large for the broker. Before MQTT 5, the only sign is that the connection
+//!   ends soon after a large PUBLISH without an acknowledgement.
+//!
+//! Each client has one [`Publishing`], which is told of its connections and packets.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,7 +20,7 @@ use crate::verdict::LOST_AFTER;
 use crate::verdict::causes::{Cause, Causes};
 
 /// No broker is expected to refuse a smaller packet for its size, in bytes.
-const LARGE: usize = 1_024;
+const MIN_REFUSED_BYTES: usize = 1_024;
 /// A broker that does not accept a packet closes the connection within this time.
 const REFUSAL_TIME: Duration = Duration::from_secs(1);
 
@@ -25,7 +31,7 @@ pub(super) struct Publishing {
     /// Whether it has sent a PUBREL on this connection.
     has_released: bool,
     /// Its largest PUBLISH on this connection that the broker may not have accepted.
-    doubtful: Option<Sent>,
+    doubtful: Option<SentPublish>,
     /// The size of the largest PUBLISH that the broker has acknowledged.
     largest_accepted: usize,
     /// The Maximum Packet Size in CONNACK.
@@ -40,7 +46,7 @@ struct Unreleased {
 }
 
 #[derive(Debug, Clone)]
-struct Sent {
+struct SentPublish {
     topic: Topic,
     id: Option<PacketId>,
     size: usize,
@@ -57,16 +63,18 @@ impl Publishing {
         causes: &mut Causes,
     ) {
         if old.connection.is_some() || is_resumed {
-            // It may not have noticed the end of its connection, or it is going to finish them now.
+            // It may not have noticed the end of its connection, or it is going to finish its
+            // handshakes now.
             self.unreleased.clear();
         }
         self.abandon(old, causes);
-        (self.doubtful, self.has_released) = (None, false);
+        self.doubtful = None;
+        self.has_released = false;
         self.announced_limit =
             answer.properties.maximum_packet_size().and_then(|size| size.try_into().ok());
     }
 
-    /// The unfinished handshakes cannot be finished any more.
+    /// Reports the unfinished handshakes, which cannot be finished any more.
     pub(super) fn abandon(&mut self, client: &Client, causes: &mut Causes) {
         report_unreleased(client, std::mem::take(&mut self.unreleased).values(), causes);
     }
@@ -83,14 +91,17 @@ impl Publishing {
         &mut self,
         client: &Client,
         at: Duration,
-        (event, packet): (&PacketEvent, &Packet),
+        event: &PacketEvent,
+        packet: &Packet,
         causes: &mut Causes,
     ) {
         match (event.direction, packet) {
             (Direction::Out, Packet::Publish(publish)) if event.outcome.arrived() => {
-                let (topic, id) =
-                    (event.topic().unwrap_or(&publish.topic).clone(), publish.packet_id);
-                if let Some(id) = id.filter(|_| publish.qos == QoS::ExactlyOnce) {
+                let topic = event.topic().unwrap_or(&publish.topic).clone();
+                let id = publish.packet_id;
+                if let Some(id) = id
+                    && publish.qos == QoS::ExactlyOnce
+                {
                     self.unreleased.insert(id, Unreleased { topic: topic.clone(), answered: None });
                 }
                 let size = event.bytes.len();
@@ -99,7 +110,7 @@ impl Publishing {
                     .as_ref()
                     .is_none_or(|old| size > old.size || at > old.at + REFUSAL_TIME)
                 {
-                    self.doubtful = Some(Sent { topic, id, size, at });
+                    self.doubtful = Some(SentPublish { topic, id, size, at });
                 }
             }
             (Direction::Out, Packet::PubRel(ack)) => {
@@ -109,8 +120,8 @@ impl Publishing {
             (Direction::In, Packet::PubAck(ack) | Packet::PubRec(ack)) => {
                 if ack.reason.is_error() {
                     self.unreleased.remove(&ack.id);
-                } else if let Some(own) = self.unreleased.get_mut(&ack.id) {
-                    own.answered = Some(at);
+                } else if let Some(message) = self.unreleased.get_mut(&ack.id) {
+                    message.answered = Some(at);
                 }
                 match self.doubtful.take_if(|sent| sent.id == Some(ack.id)) {
                     Some(sent) if ack.reason == Reason::PacketTooLarge => {
@@ -121,9 +132,9 @@ impl Publishing {
                 }
             }
             (Direction::In, Packet::Disconnect(notice)) => {
-                self.unreleased.retain(|_, own| own.answered.is_some());
-                if let Some(sent) =
-                    self.doubtful.take().filter(|_| notice.reason == Reason::PacketTooLarge)
+                self.unreleased.retain(|_, message| message.answered.is_some());
+                if let Some(sent) = self.doubtful.take()
+                    && notice.reason == Reason::PacketTooLarge
                 {
                     self.report_size(client, &sent, None, causes);
                 }
@@ -132,12 +143,14 @@ impl Publishing {
         }
     }
 
-    /// Its connection has ended, maybe by a command or a fault. `limit` is the broker's `max_packet_size`.
+    /// Records the end of the client's connection. `is_by_lab` says that a command or a fault may
+    /// have ended it. `limit` is the broker's `max_packet_size`.
     pub(super) fn end(
         &mut self,
         client: &Client,
         at: Duration,
-        (is_by_lab, limit): (bool, Option<usize>),
+        is_by_lab: bool,
+        limit: Option<usize>,
         causes: &mut Causes,
     ) {
         if let Some(sent) = self.doubtful.take() {
@@ -145,7 +158,7 @@ impl Publishing {
             let is_likely = !is_by_lab
                 && !client.has_left
                 && sent.id.is_some()
-                && sent.size >= LARGE.max(self.largest_accepted + 1)
+                && sent.size >= MIN_REFUSED_BYTES.max(self.largest_accepted + 1)
                 && at < sent.at + REFUSAL_TIME;
             let limit = limit.or(self.announced_limit);
             if limit.map_or(is_likely, |limit| sent.size > limit) {
@@ -153,17 +166,27 @@ impl Publishing {
                 self.report_size(client, &sent, limit, causes);
             }
         }
-        // A client that finishes its handshakes was interrupted, for example by the end of its broker.
+        // A client that finishes its handshakes was interrupted, for example by the end of its
+        // broker.
         if is_by_lab || self.has_released && !client.has_left {
-            self.unreleased
-                .retain(|_, own| own.answered.is_some_and(|since| at >= since + LOST_AFTER));
+            self.unreleased.retain(|_, message| {
+                message.answered.is_some_and(|since| at >= since + LOST_AFTER)
+            });
         }
     }
 
-    fn report_size(&self, client: &Client, sent: &Sent, limit: Option<usize>, causes: &mut Causes) {
+    fn report_size(
+        &self,
+        client: &Client,
+        sent: &SentPublish,
+        limit: Option<usize>,
+        causes: &mut Causes,
+    ) {
         client.report(causes, Cause::TooLarge, || {
             let digits = |size: usize| group_digits(size as u64);
-            let (size, topic, broker) = (digits(sent.size), &sent.topic, &client.session.broker);
+            let size = digits(sent.size);
+            let topic = &sent.topic;
+            let broker = &client.session.broker;
             let why = match limit.or(self.announced_limit) {
                 Some(limit) => {
                     format!("is too large: `max_packet_size` is {} bytes", digits(limit))
@@ -176,9 +199,10 @@ impl Publishing {
         });
     }
 
+    /// Reports the PUBREL packets that are overdue now, although they may still come.
     pub(super) fn add_open(&self, client: &Client, now: Duration, causes: &mut Causes) {
-        let is_overdue = |own: &&Unreleased| {
-            client.connection.is_none() || own.answered.is_some_and(|at| now >= at + LOST_AFTER)
+        let is_overdue = |message: &&Unreleased| {
+            client.connection.is_none() || message.answered.is_some_and(|at| now >= at + LOST_AFTER)
         };
         report_unreleased(client, self.unreleased.values().filter(is_overdue), causes);
     }
@@ -186,15 +210,16 @@ impl Publishing {
 
 fn report_unreleased<'a>(
     client: &Client,
-    mut all: impl Iterator<Item = &'a Unreleased>,
+    mut unreleased: impl Iterator<Item = &'a Unreleased>,
     causes: &mut Causes,
 ) {
-    let Some(first) = all.next() else { return };
+    let Some(first) = unreleased.next() else { return };
     client.report(causes, Cause::NoPubrel, || {
-        let (messages, topic) = (counted(1 + all.count(), "message"), &first.topic);
+        let messages = counted(1 + unreleased.count(), "message");
+        let topic = &first.topic;
         format!(
-            "published {messages} on {topic} with QoS 2, but sent no PUBREL. Brokers such as mosquitto \
-             deliver a message only after its PUBREL"
+            "published {messages} on {topic} with QoS 2, but sent no PUBREL. Brokers such as \
+             mosquitto deliver a message only after its PUBREL"
         )
     });
 }

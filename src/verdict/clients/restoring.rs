@@ -1,9 +1,16 @@
-//! Finds a client that restores its state from retained messages, but replaces that state at its start.
+//! Finds a client that restores its state from retained messages, but replaces that state at its
+//! start. For example, a lamp restarts and publishes its default "off" before the retained "on" has
+//! reached it.
 //!
-//! Packets do not say what a default is, so only the first retained message on a topic after a start is judged:
-//! - It has defaults if it changes the retained state before any retained message has reached the client.
-//! - It has defaults if it changes values back to those of the client's very first message, and no message had them.
-//! - It has an old state if it changes values to those of a retained message that is older than the state itself.
+//! Packets do not say what a default is, so only the first retained message that the client
+//! publishes on a topic after a start is judged:
+//!
+//! - It has defaults if it changes the retained state before any retained message has reached the
+//!   client.
+//! - It has defaults if it changes values back to those of the client's very first message, and no
+//!   message had them.
+//! - It has an old state if it changes values to those of a retained message that is older than the
+//!   state itself.
 //!
 //! A client that does not subscribe to its state has nothing to restore, so its values are new.
 
@@ -23,18 +30,28 @@ use crate::verdict::causes::{Cause, Causes};
 const START_TIME: Duration = Duration::from_secs(2);
 /// A client has handled a message within this time. What it publishes later can be based on it.
 const HANDLING_TIME: Duration = Duration::from_millis(250);
-/// So many topics are followed for one client, and so many of the messages at its start.
+/// The limit for the topics of one client, and for the messages that it receives at its start.
 const MAX_TOPICS: usize = 100;
 
-/// The values in a payload by their keys. A payload that is no JSON object has one value, with its topic as the key.
+/// The values in a payload by their keys. A payload that is no JSON object has one value, with its
+/// topic as the key.
 type State = BTreeMap<String, Value>;
 
+/// A key of a [`State`] with its new value.
+struct Change<'a> {
+    key: &'a str,
+    value: &'a Value,
+}
+
+/// What is needed to judge the starts of one client.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Restoring {
     /// Its first retained message on each topic.
     defaults: BTreeMap<Topic, State>,
-    /// Whether its next connection is the first of a process. Only the lab's own programs tell that.
+    /// Whether its next connection is the first of a process. Only the lab's own programs tell
+    /// that.
     is_restarted: bool,
+    /// Whether the user has clicked in the program since its start, so that a change is intended.
     is_clicked: bool,
     connections: u64,
     start: Start,
@@ -46,12 +63,14 @@ struct Start {
     at: Duration,
     /// Whether the client is known to be a new process.
     is_new_process: bool,
+    /// Whether a retained message has reached the client.
     has_retained: bool,
     received: Vec<Received>,
     /// Its first retained message on each topic, while it may still turn out to be a default.
     published: BTreeMap<Topic, Option<Suspect>>,
 }
 
+/// A message that the client has received at its start.
 #[derive(Debug, Clone)]
 struct Received {
     at: Duration,
@@ -60,10 +79,13 @@ struct Received {
     is_retained: bool,
     /// Since when the broker has retained it, if that is known.
     retained_since: Option<Duration>,
-    /// Whether the client has subscribed to this very topic. With a wildcard, it may get its own messages by the way.
+    /// Whether the client has subscribed to this very topic. With a wildcard, it may get its own
+    /// messages by the way.
     is_named: bool,
 }
 
+/// A message of the client that may contain its defaults. It is reported once a received message
+/// shows that the client restores these values.
 #[derive(Debug, Clone)]
 struct Suspect {
     state: State,
@@ -73,13 +95,15 @@ struct Suspect {
     is_change: bool,
     /// Whether it changes a value back to its default.
     is_reverted: bool,
-    /// The same for a value in a JSON object that is not a number, and so is not a measurement.
+    /// Whether such a reverted value is in a JSON object and is not a number, so that it is not a
+    /// measurement.
     is_switch_reverted: bool,
 }
 
 impl Restoring {
     pub(super) fn started(&mut self) {
-        (self.is_restarted, self.is_clicked) = (true, false);
+        self.is_restarted = true;
+        self.is_clicked = false;
     }
 
     pub(super) fn clicked(&mut self) {
@@ -92,12 +116,14 @@ impl Restoring {
         self.start = Start { at, is_new_process, ..Start::default() };
     }
 
-    /// `before` is what the broker has retained on this topic until now, if that is known.
+    /// Judges a message that the client publishes. `before` is what the broker has retained on this
+    /// topic until now, if that is known.
     pub(super) fn publish(
         &mut self,
         client: &Client,
         at: Duration,
-        (topic, publish): (&Topic, &Publish),
+        topic: &Topic,
+        publish: &Publish,
         before: Option<&RetainedMessage>,
         causes: &mut Causes,
     ) {
@@ -106,7 +132,7 @@ impl Restoring {
         if !publish.retain || publish.dup || !is_followed || start.published.contains_key(topic) {
             return;
         }
-        let Some(state) = state(topic, &publish.payload) else { return };
+        let Some(state) = parse_state(topic, &publish.payload) else { return };
         let defaults = self.defaults.get(topic).cloned().unwrap_or_default();
         self.defaults.entry(topic.clone()).or_insert_with(|| state.clone());
         start.published.insert(topic.clone(), None);
@@ -115,56 +141,35 @@ impl Restoring {
         if is_will || !is_restart || self.is_clicked || at > start.at + START_TIME {
             return;
         }
-        let old = before.and_then(|old| self::state(topic, &old.payload)).unwrap_or_default();
+        let old = before.and_then(|old| parse_state(topic, &old.payload)).unwrap_or_default();
         let changed: Vec<_> = changes(&old, &state).collect();
-        let has =
-            |own: &Received, (key, value): &(&String, &Value)| own.state.get(*key) == Some(value);
-        let is_old_copy = |own: &&Received| {
-            own.retained_since.zip(before).is_some_and(|(since, before)| since < before.since)
-                && !changed.is_empty()
-                && changed.iter().all(|change| has(own, change))
-        };
-        if let Some(copy) = start.received.iter().find(is_old_copy) {
+        if let Some(before) = before
+            && let Some(copy) = start.find_old_copy(&changed, before)
+        {
             return client.report(causes, Cause::OldCopy, || {
                 format!(
-                    "restored its state from {}, which was older than its own retained message on {topic}, and so \
-                     replaced the newer state",
+                    "restored its state from {}, which was older than its own retained message on \
+                     {topic}, and so replaced the newer state",
                     copy.topic
                 )
             });
         }
-        // After it has handled its state, one value may be the next one by chance. All defaults together are not.
-        let is_handled = |own: &Received| at > own.at + HANDLING_TIME && own.shares_keys(&state);
-        let may_be_next =
-            start.received.iter().any(is_handled) && (state.len() == 1 || state != defaults);
-        let reverted = || {
-            changed.iter().filter(|change| {
-                !may_be_next
-                    && defaults.get(change.0) == Some(change.1)
-                    && !start.received.iter().any(|own| has(own, change))
-            })
-        };
-        let suspect = Suspect {
-            is_blind: start.is_new_process && !start.has_retained,
-            is_change: !changed.is_empty(),
-            is_reverted: reverted().next().is_some(),
-            is_switch_reverted: reverted()
-                .any(|(key, value)| *key != topic.as_str() && !value.is_number()),
-            state: state.clone(),
-        };
-        if start.received.iter().any(|own| suspect.is_proven_by(own)) {
+        let suspect = start.suspect(at, topic, &state, &defaults, &changed);
+        if start.received.iter().any(|received| suspect.is_proven_by(received)) {
             report_defaults(client, topic, causes);
         } else {
             start.published.insert(topic.clone(), Some(suspect));
         }
     }
 
-    /// `retained` is what the broker retains on this topic, if that is known.
+    /// Records a message to the client, which may prove an earlier suspicion. `retained` is what
+    /// the broker retains on this topic, if that is known.
     pub(super) fn receive(
         &mut self,
         client: &Client,
         at: Duration,
-        (topic, publish): (&Topic, &Publish),
+        topic: &Topic,
+        publish: &Publish,
         retained: Option<&RetainedMessage>,
         causes: &mut Causes,
     ) {
@@ -173,33 +178,86 @@ impl Restoring {
         if start.received.len() >= MAX_TOPICS || at > start.at + 2 * START_TIME {
             return;
         }
-        let Some(state) = state(topic, &publish.payload) else { return };
-        let retained = retained.filter(|own| publish.retain && own.payload == publish.payload);
+        let Some(state) = parse_state(topic, &publish.payload) else { return };
+        let retained =
+            retained.filter(|message| publish.retain && message.payload == publish.payload);
         let received = Received {
             at,
             topic: topic.clone(),
             state,
             is_retained: publish.retain,
-            retained_since: retained.map(|own| own.since),
+            retained_since: retained.map(|message| message.since),
             is_named: client.matching(topic).any(|(filter, _)| filter.as_str() == topic.as_str()),
         };
-        for (own, suspect) in &mut start.published {
+        for (published_topic, suspect) in &mut start.published {
             if suspect.take_if(|suspect| suspect.is_proven_by(&received)).is_some() {
-                report_defaults(client, own, causes);
+                report_defaults(client, published_topic, causes);
             }
         }
         start.received.push(received);
     }
 }
 
+impl Start {
+    /// A received message that has all the changed values, and was retained earlier than the state
+    /// `before` that they replace.
+    fn find_old_copy(&self, changed: &[Change<'_>], before: &RetainedMessage) -> Option<&Received> {
+        if changed.is_empty() {
+            return None;
+        }
+        self.received.iter().find(|received| {
+            received.retained_since.is_some_and(|since| since < before.since)
+                && changed.iter().all(|change| received.contains(change))
+        })
+    }
+
+    /// Collects the signs that the `state` which the client publishes consists of its defaults.
+    fn suspect(
+        &self,
+        at: Duration,
+        topic: &Topic,
+        state: &State,
+        defaults: &State,
+        changed: &[Change<'_>],
+    ) -> Suspect {
+        // Once the client has handled its state, its next value may equal the default by chance.
+        // Several values that all equal their defaults are no chance.
+        let is_handled =
+            |received: &Received| at > received.at + HANDLING_TIME && received.shares_keys(state);
+        let may_be_chance =
+            self.received.iter().any(is_handled) && (state.len() == 1 || state != defaults);
+        let is_reverted = |change: &Change<'_>| {
+            !may_be_chance
+                && defaults.get(change.key) == Some(change.value)
+                && !self.received.iter().any(|received| received.contains(change))
+        };
+        let is_switch =
+            |change: &Change<'_>| change.key != topic.as_str() && !change.value.is_number();
+        Suspect {
+            state: state.clone(),
+            is_blind: self.is_new_process && !self.has_retained,
+            is_change: !changed.is_empty(),
+            is_reverted: changed.iter().any(is_reverted),
+            is_switch_reverted: changed
+                .iter()
+                .any(|change| is_reverted(change) && is_switch(change)),
+        }
+    }
+}
+
 impl Received {
+    fn contains(&self, change: &Change<'_>) -> bool {
+        self.state.get(change.key) == Some(change.value)
+    }
+
     fn shares_keys(&self, state: &State) -> bool {
         self.state.keys().any(|key| state.contains_key(key))
     }
 }
 
 impl Suspect {
-    /// Whether this message shows that the client restores these values, and that it has replaced them.
+    /// Whether this message shows that the client restores these values, and that it has replaced
+    /// them.
     fn is_proven_by(&self, received: &Received) -> bool {
         let differs =
             received.is_retained && changes(&received.state, &self.state).next().is_some();
@@ -215,22 +273,24 @@ impl Suspect {
 fn report_defaults(client: &Client, topic: &Topic, causes: &mut Causes) {
     client.report(causes, Cause::Defaults, || {
         format!(
-            "published its defaults on {topic} before it had restored its state, and so replaced the retained state"
+            "published its defaults on {topic} before it had restored its state, and so replaced \
+             the retained state"
         )
     });
 }
 
 /// The values of `new` that differ from known ones in `old`.
-fn changes<'a>(old: &'a State, new: &'a State) -> impl Iterator<Item = (&'a String, &'a Value)> {
+fn changes<'a>(old: &'a State, new: &'a State) -> impl Iterator<Item = Change<'a>> {
     new.iter()
         .filter(|(key, value)| old.get(*key).is_some_and(|old| !old.is_null() && old != *value))
+        .map(|(key, value)| Change { key, value })
 }
 
-/// None for a payload that is no state. Times are left out, because they differ in each message.
-fn state(topic: &Topic, payload: &[u8]) -> Option<State> {
-    let text =
-        std::str::from_utf8(payload).ok().filter(|text| (1..MAX_PAYLOAD).contains(&text.len()))?;
-    if is_presence(text) {
+/// Reads the values in a payload. Returns `None` if it is no state. Times are left out, because
+/// they differ in each message.
+fn parse_state(topic: &Topic, payload: &[u8]) -> Option<State> {
+    let text = std::str::from_utf8(payload).ok()?;
+    if !(1..MAX_PAYLOAD).contains(&text.len()) || is_presence(text) {
         return None;
     }
     let is_time = |key: &str| {

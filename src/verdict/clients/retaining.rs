@@ -1,4 +1,11 @@
-//! The mistakes with the retained messages that a client receives: some never come, or a command comes again and again.
+//! Finds two problems with the retained messages that a user's client receives, and reports each as
+//! a [`Cause`]:
+//!
+//! - The client subscribes, but some of the messages that the broker should retain never come.
+//! - A command such as `reboot` is retained, so the client receives it again at each reconnection.
+//!
+//! [`RetainedTable`] follows what the brokers retain. Each client has a [`Retaining`], which
+//! compares that with what arrives.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,18 +25,19 @@ use crate::verdict::LOST_AFTER;
 use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
 use crate::verdict::tracker::SessionKey;
 
-/// So many retained messages are followed at one broker.
+/// At most this many retained messages are followed at one broker.
 const MAX_RETAINED: usize = 100_000;
 /// A longer payload is no state and no command, and is not kept; in bytes.
 pub(super) const MAX_PAYLOAD: usize = 4_096;
-/// So many commands are remembered for one client.
+/// At most this many commands are remembered for one client.
 const MAX_COMMANDS: usize = 100;
-/// Packets do not say what is a command. These words say it, as a level of a topic or as a key in JSON.
+/// Packets do not say what is a command. These words say it, as a level of a topic or as a key in
+/// JSON.
 const COMMAND_LEVELS: [&str; 13] = [
     "set", "cmd", "cmnd", "command", "commands", "control", "ctrl", "action", "rpc", "toggle",
     "reboot", "restart", "reset",
 ];
-/// These words say it as a payload.
+/// These words mark a command when they are the payload.
 const COMMAND_PAYLOADS: [&str; 5] = ["toggle", "reboot", "restart", "reset", "shutdown"];
 
 /// The messages that a broker retains, by their topics.
@@ -39,7 +47,8 @@ pub(super) type Retained = BTreeMap<Topic, RetainedMessage>;
 pub(super) struct RetainedMessage {
     pub payload: Bytes,
     pub since: Duration,
-    /// Whether the broker has restarted without persistence since then, so that it has lost the message.
+    /// Whether the broker has restarted without persistence since then, so that it has lost the
+    /// message.
     is_lost: bool,
 }
 
@@ -58,21 +67,25 @@ impl RetainedTable {
 
     pub(super) fn insert(&mut self, since: Duration, message: &Accepted<'_>) {
         let Accepted { publisher: SessionKey { broker, .. }, topic, publish } = *message;
-        let (all, payload) = (self.0.entry(broker.clone()).or_default(), &publish.payload);
+        let retained = self.0.entry(broker.clone()).or_default();
+        let payload = &publish.payload;
         if payload.is_empty() || publish.properties.message_expiry_s().is_some() {
-            all.remove(topic);
-        } else if all.len() < MAX_RETAINED || all.contains_key(topic) {
+            retained.remove(topic);
+        } else if retained.len() < MAX_RETAINED || retained.contains_key(topic) {
             // The payload is a part of a larger buffer, which must not stay in memory.
             let payload = Bytes::copy_from_slice(&payload[..payload.len().min(MAX_PAYLOAD)]);
-            all.insert(topic.clone(), RetainedMessage { payload, since, is_lost: false });
+            retained.insert(topic.clone(), RetainedMessage { payload, since, is_lost: false });
         }
     }
 
     pub(super) fn remove(&mut self, broker: &Endpoint, topic: &Topic) {
-        self.0.get_mut(broker).and_then(|all| all.remove(topic));
+        if let Some(retained) = self.0.get_mut(broker) {
+            retained.remove(topic);
+        }
     }
 
-    /// What a broker with persistence keeps over a restart depends on when it has saved, and is not known.
+    /// Records a restart. A broker without persistence has lost its messages. What another one
+    /// keeps depends on when it has saved, so the table forgets it.
     pub(super) fn restart(&mut self, broker: &Endpoint, has_persistence: bool) {
         if has_persistence {
             self.0.remove(broker);
@@ -85,17 +98,25 @@ impl RetainedTable {
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Retaining {
-    /// The retained messages that its subscriptions on this connection ask for, and that have not come.
+    /// The retained messages that its subscriptions on this connection ask for, and that have not
+    /// come.
     awaited: BTreeSet<Topic>,
+    /// How many retained messages its subscriptions ask for, including those that have come.
     expected: usize,
-    /// Further ones that it asks for, which the broker has lost in a restart.
+    /// The retained messages that it asks for, but that the broker has lost in a restart.
     lost: BTreeSet<Topic>,
-    /// When it subscribed, or got the last of them.
+    /// When it last subscribed, or got an awaited message.
     last_progress: Duration,
-    /// The commands that it has received, each with the number of its connection.
-    commands: BTreeMap<Topic, (Bytes, Option<u64>)>,
+    /// The last command that it has received on each topic.
+    commands: BTreeMap<Topic, ReceivedCommand>,
     /// The retained messages that came on this connection. Mosquitto may send them before SUBACK.
     early: BTreeSet<Topic>,
+}
+
+#[derive(Debug, Clone)]
+struct ReceivedCommand {
+    payload: Bytes,
+    connection: Option<u64>,
 }
 
 impl Retaining {
@@ -109,7 +130,10 @@ impl Retaining {
 
     /// Nothing is expected any more.
     pub(super) fn end(&mut self) {
-        (self.awaited, self.lost, self.early, self.expected) = Default::default();
+        self.awaited.clear();
+        self.lost.clear();
+        self.early.clear();
+        self.expected = 0;
     }
 
     /// The message on this topic need not come.
@@ -118,6 +142,7 @@ impl Retaining {
         self.lost.remove(topic);
     }
 
+    /// Begins to await the retained messages that match the filters which a SUBACK has granted.
     pub(super) fn subscribed(
         &mut self,
         at: Duration,
@@ -128,10 +153,10 @@ impl Retaining {
             filter.group().is_none() && options.retain_handling == RetainHandling::Send
         };
         let filters: Vec<_> = granted.iter().filter(asks).map(|(filter, _)| filter).collect();
-        let all = retained.into_iter().flatten();
-        for (topic, message) in
-            all.filter(|(topic, _)| filters.iter().any(|filter| filter.matches(topic)))
-        {
+        for (topic, message) in retained.into_iter().flatten() {
+            if !filters.iter().any(|filter| filter.matches(topic)) {
+                continue;
+            }
             let has_come = self.early.contains(topic);
             if !message.is_lost {
                 self.expected += usize::from(has_come || self.awaited.insert(topic.clone()));
@@ -154,7 +179,8 @@ impl Retaining {
         &mut self,
         client: &Client,
         at: Duration,
-        (topic, publish): (&Topic, &Publish),
+        topic: &Topic,
+        publish: &Publish,
         causes: &mut Causes,
     ) {
         self.lost.remove(topic);
@@ -169,18 +195,27 @@ impl Retaining {
         if publish.dup || is_passing || !has_room || !is_command(client, topic, &publish.payload) {
             return;
         }
-        let new = (Bytes::copy_from_slice(&publish.payload), client.connection);
+        let new = ReceivedCommand {
+            payload: Bytes::copy_from_slice(&publish.payload),
+            connection: client.connection,
+        };
         let old = self.commands.insert(topic.clone(), new);
-        let is_again =
-            |(payload, connection)| payload == publish.payload && connection != client.connection;
-        if publish.retain && old.is_some_and(is_again) {
+        if publish.retain
+            && let Some(old) = old
+            && old.payload == publish.payload
+            && old.connection != client.connection
+        {
             client.report(causes, Cause::RetainedCommand, || {
                 let payload = payload_preview(&publish.payload);
-                format!("received the command `{payload}` on {topic} again when it reconnected, because it is retained")
+                format!(
+                    "received the command `{payload}` on {topic} again when it reconnected, \
+                     because it is retained"
+                )
             });
         }
     }
 
+    /// Reports the retained messages that have not come, although there was time for them.
     pub(super) fn add_absences(
         &self,
         client: &Client,
@@ -193,8 +228,12 @@ impl Retaining {
         }
         if let Some(first) = self.lost.first() {
             client.report(causes, Cause::NoPersistence, || {
-                let (count, broker) = (counted(self.lost.len(), "retained message"), &client.session.broker);
-                format!("did not get {count}, such as {first}, because `{broker}` has restarted without persistence")
+                let count = counted(self.lost.len(), "retained message");
+                let broker = &client.session.broker;
+                format!(
+                    "did not get {count}, such as {first}, because `{broker}` has restarted \
+                     without persistence"
+                )
             });
         }
         let Some(first) = self.awaited.first() else { return };
@@ -202,14 +241,15 @@ impl Retaining {
             let [missing, all] =
                 [self.awaited.len(), self.expected].map(|count| group_digits(count as u64));
             format!(
-                "did not get {missing} of the {all} retained messages that it subscribed to, such as {first}"
+                "did not get {missing} of the {all} retained messages that it subscribed to, such \
+                 as {first}"
             )
         };
         if is_at_rumqttd {
             return client.report(causes, Cause::Rumqttd(RumqttdLimit::Retained), || {
                 format!(
-                    "{}: rumqttd sends at most {} for a filter, {} with QoS 1 or 2, and none for a subscription that the \
-                     session already has",
+                    "{}: rumqttd sends at most {} for a filter, {} with QoS 1 or 2, and none for \
+                     a subscription that the session already has",
                     missing(),
                     rumqttd::MAX_RETAINED,
                     rumqttd::MAX_INFLIGHT
@@ -229,11 +269,11 @@ fn is_command(client: &Client, topic: &Topic, payload: &[u8]) -> bool {
     let is_one_of = |words: &[&str], text: &str| {
         words.iter().any(|word| word.eq_ignore_ascii_case(text.trim()))
     };
-    let text = std::str::from_utf8(payload).ok().filter(|text| text.len() <= MAX_PAYLOAD);
-    let Some(text) = text.filter(|_| client.matching(topic).any(|(own, _)| own.as_str() != "#"))
-    else {
+    let Ok(text) = std::str::from_utf8(payload) else { return false };
+    if text.len() > MAX_PAYLOAD || client.matching(topic).all(|(filter, _)| filter.as_str() == "#")
+    {
         return false;
-    };
+    }
     // A status may be among the topics of commands, as `pi/command/status` is.
     let is_will_topic =
         client.connect.will.as_ref().is_some_and(|will| will.message.topic == *topic);
@@ -242,12 +282,13 @@ fn is_command(client: &Client, topic: &Topic, payload: &[u8]) -> bool {
     }
     // A setpoint is meant to be applied again. 0 and 1 are usually off and on.
     let is_setpoint = || text.trim().parse::<f64>().is_ok() && !is_one_of(&["0", "1"], text);
-    let is_order = || match serde_json::from_str::<BTreeMap<String, Value>>(text) {
+    let has_command_payload = || match serde_json::from_str::<BTreeMap<String, Value>>(text) {
         Ok(values) => values.iter().any(|(key, value)| {
             is_one_of(&COMMAND_LEVELS, key)
                 && value.as_str().is_some_and(|value| is_one_of(&COMMAND_PAYLOADS, value))
         }),
         Err(_) => is_one_of(&COMMAND_PAYLOADS, text),
     };
-    is_order() || topic.levels().any(|level| is_one_of(&COMMAND_LEVELS, level)) && !is_setpoint()
+    has_command_payload()
+        || topic.levels().any(|level| is_one_of(&COMMAND_LEVELS, level)) && !is_setpoint()
 }

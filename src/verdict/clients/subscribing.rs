@@ -1,4 +1,11 @@
-//! The mistakes of a subscriber: it does not subscribe again, it misses messages while it is offline, or its filters overlap.
+//! Finds three mistakes of a user's client as a subscriber, and reports each as a [`Cause`]:
+//!
+//! - It reconnects with a new session, and does not subscribe again.
+//! - It misses messages while it is offline, because of a clean session or QoS 0.
+//! - Its filters overlap, so it receives a message twice.
+//!
+//! Each client has one [`Subscribing`], which is told of its packets and of all messages that its
+//! broker accepts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,39 +25,51 @@ use crate::verdict::tracker::SessionKey;
 const SUBSCRIBE_TIME: Duration = Duration::from_millis(500);
 /// The copies of one message come within this time.
 const COPY_TIME: Duration = Duration::from_millis(100);
-/// So many topics are followed for one client.
+/// At most this many topics are followed for one client.
 const MAX_TOPICS: usize = 100;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Subscribing {
-    forgotten: Option<Forgotten>,
+    forgotten: Option<ForgottenSubscriptions>,
     /// Whether it has published on its present or last connection.
     has_published: bool,
-    /// Whether all that it has received on its present or last connection was retained; none before the first message.
+    /// Whether all that it has received on its present or last connection was retained; none before
+    /// the first message.
     has_only_read_state: Option<bool>,
-    /// What was not queued while it was offline. A broker may still send it, as a retained message for example.
-    missed: BTreeMap<Topic, Missed>,
-    /// For the topics that several of its filters match: how many messages the broker has still to send.
+    /// What was not queued while it was offline. A broker may still send it, as a retained message
+    /// for example.
+    missed: BTreeMap<Topic, MissedMessages>,
+    /// For the topics that several of its filters match: how many messages the broker has still to
+    /// send.
     owed: BTreeMap<Topic, u64>,
-    /// The last message on such a topic, and when it came.
-    last: Option<(Topic, Bytes, Duration)>,
+    /// The last message that it has received on a topic which several of its filters match.
+    last: Option<Arrival>,
+}
+
+#[derive(Debug, Clone)]
+struct Arrival {
+    topic: Topic,
+    payload: Bytes,
+    at: Duration,
 }
 
 /// The subscriptions that have ended with an earlier session.
 #[derive(Debug, Clone)]
-struct Forgotten {
+struct ForgottenSubscriptions {
     filters: Vec<Filter>,
     /// Whether the client that had them has also published.
     has_published: bool,
     /// Whether its connection has ended without DISCONNECT.
     was_cut: bool,
-    /// Whether it has subscribed to something since. Then only a missed message shows that it wants these, too.
+    /// Whether it has subscribed to something since. Then only a missed message shows that it wants
+    /// these, too.
     is_partial: bool,
     missed: u64,
 }
 
+/// The messages on one topic that the broker did not queue while the client was offline.
 #[derive(Debug, Clone)]
-struct Missed {
+struct MissedMessages {
     count: u64,
     last_payload: Bytes,
     /// The publisher, if the subscription has a higher QoS than the message.
@@ -69,7 +88,7 @@ impl Subscribing {
             self.forgotten = None;
         } else if !old.subscriptions.is_empty() {
             let filters = old.subscriptions.keys().cloned().collect();
-            self.forgotten = Some(Forgotten {
+            self.forgotten = Some(ForgottenSubscriptions {
                 filters,
                 has_published,
                 was_cut: !old.has_left,
@@ -84,33 +103,41 @@ impl Subscribing {
             self.missed.retain(|_, missed| !missed.had_session);
             self.owed.clear();
         }
-        (self.last, self.has_only_read_state) = (None, None);
+        self.last = None;
+        self.has_only_read_state = None;
     }
 
     pub(super) fn end(&mut self) {
         self.missed.clear();
-        self.forgotten.iter_mut().for_each(|own| own.missed = 0);
+        if let Some(forgotten) = &mut self.forgotten {
+            forgotten.missed = 0;
+        }
     }
 
     pub(super) fn subscribe(&mut self, request: &Subscribe) {
-        self.forgotten.take_if(|own| !own.was_cut);
-        if let Some(own) = &mut self.forgotten {
-            own.filters.retain(|old| request.filters.iter().all(|(new, _)| new != old));
-            (own.is_partial, own.missed) = (true, 0);
+        let Some(forgotten) = &mut self.forgotten else { return };
+        forgotten.filters.retain(|old| request.filters.iter().all(|(new, _)| new != old));
+        forgotten.is_partial = true;
+        forgotten.missed = 0;
+        // A client that has left with DISCONNECT may want other topics now.
+        if !forgotten.was_cut || forgotten.filters.is_empty() {
+            self.forgotten = None;
         }
-        self.forgotten.take_if(|own| own.filters.is_empty());
     }
 
     pub(super) fn publish(&mut self) {
         self.has_published = true;
         // This is another program with the same id, such as `mosquitto_pub` after `mosquitto_sub`.
-        self.forgotten.take_if(|own| !own.has_published);
+        if self.forgotten.as_ref().is_some_and(|forgotten| !forgotten.has_published) {
+            self.forgotten = None;
+        }
     }
 
     /// Its broker has accepted a message.
     pub(super) fn message(&mut self, client: &Client, at: Duration, message: &Accepted<'_>) {
-        let Accepted { publisher, topic, publish } = *message;
-        // A built-in program sends its fence to itself. A subscriber to `#` that misses one has missed nothing.
+        let topic = message.topic;
+        // A built-in program sends a marker, its fence, to itself. A subscriber to `#` that misses
+        // one has missed nothing.
         if is_fence(topic.as_str()) {
             return;
         }
@@ -119,26 +146,39 @@ impl Subscribing {
             && at >= client.since + SUBSCRIBE_TIME
             && client.matching(topic).next().is_none()
         {
-            forgotten.missed += u64::from(forgotten.filters.iter().any(|own| own.matches(topic)));
+            forgotten.missed +=
+                u64::from(forgotten.filters.iter().any(|filter| filter.matches(topic)));
         }
         let Some(qos) = client.matching(topic).map(|(_, qos)| qos).max() else { return };
         if client.matching(topic).count() > 1 && self.owed.len() < MAX_TOPICS {
             *self.owed.entry(topic.clone()).or_default() += 1;
         }
+        if client.connection.is_none() {
+            self.note_if_missed(client, qos, message);
+        }
+    }
+
+    /// Notes a message that an offline client wants, if the broker does not queue it. `qos` is the
+    /// highest QoS of the matching subscriptions.
+    fn note_if_missed(&mut self, client: &Client, qos: QoS, message: &Accepted<'_>) {
+        let Accepted { publisher, topic, publish } = *message;
         let had_session = client.connect.keeps_session();
-        // A client with a clean session that says DISCONNECT may want no more messages. If it has a fixed id and asks for QoS 1,
-        // it probably does, except for a retained state, which it reads when it comes back.
+        // A client with a clean session that says DISCONNECT may want no more messages. If it has a
+        // fixed id and asks for QoS 1, it probably does, except for a retained state, which it
+        // reads when it comes back.
         let expects_all = !client.is_anonymous() && qos > QoS::AtMostOnce && !publish.retain;
-        let sleeps =
-            client.connection.is_none() && (had_session || !client.has_left || expects_all);
+        let is_wanted = had_session || !client.has_left || expects_all;
         let has_room = self.missed.len() < MAX_TOPICS || self.missed.contains_key(topic);
         let is_unqueued = !had_session || qos.min(publish.qos) == QoS::AtMostOnce;
-        if sleeps && is_unqueued && has_room {
+        if is_wanted && is_unqueued && has_room {
             let count = self.missed.get(topic).map_or(0, |missed| missed.count) + 1;
-            let publisher = (had_session && qos > QoS::AtMostOnce).then(|| publisher.clone());
+            let publisher =
+                if had_session && qos > QoS::AtMostOnce { Some(publisher.clone()) } else { None };
             let last_payload = publish.payload.clone();
-            self.missed
-                .insert(topic.clone(), Missed { count, last_payload, publisher, had_session });
+            self.missed.insert(
+                topic.clone(),
+                MissedMessages { count, last_payload, publisher, had_session },
+            );
         }
     }
 
@@ -146,41 +186,54 @@ impl Subscribing {
         &mut self,
         client: &Client,
         at: Duration,
-        (topic, publish): (&Topic, &Publish),
+        topic: &Topic,
+        publish: &Publish,
         causes: &mut Causes,
     ) {
         *self.has_only_read_state.get_or_insert(true) &= publish.retain;
         let is_in_time = publish.retain || at < client.since + SUBSCRIBE_TIME;
         if is_in_time
-            && self.missed.get(topic).is_some_and(|own| own.last_payload == publish.payload)
+            && self.missed.get(topic).is_some_and(|missed| missed.last_payload == publish.payload)
         {
             self.missed.remove(topic);
         }
         if publish.dup || client.matching(topic).count() < 2 {
             return;
         }
-        let last = self.last.replace((topic.clone(), publish.payload.clone(), at));
+        let arrival = Arrival { topic: topic.clone(), payload: publish.payload.clone(), at };
+        let last = self.last.replace(arrival);
         if !publish.retain
             && let Some(owed) = self.owed.get_mut(topic)
         {
             *owed -= 1;
             self.owed.retain(|_, owed| *owed > 0);
         } else if self.owed.len() < MAX_TOPICS
-            && last.is_some_and(|(old, payload, before)| {
-                (&old, &payload) == (topic, &publish.payload) && at < before + COPY_TIME
-            })
+            && let Some(last) = last
+            && last.topic == *topic
+            && last.payload == publish.payload
+            && at < last.at + COPY_TIME
         {
             client.report(causes, Cause::Overlap, || {
                 let filters = client.matching(topic).map(|(filter, _)| format!("`{filter}`"));
                 let filters = joined(filters, "and");
-                format!("received a message on {topic} twice, because its subscriptions {filters} overlap")
+                format!(
+                    "received a message on {topic} twice, because its subscriptions {filters} \
+                     overlap"
+                )
             });
         }
     }
 
+    /// Reports the subscriptions that the client has not renewed, and the messages that it has
+    /// missed.
     pub(super) fn add_absences(&self, client: &Client, now: Duration, causes: &mut Causes) {
         let connected_for = now.saturating_sub(client.since);
-        if let Some(Forgotten { filters, missed, is_partial, .. }) = &self.forgotten
+        self.report_forgotten(client, connected_for, causes);
+        self.report_missed(client, connected_for, causes);
+    }
+
+    fn report_forgotten(&self, client: &Client, connected_for: Duration, causes: &mut Causes) {
+        if let Some(ForgottenSubscriptions { filters, missed, is_partial, .. }) = &self.forgotten
             && (connected_for >= LOST_AFTER && !is_partial
                 || *missed > 0 && connected_for >= 2 * SUBSCRIBE_TIME)
         {
@@ -192,10 +245,14 @@ impl Subscribing {
                     missed => format!("it missed {}", counted(missed, "message")),
                 };
                 format!(
-                    "reconnected with {session} session and did not subscribe to {filters} again, so {effect}"
+                    "reconnected with {session} session and did not subscribe to {filters} again, \
+                     so {effect}"
                 )
             });
         }
+    }
+
+    fn report_missed(&self, client: &Client, connected_for: Duration, causes: &mut Causes) {
         // A client that is awake only for a moment has had its time when it leaves.
         if connected_for < SUBSCRIBE_TIME && !client.has_left {
             return;
@@ -208,12 +265,13 @@ impl Subscribing {
             return;
         }
         let mut by_publisher = BTreeMap::new();
-        // What it misses for lack of a subscription is reported above.
+        // What it misses for lack of a subscription is left to `report_forgotten`.
         for (topic, missed) in
             self.missed.iter().filter(|(topic, _)| client.matching(topic).next().is_some())
         {
-            by_publisher.entry((&missed.publisher, missed.had_session)).or_insert((topic, 0)).1 +=
-                missed.count;
+            let group = (&missed.publisher, missed.had_session);
+            let (_first_topic, count) = by_publisher.entry(group).or_insert((topic, 0));
+            *count += missed.count;
         }
         for ((publisher, had_session), (topic, count)) in by_publisher {
             let missed =

@@ -1,8 +1,11 @@
-//! Finds two clients with one client id. A connection that its own client has ended is not taken over, even if the next
-//! CONNECT of that client reaches the broker first. So a takeover stays open until the older connection has ended.
+//! Finds two clients with one client id, by their *takeovers*: a broker ends a connection when a
+//! new one has the same id.
 //!
-//! A second client notices that its connection was ended, and closes it. A device that has slept or was reset does not:
-//! it has forgotten the older connection.
+//! A connection that its own client has ended is not taken over, even if the next CONNECT of that
+//! client reaches the broker first. So a takeover stays open until the older connection has ended.
+//!
+//! A second client notices that its connection was ended, and closes it. A device that has slept or
+//! was reset does not: it has forgotten the older connection.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,6 +34,7 @@ impl Takeovers {
         self.replaced.insert(connection, takeover);
     }
 
+    /// Notes that the client itself is ending this connection.
     pub(super) fn note_end(&mut self, connection: u64) {
         self.ending.insert(connection);
     }
@@ -39,20 +43,26 @@ impl Takeovers {
         self.replaced.contains_key(&connection)
     }
 
-    /// A client that has lost its connection may leave its socket open.
+    /// Reports the takeovers whose older connection has not ended: its client may never close the
+    /// socket.
     pub(super) fn add_open(&self, causes: &mut Causes) {
-        for (_, takeover) in self.replaced.iter().filter(|(own, _)| !self.ending.contains(own)) {
+        for (_, takeover) in
+            self.replaced.iter().filter(|(number, _)| !self.ending.contains(number))
+        {
             takeover.report(false, causes);
         }
     }
 
-    /// `is_noticed` says that the client has closed the connection, too. Returns whether it has done that first.
+    /// Records the end of a connection, and reports its takeover, if any. `is_noticed` says that
+    /// the client has closed the connection, too. Returns whether the client has ended it first.
     pub(super) fn end(&mut self, connection: u64, is_noticed: bool, causes: &mut Causes) -> bool {
-        let is_own_end = self.ending.remove(&connection);
-        if let Some(takeover) = self.replaced.remove(&connection).filter(|_| !is_own_end) {
+        let is_by_client = self.ending.remove(&connection);
+        if let Some(takeover) = self.replaced.remove(&connection)
+            && !is_by_client
+        {
             takeover.report(is_noticed, causes);
         }
-        is_own_end
+        is_by_client
     }
 }
 
@@ -62,14 +72,16 @@ impl Takeover {
         if *may_be_one && !is_noticed {
             causes.add(Cause::LeftOpen, session, || {
                 format!(
-                    "`{client}` connected to `{broker}` while its last connection was still open. A device does that when it \
-                     sleeps or resets, and so does a second client with the same id"
+                    "`{client}` connected to `{broker}` while its last connection was still open. \
+                     A device does that when it sleeps or resets, and so does a second client with \
+                     the same id"
                 )
             });
         } else {
             causes.add(Cause::SameId, session, || {
                 format!(
-                    "two clients have the same id `{client}` at `{broker}`, and each ends the connection of the other: {clients}"
+                    "two clients have the same id `{client}` at `{broker}`, and each ends the \
+                     connection of the other: {clients}"
                 )
             });
         }

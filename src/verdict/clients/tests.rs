@@ -1,4 +1,6 @@
-//! Each mistake, and the correct clients that look most like it. The traces are made packet by packet.
+//! Tests that each usual mistake of an MQTT client is diagnosed, and that the correct clients which
+//! look most like it are not blamed. No broker runs here: each test writes the packets of both
+//! sides into a [`TestTrace`], and then expects one [`Cause`] or none.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +23,7 @@ impl TestTrace {
     }
 
     /// Publishes with QoS 1.
-    pub(super) fn send(
+    pub(super) fn publish_qos1(
         &mut self,
         from: ConnectionNumber,
         topic: &str,
@@ -33,22 +35,30 @@ impl TestTrace {
     }
 
     /// Delivers with QoS 1.
-    pub(super) fn pass(&mut self, to: ConnectionNumber, topic: &str, payload: &str, retain: bool) {
+    pub(super) fn deliver_qos1(
+        &mut self,
+        to: ConnectionNumber,
+        topic: &str,
+        payload: &str,
+        retain: bool,
+    ) {
         self.broker_sends(to, &qos1(topic, payload, retain));
         self.client_sends(to, &Packet::PubAck(id(1).into()));
     }
 
+    /// Ends a connection with DISCONNECT.
     pub(super) fn leave(&mut self, connection: ConnectionNumber) {
         self.client_sends(connection, &Packet::Disconnect(Notice::default()));
         self.disconnect(connection);
     }
 
-    /// Expects this mistake and no other, when the clients have had time for all that they still may do.
+    /// Expects this mistake and no other, when the clients have had time for all that they still
+    /// may do.
     #[track_caller]
     pub(super) fn expect(&mut self, mistake: Option<(Cause, &str)>) {
         self.wait(10);
         let found = self.ledger.diagnoses();
-        let causes: Vec<_> = found.iter().map(|own| own.cause).collect();
+        let causes: Vec<_> = found.iter().map(|diagnosis| diagnosis.cause).collect();
         assert_eq!(causes, Vec::from_iter(mistake.map(|(cause, _)| cause)), "{found:?}");
         if let Some((_, words)) = mistake {
             let text = found[0].to_string();
@@ -60,7 +70,8 @@ impl TestTrace {
 fn message(topic: &str, payload: &str, qos: QoS, retain: bool) -> Packet {
     let topic = Topic::parse(topic).expect("a topic");
     let message = Message::new(topic, payload.to_owned(), qos, retain);
-    Packet::Publish(Publish::of(&message, (qos > QoS::AtMostOnce).then(|| id(1))))
+    let packet_id = if qos > QoS::AtMostOnce { Some(id(1)) } else { None };
+    Packet::Publish(Publish::of(&message, packet_id))
 }
 
 fn qos1(topic: &str, payload: &str, retain: bool) -> Packet {
@@ -92,7 +103,7 @@ fn a_resumed_session_and_a_publisher_with_the_same_id_need_no_subscription() {
     let subscriber = trace.clean_subscriber("tool", "other");
     trace.leave(subscriber);
     let publisher = trace.clean_client("tool");
-    trace.send(publisher, "a", "1", false);
+    trace.publish_qos1(publisher, "a", "1", false);
     trace.expect(None);
 }
 
@@ -125,7 +136,7 @@ fn a_client_that_sleeps_misses_qos_0() {
         }
         let sleeper = trace.client("sleeper", true);
         if mistake.is_none() {
-            trace.pass(sleeper, "t", "on", false);
+            trace.deliver_qos1(sleeper, "t", "on", false);
         }
         trace.expect(mistake);
     }
@@ -184,7 +195,8 @@ fn a_client_is_not_blamed_while_its_cable_has_another_fault() {
 fn two_clients_with_one_id_are_named_with_their_addresses() {
     for (connections, leaves, is_mistake) in [(2, false, false), (5, false, true), (5, true, false)]
     {
-        let (mut trace, mut old) = (TestTrace::outside(), None);
+        let mut trace = TestTrace::outside();
+        let mut old = None;
         for number in 1..=connections {
             let address = format!("127.0.0.{}:4000", 1 + number % 2).parse().expect("an address");
             trace.add_event(Fact::Address { connection: number, address }.into());
@@ -205,8 +217,8 @@ fn overlapping_subscriptions_are_a_mistake_only_if_a_message_comes_twice() {
     for (published, delivered) in [(1, 1), (2, 2), (1, 2)] {
         let (mut trace, subscriber, publisher) = TestTrace::outside().with_clients();
         trace.subscribe(subscriber, "#");
-        (0..published).for_each(|_| trace.send(publisher, "t", "on", false));
-        (0..delivered).for_each(|_| trace.pass(subscriber, "t", "on", false));
+        (0..published).for_each(|_| trace.publish_qos1(publisher, "t", "on", false));
+        (0..delivered).for_each(|_| trace.deliver_qos1(subscriber, "t", "on", false));
         trace.expect((delivered > published).then_some((Cause::Overlap, "`#` and `t` overlap")));
     }
 }
@@ -227,10 +239,10 @@ fn a_retained_command_comes_again_but_a_retained_state_should() {
     ] {
         let mut trace = TestTrace::outside();
         let publisher = trace.client("pub", false);
-        trace.send(publisher, topic, payload, true);
+        trace.publish_qos1(publisher, topic, payload, true);
         for _ in 0..2 {
             let device = trace.clean_subscriber("device", filter);
-            trace.pass(device, topic, payload, true);
+            trace.deliver_qos1(device, topic, payload, true);
             trace.disconnect(device);
         }
         trace.expect(is_command.then_some((Cause::RetainedCommand, "again when it reconnected")));
@@ -251,7 +263,7 @@ fn the_will_of_a_client_is_no_command_for_it() {
             let device = trace.open("front", None, Endpoint::Outside("broker".to_owned()), connect);
             trace.accept(device, false);
             trace.subscribe(device, topic);
-            trace.pass(device, topic, payload, true);
+            trace.deliver_qos1(device, topic, payload, true);
             trace.disconnect(device);
         }
         trace.expect(None);
@@ -291,10 +303,11 @@ fn retained_messages_that_never_come_are_counted() {
     {
         let mut trace = TestTrace::outside();
         let publisher = trace.client("pub", false);
-        (0..6).for_each(|number| trace.send(publisher, &format!("s/{number}"), "1", true));
-        trace.send(publisher, "s/5", "", true);
+        (0..6).for_each(|number| trace.publish_qos1(publisher, &format!("s/{number}"), "1", true));
+        trace.publish_qos1(publisher, "s/5", "", true);
         let subscriber = trace.subscriber("sub", "s/+");
-        (0..delivered).for_each(|number| trace.pass(subscriber, &format!("s/{number}"), "1", true));
+        (0..delivered)
+            .for_each(|number| trace.deliver_qos1(subscriber, &format!("s/{number}"), "1", true));
         let words = format!(
             "{} of the 5 retained messages that it subscribed to, such as s/{delivered}",
             5 - delivered
@@ -334,13 +347,13 @@ fn defaults_must_not_replace_the_retained_state() {
     for (restart, is_mistake) in cases {
         let mut trace = TestTrace::outside();
         let card = trace.clean_client("card");
-        trace.send(card, "state", DEFAULT, true);
+        trace.publish_qos1(card, "state", DEFAULT, true);
         trace.wait(5);
-        trace.send(card, "state", CHANGED, true);
+        trace.publish_qos1(card, "state", CHANGED, true);
         trace.disconnect(card);
         let card = trace.clean_subscriber("card", "state");
         for (publishes, payload) in restart {
-            let step = if *publishes { TestTrace::send } else { TestTrace::pass };
+            let step = if *publishes { TestTrace::publish_qos1 } else { TestTrace::deliver_qos1 };
             step(&mut trace, card, "state", payload, true);
         }
         trace.expect(is_mistake.then_some((Cause::Defaults, "published its defaults on state")));
@@ -357,14 +370,17 @@ fn new_values_at_a_start_are_not_defaults() {
         ("room/air", "VALUE", 1),
     ];
     for (filter, payload, wait) in cases {
-        let (mut trace, mut last) = (TestTrace::outside(), None);
+        let mut trace = TestTrace::outside();
+        let mut last = None;
         for value in ["20", "21", "20"].map(|value| payload.replace("VALUE", value)) {
             let sensor = trace.clean_subscriber("sensor", filter);
-            if let Some(last) = last.replace(value.clone()).filter(|_| filter != "other") {
-                trace.pass(sensor, "room/air", &last, true);
+            if let Some(last) = last.replace(value.clone())
+                && filter != "other"
+            {
+                trace.deliver_qos1(sensor, "room/air", &last, true);
             }
             trace.wait(wait);
-            trace.send(sensor, "room/air", &value, true);
+            trace.publish_qos1(sensor, "room/air", &value, true);
             trace.leave(sensor);
         }
         trace.expect(None);
@@ -375,18 +391,19 @@ fn new_values_at_a_start_are_not_defaults() {
 fn an_older_copy_must_not_replace_the_retained_state() {
     for is_copy_older in [true, false] {
         let mut trace = TestTrace::outside();
-        let (card, relay) = (trace.clean_client("card"), trace.clean_client("relay"));
+        let card = trace.clean_client("card");
+        let relay = trace.clean_client("relay");
         let mut messages = [(relay, "all", r#"{"a": 1, "b": 5}"#), (card, "own", r#"{"a": 2}"#)];
         if !is_copy_older {
             messages.reverse();
         }
         for (from, topic, payload) in messages {
-            trace.send(from, topic, payload, true);
+            trace.publish_qos1(from, topic, payload, true);
         }
         trace.disconnect(card);
         let card = trace.clean_subscriber("card", "all");
-        trace.pass(card, "all", r#"{"a": 1, "b": 5}"#, true);
-        trace.send(card, "own", r#"{"a": 1}"#, true);
+        trace.deliver_qos1(card, "all", r#"{"a": 1, "b": 5}"#, true);
+        trace.publish_qos1(card, "own", r#"{"a": 1}"#, true);
         trace.expect(is_copy_older.then_some((Cause::OldCopy, "from all, which was older")));
     }
 }
@@ -401,7 +418,7 @@ fn a_subscription_that_is_not_renewed_is_named_when_a_message_is_missed() {
         trace.disconnect(first);
         trace.clean_subscriber("lamp", "always");
         trace.wait(1);
-        trace.send(publisher, topic, "1", false);
+        trace.publish_qos1(publisher, topic, "1", false);
         trace.expect(
             (topic == "once").then_some((Cause::NoSubscribe, "to `once` again, so it missed 1")),
         );
@@ -430,7 +447,8 @@ fn the_clients_that_left_first_make_room() {
         let client = trace.clean_client(&format!("c{number}"));
         trace.leave(client);
     }
-    let ids: Vec<_> = trace.ledger.clients.iter().map(|own| own.session.client.as_str()).collect();
+    let ids: Vec<_> =
+        trace.ledger.clients.iter().map(|client| client.session.client.as_str()).collect();
     assert_eq!((ids.len(), &ids[..2]), (super::MAX_CLIENTS, &["stays", "c11"][..]));
 }
 
@@ -445,11 +463,11 @@ fn the_mistake_of_a_program_is_outdated_when_a_new_process_does_not_make_it() {
         let dialer = Some(Endpoint::Program(program.clone()));
         let card = trace.connect(program.as_str(), dialer, board("board1"), "card", false);
         trace.subscribe(card, "state");
-        trace.send(card, "state", first_payload, true);
-        trace.pass(card, "state", first_payload, true);
-        trace.send(card, "state", "changed", true);
+        trace.publish_qos1(card, "state", first_payload, true);
+        trace.deliver_qos1(card, "state", first_payload, true);
+        trace.publish_qos1(card, "state", "changed", true);
         trace.disconnect(card);
-        outdated.push(trace.ledger.diagnoses().first().map(|own| own.is_outdated));
+        outdated.push(trace.ledger.diagnoses().first().map(|diagnosis| diagnosis.is_outdated));
     }
     assert_eq!(outdated, [None, Some(false), Some(true), Some(false)]);
 }

@@ -1,5 +1,8 @@
-//! Finds a client id that an unseen client of a remote broker has, too. MQTT 3.1.1 gives no reason for a takeover, so the
-//! only sign is that the broker accepts the lab's client and soon closes its connection, again and again.
+//! Finds a *twin*: a client that the lab cannot see, and that uses the same client id as one of the
+//! lab's clients. That can happen at a remote broker, which runs outside the lab.
+//!
+//! MQTT 3.1.1 gives no reason for a takeover, so the only sign is that the broker accepts the lab's
+//! client and soon closes its connection, again and again.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +18,8 @@ pub(crate) const TWIN_RETURNS_WITHIN: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct UnseenTwins {
-    /// When a remote broker has accepted each connection that neither its client nor the user has ended.
+    /// When a remote broker has accepted each connection that neither its client nor the user has
+    /// ended.
     accepted: BTreeMap<u64, Duration>,
 }
 
@@ -57,8 +61,8 @@ fn report(connection: &Connection, causes: &mut Causes) {
     let session = SessionKey { broker: broker.clone(), client: client.clone() };
     causes.add(Cause::SameId, &session, || {
         format!(
-            "`{broker}` closed the connection of `{client}` soon after accepting it, as a broker does when that \
-             client id is in use elsewhere"
+            "`{broker}` closed the connection of `{client}` soon after accepting it, as a broker \
+             does when that client id is in use elsewhere"
         )
     });
 }

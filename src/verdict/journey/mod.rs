@@ -1,12 +1,15 @@
-//! What has become of one message, from its publisher to all its receivers. Every view of a message shows this type.
+//! A *journey* is what has become of one message, from its publisher to all its receivers. It has a
+//! [`Visit`] for each broker that the message has reached, and a [`Hop`] for each way to a
+//! receiver, with a state such as delivered, queued or lost. Every view of a message shows this
+//! type.
 //!
 //! ```text
 //! publisher --hop--> visit at a broker --hop--> a client
 //!                                      --hop--> a bridge, and a visit at the next broker --hop--> …
 //! ```
 //!
-//! The ledger makes journeys ([`Journeys`]), the world adds what no packet shows (`world::reading::follower`), and only [`text`]
-//! puts them into words.
+//! The ledger makes journeys ([`Journeys`]), the world adds what no packet shows
+//! (`world::reading::follower`), and only [`text`] puts them into words.
 
 pub(crate) mod text;
 
@@ -31,10 +34,10 @@ pub(crate) struct Journey {
     pub key: JourneyKey,
     pub origin: Origin,
     pub began: Duration,
-    /// As it was published.
+    /// The topic as it was published. A bridge may rename it.
     pub topic: Topic,
     pub payload: Bytes,
-    /// A visit comes after the one from which its hop began.
+    /// The visits, each after the one from which the message came to it.
     pub visits: Vec<Visit>,
     pub hops: Vec<Hop>,
     /// False if the ledger has forgotten a part of it.
@@ -85,17 +88,19 @@ pub(crate) struct Hop {
     /// The index of the visit at which it begins; none if it begins at the publisher.
     pub visit: Option<usize>,
     pub to: Receiver,
-    /// As it is sent.
+    /// The topic with which the message is sent.
     pub topic: Topic,
     pub qos: QoS,
     /// The rule of a bridge that takes it out.
     pub rule: Option<String>,
     pub state: HopState,
-    /// The state in which it began, if it could not be sent at once. `InFlight` says that it waited behind other messages.
+    /// The state in which it began, if it could not be sent at once. `InFlight` says that it waited
+    /// behind other messages.
     pub delay: Option<HopState>,
     /// Whether it is sent because the broker retains it.
     pub is_retained: bool,
-    /// Whether no broker has said which message these packets have, so that their content has decided.
+    /// Whether no broker has said which message these packets have, so that their content has
+    /// decided.
     pub is_inferred: bool,
     /// Its packets, and the broker's report if that has dropped it.
     pub entries: Vec<Arc<Entry>>,
@@ -109,7 +114,8 @@ pub(crate) struct Hop {
 pub(crate) enum InMosquitto {
     /// The bridge keeps the subscription of a rule that was removed.
     OldSubscription,
-    /// The bridge subscribes for an `in` rule, and gets the retained message, before a later `out` rule cancels that.
+    /// The bridge subscribes for an `in` rule, and gets the retained message, before a later `out`
+    /// rule cancels that.
     CancelledRule,
     /// The bridge exchanges all retained messages on its next connection.
     RetainedAgain,
@@ -122,7 +128,7 @@ pub(crate) enum Receiver {
         broker: Endpoint,
         cable: CableName,
     },
-    /// `session` is that of the bridge at the sending broker.
+    /// The broker `to`, behind a bridge. `session` is that of the bridge at the sending broker.
     Bridge {
         cable: CableName,
         to: Endpoint,
@@ -141,7 +147,8 @@ pub(crate) enum HopState {
     InFlight,
     /// In a persistent session without a connection.
     Queued,
-    /// It is a retained copy or a will message with QoS 1 or 2, and its connection ended before it arrived.
+    /// It is a retained copy or a will message with QoS 1 or 2, and its connection ended before it
+    /// arrived.
     Interrupted,
     /// The broker has not accepted the message yet, or has ended before it acknowledged it.
     Unacknowledged,
@@ -153,7 +160,7 @@ pub(crate) enum HopState {
     Stalled(CableName),
     /// The cable is cut, and the broker has not noticed that.
     Silenced,
-    /// `local` is the broker whose config file has the bridge.
+    /// No rule of the bridge matches. `local` is the broker whose config file has the bridge.
     NoRule {
         direction: Direction,
         local: Endpoint,
@@ -173,8 +180,9 @@ pub(crate) enum HopState {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Refusal {
-    /// As a native broker has reported it.
+    /// The reason that Twinboard's own broker has reported.
     Reported(DropReason),
+    /// The reason code with which the broker has refused it.
     Code(Reason),
     /// A peer has sent a retained message that is not newer than the one there.
     Outdated,
@@ -184,7 +192,7 @@ pub(crate) enum Refusal {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Loss {
-    /// With QoS 0 or a clean session, nobody sends it again.
+    /// The packet was lost on its way. With QoS 0 or a clean session, nobody sends it again.
     OnCable,
     /// The receiver was offline, and had no session.
     NoSession {
@@ -222,8 +230,8 @@ impl Journey {
 
     /// The hop by which a program has first received it.
     pub(crate) fn delivery_to(&self, program: &NodeName) -> Option<&Hop> {
-        let to_it = self.hops.iter().filter(|hop| hop.to.program() == Some(program));
-        to_it.filter(|hop| hop.state == HopState::Delivered).min_by_key(|hop| hop.arrived_at())
+        let hops = self.hops.iter().filter(|hop| hop.to.program() == Some(program));
+        hops.filter(|hop| hop.state == HopState::Delivered).min_by_key(|hop| hop.arrived_at())
     }
 
     /// The hops from the publisher up to this one.
@@ -234,7 +242,7 @@ impl Journey {
         way
     }
 
-    /// The PUBLISH packets that have arrived on that way.
+    /// The PUBLISH packets that have arrived on the way from the publisher up to `last`.
     pub(crate) fn packets_to(&self, last: &Hop) -> Vec<PacketEvent> {
         self.way_to(last).into_iter().filter_map(|hop| Some(hop.arrival()?.1.clone())).collect()
     }
@@ -243,15 +251,14 @@ impl Journey {
     pub(crate) fn stops(&self) -> impl Iterator<Item = &Hop> {
         self.hops.iter().filter(|hop| {
             !self.hops.iter().any(|other| {
-                other.state == HopState::Delivered
-                    && (other.visit, &other.to) == (hop.visit, &hop.to)
+                other.state == HopState::Delivered && other.visit == hop.visit && other.to == hop.to
             })
         })
     }
 
     /// The topic that the message had before a bridge brought it to this visit under another one.
     pub(crate) fn renamed_from(&self, visit: &Visit) -> Option<&Topic> {
-        (visit.topic != self.topic).then_some(&self.topic)
+        if visit.topic == self.topic { None } else { Some(&self.topic) }
     }
 }
 

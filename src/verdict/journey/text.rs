@@ -1,4 +1,9 @@
-//! The words for a journey. The callouts, the lessons, *Packets*, the console and `trace --paths` all take them from here.
+//! Puts a *journey*, the story of one message, into words. The callouts, the lessons, the *Packets*
+//! view, the console and `trace --paths` all take their texts from here, so that they agree.
+//!
+//! A journey has a *visit* at each broker, and a *hop* to each receiver. [`words`] explains the
+//! state of one hop, such as "queued at the broker" with the reason. [`label`] is the short form
+//! for lists, and [`summary`] tells the whole journey.
 
 use std::time::Duration;
 
@@ -9,9 +14,9 @@ use crate::system::{NodeName, System};
 use crate::text::{capitalized, joined, listed};
 use crate::trace::{Endpoint, names};
 
-/// So many receivers are named in one sentence.
+/// At most this many receivers are named in one sentence.
 const MAX_NAMES: usize = 5;
-/// So many brokers have a line in a summary. A message in a loop would have no end.
+/// At most this many brokers have a line in a summary. A message in a loop would have no end.
 const MAX_VISITS: usize = 8;
 
 pub(crate) const FORGOTTEN: &str = "Its packets are too old: the Lab has discarded them.";
@@ -39,16 +44,17 @@ pub(crate) fn words(journey: &Journey, hop: &Hop, state: &HopState, system: &Sys
     words_for(journey, hop, state, &receiver(&hop.to, system), system)
 }
 
-/// The same for the receivers `to`, which all have that state.
+/// Like [`words`], but `to` may name several receivers that all have this state.
 fn words_for(journey: &Journey, hop: &Hop, state: &HopState, to: &str, system: &System) -> Words {
     let mut words = words_of_state(journey, hop, state, to, system);
     words.why += match hop.in_mosquitto {
         Some(InMosquitto::OldSubscription) => {
-            " Mosquitto would still forward it, because it keeps the subscription of a removed rule."
+            " Mosquitto would still forward it, because it keeps the subscription of a removed \
+             rule."
         }
         Some(InMosquitto::CancelledRule) => {
-            " The later \"out\" rule cancels the \"in\" rule, but mosquitto would still bring the retained message each \
-             time its bridge connects."
+            " The later \"out\" rule cancels the \"in\" rule, but mosquitto would still bring the \
+             retained message each time its bridge connects."
         }
         Some(InMosquitto::RetainedAgain) => {
             " Only mosquitto brings the retained message again when its bridge reconnects."
@@ -87,7 +93,8 @@ fn words_of_state(
         ),
         HopState::Diverged => Words::new(
             format!("not delivered to {to} yet"),
-            "The broker's two machines have different states. It is lost if only the one that steps down has it.",
+            "The broker's two machines have different states. It is lost if only the one that \
+             steps down has it.",
         ),
         HopState::UnknownSubscriptions => Words::new(
             if hop.to == Receiver::Nobody {
@@ -99,9 +106,10 @@ fn words_of_state(
         ),
         HopState::Held(cable) => held(cable.as_str(), system),
         HopState::Stalled(cable) => {
-            let is_own =
+            let is_itself_dropped =
                 hop.publishes().next_back().is_some_and(|(_, last)| !last.outcome.arrived());
-            let what = if is_own { "dropped" } else { "waiting for a packet that was dropped" };
+            let what =
+                if is_itself_dropped { "dropped" } else { "waiting for a packet that was dropped" };
             let cable = names::cable(system, cable.as_str());
             Words::new(format!("{what} on the cable of {cable}"), ONLY_ON_A_NEW_CONNECTION)
         }
@@ -126,7 +134,8 @@ fn words_of_state(
             Some(before) => Words::new(
                 format!("renamed, and not delivered by {broker}"),
                 format!(
-                    "The prefix of a bridge's rule changed {before} to {topic}, and no client subscribes to that topic."
+                    "The prefix of a bridge's rule changed {before} to {topic}, and no client \
+                     subscribes to that topic."
                 ),
             ),
             None => Words::new(
@@ -184,11 +193,10 @@ fn conf_file<'a>(system: &'a System, broker: &Endpoint) -> &'a str {
         .unwrap_or("its config file")
 }
 
-/// A client that is no part of the system has its id in quotes.
+/// The name of a client for the user. A client that is no part of the system has its id in quotes.
 fn client(system: &System, id: &ClientId) -> String {
-    Some(names::client(system, id.as_str()))
-        .filter(|name| name != id.as_str())
-        .unwrap_or_else(|| format!("\"{id}\""))
+    let name = names::client(system, id.as_str());
+    if name == id.as_str() { format!("\"{id}\"") } else { name }
 }
 
 fn loss_words(hop: &Hop, visit: Option<&Visit>, loss: Loss, to: &str, system: &System) -> Words {
@@ -197,7 +205,7 @@ fn loss_words(hop: &Hop, visit: Option<&Visit>, loss: Loss, to: &str, system: &S
         Loss::OnCable => Words::new(
             format!(
                 "lost on the cable of {}",
-                hop.to.cable().map_or(to.to_owned(), |own| names::cable(system, own))
+                hop.to.cable().map_or(to.to_owned(), |cable| names::cable(system, cable))
             ),
             if hop.qos == QoS::AtMostOnce { NEVER_AGAIN } else { CLEAN_SESSION },
         ),
@@ -261,13 +269,14 @@ pub(crate) fn receiver(to: &Receiver, system: &System) -> String {
     }
 }
 
-/// "delivered to A and B". Each hop is one that has arrived.
+/// Names the receivers of a message: "delivered to A and B".
 pub(crate) fn delivered(receivers: &[String]) -> String {
     let names = if receivers.len() > 3 { listed(receivers, 2) } else { joined(receivers, "and") };
     format!("delivered to {names}")
 }
 
-/// How a message has come to its receiver after `took`. `way` are its hops.
+/// Explains why a message has needed the time `took` for the hops of `way`: it came as a retained
+/// message, was queued, or was sent again. Returns `None` if no hop shows a reason.
 pub(crate) fn delay(
     journey: &Journey,
     way: &[&Hop],
@@ -275,38 +284,38 @@ pub(crate) fn delay(
     system: &System,
 ) -> Option<String> {
     let seconds = took.as_secs_f64();
-    way.iter().find_map(|hop| {
+    for hop in way {
         let was_lost = hop.publishes().next().is_some_and(|(_, first)| !first.outcome.arrived());
         // A packet with QoS 0 is never resent, so a second one is the retained message.
-        let is_retained = hop.is_retained || was_lost && hop.qos == QoS::AtMostOnce;
-        Some(match &hop.delay {
-            _ if is_retained => {
-                let brought = format!(
-                    "The retained message has brought the state after {seconds:.0} s, on the next connection."
-                );
-                match way.iter().find(|other| other.delay == Some(HopState::Queued)) {
-                    Some(queued) => format!(
-                        "{brought} On its way, it was queued for {}.",
-                        receiver(&queued.to, system)
-                    ),
-                    None => brought,
-                }
+        if hop.is_retained || (was_lost && hop.qos == QoS::AtMostOnce) {
+            let mut text = format!(
+                "The retained message has brought the state after {seconds:.0} s, on the next \
+                 connection."
+            );
+            if let Some(queued) = way.iter().find(|other| other.delay == Some(HopState::Queued)) {
+                text +=
+                    &format!(" On its way, it was queued for {}.", receiver(&queued.to, system));
             }
-            Some(HopState::Queued) => {
-                let broker = names::broker(system, &journey.visit_of(hop)?.broker);
-                format!("It was queued at {broker} for {seconds:.0} s.")
-            }
-            _ if was_lost => format!("It was sent again, and arrived after {seconds:.0} s."),
-            _ => return None,
-        })
-    })
+            return Some(text);
+        }
+        if hop.delay == Some(HopState::Queued) {
+            let Some(visit) = journey.visit_of(hop) else { continue };
+            let broker = names::broker(system, &visit.broker);
+            return Some(format!("It was queued at {broker} for {seconds:.0} s."));
+        }
+        if was_lost {
+            return Some(format!("It was sent again, and arrived after {seconds:.0} s."));
+        }
+    }
+    None
 }
 
-/// "the broker retains it"; none if the message has no retain flag.
+/// What a broker does because of the retain flag, such as "retains it"; `None` without that flag.
 pub(crate) fn retains(journey: &Journey, visit: &Visit) -> Option<&'static str> {
-    let what =
-        if journey.payload.is_empty() { "deletes its retained message" } else { "retains it" };
-    visit.retain.then_some(what)
+    if !visit.retain {
+        return None;
+    }
+    Some(if journey.payload.is_empty() { "deletes its retained message" } else { "retains it" })
 }
 
 /// "the broker publishes the will message of Anna"; none if it is no will message.
@@ -321,22 +330,29 @@ pub(crate) fn will(journey: &Journey, system: &System) -> Option<Words> {
 
 /// The whole journey in a few sentences for each broker.
 pub(crate) fn summary(journey: &Journey, system: &System) -> Vec<String> {
-    let first =
+    let stopped_before_broker =
         journey.hops.iter().filter(|hop| hop.visit.is_none() && hop.state != HopState::Delivered);
-    let mut lines: Vec<_> =
-        first.map(|hop| sentences(&words(journey, hop, &hop.state, system))).collect();
+    let mut lines: Vec<_> = stopped_before_broker
+        .map(|hop| sentences(&words(journey, hop, &hop.state, system)))
+        .collect();
     for (index, visit) in journey.visits.iter().enumerate().take(MAX_VISITS) {
         let is_refused =
             journey.hops_from(index).any(|hop| matches!(hop.state, HopState::Refused(_)));
-        let came = (!is_refused).then(|| arrival(journey, visit, system));
-        let all = came.into_iter().chain(outcomes(journey, index, system));
-        lines.push(all.collect::<Vec<_>>().join(" "));
+        let mut line = Vec::new();
+        if !is_refused {
+            line.push(arrival(journey, visit, system));
+        }
+        line.extend(outcomes(journey, index, system));
+        lines.push(line.join(" "));
     }
-    lines.extend((!journey.is_complete).then(|| FORGOTTEN.to_owned()));
+    if !journey.is_complete {
+        lines.push(FORGOTTEN.to_owned());
+    }
     lines
 }
 
-/// "A bridge took it to Board 2's broker as b/x, which retains it."
+/// How the message came to a broker: "A bridge took it as b/x to Board 2's broker, which retains
+/// it."
 fn arrival(journey: &Journey, visit: &Visit, system: &System) -> String {
     let broker = names::broker(system, &visit.broker);
     let before = visit.hop.and_then(|hop| journey.visit_of(&journey.hops[hop]));
@@ -356,46 +372,54 @@ fn arrival(journey: &Journey, visit: &Visit, system: &System) -> String {
 /// The sentences about the receivers at one broker. Those with the same state share one.
 fn outcomes(journey: &Journey, visit: usize, system: &System) -> Vec<String> {
     let mut groups: Vec<(&Hop, Vec<String>)> = Vec::new();
-    let is_told = |hop: &&Hop| match (&hop.to, &hop.state) {
+    let is_worth_telling = |hop: &&Hop| match (&hop.to, &hop.state) {
         (Receiver::Bridge { .. }, HopState::Delivered) | (_, HopState::OtherTopics(_)) => false,
         // Where a message has crossed a bridge, nobody expects it to cross all others.
         (_, HopState::NoRule { .. }) => journey.visits.len() == 1,
         _ => true,
     };
-    for hop in journey.hops_from(visit).filter(is_told) {
+    for hop in journey.hops_from(visit).filter(is_worth_telling) {
         // The sentence about a queue or a session has its verb in the singular.
         let is_like = |other: &Hop| match (&other.state, &hop.state) {
             (HopState::NoRule { .. }, HopState::NoRule { .. }) => true,
-            (HopState::Delivered | HopState::InFlight | HopState::Unknown, own) => {
-                other.state == *own
+            (HopState::Delivered | HopState::InFlight | HopState::Unknown, state) => {
+                other.state == *state
             }
             _ => false,
         };
         let name = receiver(&hop.to, system);
         match groups.iter_mut().find(|(other, _)| is_like(other)) {
-            Some((_, all)) if all.contains(&name) => {}
-            Some((_, all)) => all.push(name),
+            Some((_, receivers)) if receivers.contains(&name) => {}
+            Some((_, receivers)) => receivers.push(name),
             None => groups.push((hop, vec![name])),
         }
     }
     groups.sort_by_key(|(hop, _)| hop.state != HopState::Delivered);
     let more = groups.len().saturating_sub(MAX_NAMES);
-    let told = groups.into_iter().take(MAX_NAMES).map(|(hop, all)| {
-        sentences(&words_for(journey, hop, &hop.state, &listed(all, MAX_NAMES), system))
-    });
-    told.chain((more > 0).then(|| format!("{more} more receivers are not listed."))).collect()
+    let mut texts: Vec<_> = groups
+        .into_iter()
+        .take(MAX_NAMES)
+        .map(|(hop, receivers)| {
+            sentences(&words_for(journey, hop, &hop.state, &listed(receivers, MAX_NAMES), system))
+        })
+        .collect();
+    if more > 0 {
+        texts.push(format!("{more} more receivers are not listed."));
+    }
+    texts
 }
 
 fn sentences(Words { what, why }: &Words) -> String {
     format!("{}. {why}", capitalized(what)).trim_end().to_owned()
 }
 
-/// "Card 1 monitor to Board 1, Board 1 to Board 2 after 3.1 ms": the hops that have arrived, in that order.
+/// "Card 1 monitor to Board 1, Board 1 to Board 2 after 3.1 ms": the hops that have arrived, in
+/// that order.
 pub(crate) fn route<'a>(hops: impl IntoIterator<Item = &'a Hop>, system: &System) -> String {
     let mut arrivals: Vec<_> = hops.into_iter().filter_map(Hop::arrival).collect();
     arrivals.sort_by_key(|(entry, _)| entry.number);
     let start = arrivals.first().map_or(Duration::ZERO, |(entry, _)| entry.at);
-    let told = arrivals.iter().map(|(entry, packet)| {
+    let steps = arrivals.iter().map(|(entry, packet)| {
         let after = entry.at.saturating_sub(start).as_secs_f64() * 1_000.0;
         let after = if entry.at > start { format!(" after {after:.1} ms") } else { String::new() };
         format!(
@@ -404,7 +428,7 @@ pub(crate) fn route<'a>(hops: impl IntoIterator<Item = &'a Hop>, system: &System
             names::endpoint(system, packet.receiver())
         )
     });
-    told.collect::<Vec<_>>().join(", ")
+    steps.collect::<Vec<_>>().join(", ")
 }
 
 /// The state in a few words, for a list that names the receiver already.

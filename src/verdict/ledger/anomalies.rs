@@ -1,5 +1,7 @@
-//! What the ledger found that does not belong to one delivery alone: duplicates, wrong order,
-//! forgotten sessions, loops. It does not decide which of them are breaches.
+//! The irregularities that the ledger collects while it reads a trace: duplicates, a wrong order,
+//! forgotten sessions, loops. Each list counts all its cases, and keeps only the first ones.
+//!
+//! These types only hold the findings. The verdict turns them into breaches (broken promises).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,10 +54,10 @@ impl<T> Default for CappedList<T> {
 
 impl<T> CappedList<T> {
     /// Counts an item, and keeps it if there is room.
-    pub fn push(&mut self, one: T) {
+    pub fn push(&mut self, item: T) {
         self.count += 1;
         if !self.is_full() {
-            self.kept.push(one);
+            self.kept.push(item);
         }
     }
 

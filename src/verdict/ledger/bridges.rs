@@ -1,4 +1,7 @@
-//! The bridges that the ledger knows, found by their sessions and brokers. It knows no messages.
+//! An index of the system's bridges, with which the ledger finds the bridge behind a session.
+//!
+//! Each bridge has two sessions: one at its *local* broker, whose config file defines it, and one
+//! at the *remote* broker, to which it connects as a client.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +24,8 @@ impl Bridges {
     pub(super) fn new(all: Vec<BridgeFacts>) -> Self {
         let mut bridges = Self::default();
         for (index, bridge) in all.iter().enumerate() {
-            let (broker, client) = (bridge.remote.clone(), bridge.remote_session.clone());
+            let broker = bridge.remote.clone();
+            let client = bridge.remote_session.clone();
             for session in [bridge.local_key(), SessionKey { broker, client }] {
                 bridges.by_session.entry(session).or_default().push(index);
             }

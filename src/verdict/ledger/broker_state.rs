@@ -1,4 +1,9 @@
-//! What the ledger knows of one broker.
+//! What the ledger knows of one broker: its sessions, and the contents that it has a reason to
+//! send.
+//!
+//! Packets identify a message only by its *content*, which is its topic and payload. So the ledger
+//! counts how often each content was published, and remembers the wills of clients. With these it
+//! tells a duplicate or an invented message from one that merely equals another.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +14,7 @@ use crate::broker::MessageId;
 use crate::mqtt::{ClientId, Topic};
 
 /// Above this number of wills, those of ended connections may be forgotten.
-const WILLS: usize = 1_000;
+const MAX_WILLS: usize = 1_000;
 
 /// The sessions, retained messages and wills of a broker.
 #[derive(Debug, Clone, Default)]
@@ -57,10 +62,11 @@ impl BrokerState {
 
     /// Whether a client has or had a will on this topic.
     pub(in crate::verdict) fn has_will_on(&self, topic: &Topic) -> bool {
-        self.wills.keys().any(|(willed, _)| willed == topic)
+        self.wills.keys().any(|(will_topic, _)| will_topic == topic)
     }
 
-    /// The broker does not forward so many messages with this content, or the ledger has forgotten them.
+    /// Subtracts from `publish_counts` the messages that the broker has refused, or that the ledger
+    /// forgets.
     pub(super) fn uncount(&mut self, content: &Content, messages: usize) {
         if let Some(count) = self.publish_counts.get_mut(content) {
             *count = count.saturating_sub(messages);
@@ -75,7 +81,7 @@ impl BrokerState {
         self.wills.entry(will).or_default().connections.insert(connection);
         // This visits all wills, so it must not happen each time.
         let before = self.wills.len();
-        if before > WILLS && before.is_power_of_two() {
+        if before > MAX_WILLS && before.is_power_of_two() {
             self.wills.retain(|_, will| !will.connections.is_empty());
         }
         self.wills.len() < before

@@ -1,4 +1,6 @@
-//! The brokers of the ledger: their sessions, who subscribes there, and who may do what. It knows no messages.
+//! The ledger's table of all brokers: the state and the sessions of each, an index of its
+//! subscribers, and its ACL. The rest of the ledger looks sessions up here, and adds subscriptions
+//! here so that the index stays complete. The messages themselves are in `message.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,10 +20,12 @@ pub(super) struct Brokers {
     /// Copies of the ledger share the index of a broker until a client subscribes there.
     subscribers: BTreeMap<Endpoint, Arc<Subscribers>>,
     access_lists: BTreeMap<Endpoint, Acl>,
-    /// The packet ids of QoS 2 messages that a broker has forwarded before the trace began, or before their senders lost
-    /// their state. The broker takes the next PUBLISH with such an id for a repeat, and ignores it.
+    /// The packet ids of QoS 2 messages that a broker has forwarded before the trace began, or
+    /// before their senders lost their state. The broker takes the next PUBLISH with such an id for
+    /// a repeat, and ignores it.
     used_ids: BTreeSet<(SessionKey, PacketId)>,
-    /// The new sessions of bridges that have sent nothing since their CONNECT. A broker may discard those.
+    /// The new sessions of bridges that have sent nothing since their CONNECT. A broker may discard
+    /// those.
     unused_sessions: BTreeSet<SessionKey>,
 }
 
@@ -114,7 +118,8 @@ impl Brokers {
         self.access_lists = lists.map(|(board, acl)| (Endpoint::Board(board), acl)).collect();
     }
 
-    /// Whether the ACL of its broker lets a client do this. A broker without a known ACL allows everything.
+    /// Whether the ACL of its broker lets a client do this. A broker without a known ACL allows
+    /// everything.
     pub(super) fn allows(&self, client: &SessionKey, action: Action, topic: &Topic) -> bool {
         let Some(acl) = self.access_lists.get(&client.broker) else { return true };
         let user = self.find_session(client).and_then(|session| session.user.as_deref());
@@ -130,7 +135,8 @@ impl Brokers {
         self.unused_sessions.remove(session)
     }
 
-    /// Notes that the broker takes the next QoS 2 message of this session with this packet id for a repeat.
+    /// Notes that the broker takes the next QoS 2 message of this session with this packet id for a
+    /// repeat.
     pub(super) fn add_used_id(&mut self, session: &SessionKey, id: PacketId) {
         self.used_ids.insert((session.clone(), id));
     }

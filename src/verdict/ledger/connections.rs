@@ -1,5 +1,12 @@
-//! What the transitions of a connection mean for the sessions at both ends: what they subscribe to, and when their deliveries
-//! end.
+//! Records the packets of a connection in the ledger. [`Ledger::record_packet`] is the entry point.
+//!
+//! This file handles what begins, changes and ends a session: CONNECT, CONNACK, subscriptions,
+//! DISCONNECT and the end of the connection. It passes PUBLISH packets and their acknowledgements
+//! on to `incoming`, `outgoing` and `handshakes`.
+//!
+//! The connection of a client has a session only at its broker. The connection of a bridge has one
+//! at each end. The *tracker* has seen each packet first, and its [`Transition`] says what the
+//! packet has meant for the connection.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,7 +44,7 @@ pub(super) struct ConnectionEnd {
 }
 
 impl Ledger {
-    /// Records a packet that ended at a cable.
+    /// Records a packet that a cable has passed on or lost.
     pub(super) fn record_packet(
         &mut self,
         entry: &Arc<Entry>,
@@ -139,8 +146,9 @@ impl Ledger {
             _ => {}
         }
         // A client that has just left does not miss what was on its way.
-        let has_left = self.unread.is_unread_publish(packet.entry)
-            && matches!(&packet.entry.event, Event::Packet(event) if event.received_at == packet.entry.at);
+        let entry = packet.entry;
+        let has_left = self.unread.is_unread_publish(entry)
+            && matches!(&entry.event, Event::Packet(event) if event.received_at == entry.at);
         if !packet.arrived && packet.publish.qos == QoS::AtMostOnce && !has_left {
             self.count_lost_on_the_way(packet.topic);
         }
@@ -173,11 +181,14 @@ impl Ledger {
 
     /// Updates all queues after a fault was set or cleared.
     pub(super) fn update_all_queues(&mut self) {
-        for number in self.tracker().connections().map(|own| own.ends.number).collect::<Vec<_>>() {
+        let numbers: Vec<_> =
+            self.tracker().connections().map(|connection| connection.ends.number).collect();
+        for number in numbers {
             self.update_queues(number);
         }
     }
 
+    /// Records a CONNECT: its will, a takeover of the client id, and a missing session expiry.
     fn connect(&mut self, key: &SessionKey, connection: &Connection, connect: &Connect) {
         // The broker may have lost messages with its power before it numbered them.
         if let Some(session) = self.brokers.find_session_mut(key) {
@@ -192,7 +203,7 @@ impl Ledger {
         if let Some(old) = old.map(|old| Arc::clone(&old.ends))
             && (old.cable != connection.cable || self.clients.follows(connection))
         {
-            self.clients.take_over(key, (&old, connection), is_same_connect, &mut self.causes);
+            self.clients.take_over(key, &old, connection, is_same_connect, &mut self.causes);
         }
         if !connect.clean_start && !connect.keeps_session() && !self.clients.has_started_clean(key)
         {
@@ -211,6 +222,8 @@ impl Ledger {
         }
     }
 
+    /// Records the first CONNACK of a connection. If that accepts the client, its session is
+    /// resumed or begins anew.
     fn connack(&mut self, key: &SessionKey, number: u64, answer: &ConnAck, entry: &Arc<Entry>) {
         if answer.reason.is_error() {
             if !self.brokers.reports(&key.broker) {
@@ -220,44 +233,41 @@ impl Ledger {
         }
         self.causes.connected(key);
         let Some(connection) = self.tracker().connection(number) else { return };
-        let (connect, dialer) = (Arc::clone(&connection.connect), connection.bridge.clone());
-        let (session_present, has_id) =
-            (connection.may_be_resumed(), connection.ends.client.is_some());
-        let requests = connection.requests.clone();
-        let lost = self.restarts.take_lost_session(key);
-        // The other machine may have the session. And one that the broker has lost is new, even if an unanswered CONNECT has begun it.
+        let connect = Arc::clone(&connection.connect);
+        let bridge_session = connection.bridge.clone();
+        let may_be_resumed = connection.may_be_resumed();
+        let has_id = connection.ends.client.is_some();
+        let early_requests = connection.requests.clone();
+        let lost_messages = self.restarts.take_lost_session(key);
+        // The broker's other machine may have the session. A session that the broker has lost is
+        // new, even if an unanswered CONNECT has begun it.
         let may_be_elsewhere = self.is_diverged(&key.broker) && !connect.clean_start;
-        let session_present = (session_present || may_be_elsewhere) && lost.is_none();
+        let session_present = (may_be_resumed || may_be_elsewhere) && lost_messages.is_none();
         let was_unused = self.brokers.take_unused_session(key);
-        let peer = peer::is_peer(&connect.properties);
-        if !session_present && (connect.bridge || peer) {
+        let is_peer = peer::is_peer(&connect.properties);
+        if !session_present && (connect.bridge || is_peer) {
             self.brokers.add_unused_session(key);
         }
-        // A peer without persistence comes back as a new one. That does no harm unless it has owed a message.
-        let is_new_peer = peer && lost == Some(0) && self.is_in_memory(&key.broker);
+        // A peer without persistence comes back as a new one. That does no harm unless it has owed
+        // a message.
+        let is_new_peer = is_peer && lost_messages == Some(0) && self.is_in_memory(&key.broker);
         let session = self.session(key);
-        let forgotten = !connect.clean_start
+        let is_missing = !connect.clean_start
             && !was_unused
             && !is_new_peer
             && !session_present
             && session.persistent
             && !session.has_expired(entry.at);
         let forgotten =
-            forgotten && !std::mem::take(&mut session.may_be_forgotten) && self.saw_all_packets();
+            is_missing && !std::mem::take(&mut session.may_be_forgotten) && self.saw_all_packets();
         if forgotten {
-            let owed =
-                lost.unwrap_or(self.session(key).pending.len() + self.session(key).outgoing.len());
+            let owed = lost_messages
+                .unwrap_or(self.session(key).pending.len() + self.session(key).outgoing.len());
             self.anomalies.forgotten_sessions.add(owed, key, entry);
         }
         if !session_present {
-            // A client may publish before CONNACK arrives.
-            let mut incoming = std::mem::take(&mut self.session(key).incoming);
-            incoming.retain(|_, publish| publish.connection == number);
-            let unnumbered = std::mem::take(&mut self.session(key).unnumbered);
-            self.end_session(key, forgotten);
-            self.session(key).incoming = incoming;
-            self.session(key).unnumbered = unnumbered;
-            for request in &requests {
+            self.begin_new_session(key, number, forgotten);
+            for request in &early_requests {
                 if let Packet::Subscribe(subscribe) = request {
                     self.subscribe(key, number, subscribe, entry.number);
                 }
@@ -267,7 +277,7 @@ impl Ledger {
         let expires_s = answer.properties.session_expiry_s();
         let expires_s = expires_s.or_else(|| connect.properties.session_expiry_s());
         let session = self.session(key);
-        session.peer = peer;
+        session.peer = is_peer;
         session.user.clone_from(&connect.username);
         // A client without a client id cannot resume its session.
         session.persistent = connect.keeps_session() && has_id;
@@ -277,21 +287,37 @@ impl Ledger {
         session.seen_from_start |= !session_present;
         session.expires_s = expires_s.filter(|seconds| *seconds < u32::MAX);
         session.away_since = None;
-        // A relay reads rumqttd's retained messages on a second connection, with a client id of its own.
-        let is_second = connect.clean_start
+        // The relay, which runs the bridges of a rumqttd, reads its retained messages on a second
+        // connection, with a client id of its own.
+        let is_retained_reader = connect.clean_start
             && self.is_rumqttd(&key.broker)
             && self.behind_bridge(key).is_none();
-        if let Some(dialer) = dialer.filter(|_| !is_second) {
-            let session = self.session(&dialer);
-            (session.peer, session.connection, session.away_since) = (peer, Some(number), None);
+        if let Some(bridge_session) = bridge_session
+            && !is_retained_reader
+        {
+            let session = self.session(&bridge_session);
+            session.peer = is_peer;
+            session.connection = Some(number);
+            session.away_since = None;
             session.queue.connect(answer.properties.receive_maximum(), entry.at);
             session.unnumbered.clear();
             if !session_present {
                 // The remote broker has forgotten the packet ids.
                 session.incoming.clear();
-                self.requeue_deliveries(&dialer);
+                self.requeue_deliveries(&bridge_session);
             }
         }
+    }
+
+    /// Replaces a session with a new one. What the client has published on this connection stays,
+    /// because a client may publish before CONNACK arrives.
+    fn begin_new_session(&mut self, key: &SessionKey, connection: u64, forgotten: bool) {
+        let mut incoming = std::mem::take(&mut self.session(key).incoming);
+        incoming.retain(|_, publish| publish.connection == connection);
+        let unnumbered = std::mem::take(&mut self.session(key).unnumbered);
+        self.end_session(key, forgotten);
+        self.session(key).incoming = incoming;
+        self.session(key).unnumbered = unnumbered;
     }
 
     /// Ends a session and its open deliveries. If the broker has `forgotten` it, these are lost.
@@ -313,20 +339,27 @@ impl Ledger {
         for delivery in ended.pending.iter().chain(ended.outgoing.values()) {
             self.messages.close(*delivery, end, &ended, self.now);
         }
-        // Nobody can send the PUBREL for these any more, and a watched broker need not deliver them before it.
-        for publish in
-            ended.incoming.values().filter(|_| !forgotten && key.broker.as_board().is_none())
-        {
-            let message = self.messages.get_mut(publish.message);
-            let unreleased = message.filter(|message| message.qos == QoS::ExactlyOnce);
-            for delivery in unreleased.into_iter().flat_map(|message| &mut message.deliveries) {
-                delivery.owed &= delivery.due.is_some();
+        if !forgotten && key.broker.as_board().is_none() {
+            self.excuse_unreleased_messages(&ended);
+        }
+    }
+
+    /// Nobody can send the PUBREL for the open QoS 2 messages of an ended session. A broker outside
+    /// the system need not deliver them without it, so they are no longer owed.
+    fn excuse_unreleased_messages(&mut self, ended: &Session) {
+        for publish in ended.incoming.values() {
+            if let Some(message) = self.messages.get_mut(publish.message)
+                && message.qos == QoS::ExactlyOnce
+            {
+                for delivery in &mut message.deliveries {
+                    delivery.owed &= delivery.due.is_some();
+                }
             }
         }
     }
 
     /// Records a native broker's event that a session has expired.
-    pub(super) fn session_ended(
+    pub(super) fn session_expired(
         &mut self,
         broker: &Endpoint,
         client: &ClientId,
@@ -344,10 +377,11 @@ impl Ledger {
     }
 
     /// A DISCONNECT removes the will, and may change the Session Expiry Interval.
-    fn disconnect(&mut self, key: &SessionKey, number: u64, notice: &Notice, at: u64) {
-        let will = self.tracker().connection(number).and_then(|own| will_of(&own.connect));
+    fn disconnect(&mut self, key: &SessionKey, number: u64, notice: &Notice, entry_number: u64) {
+        let will =
+            self.tracker().connection(number).and_then(|connection| will_of(&connection.connect));
         if notice.reason == Reason::Success {
-            self.end_will(key, will, number, Some(at));
+            self.end_will(key, will, number, Some(entry_number));
         }
         if let Some(seconds) = notice.properties.session_expiry_s() {
             let session = self.session(key);
@@ -363,12 +397,15 @@ impl Ledger {
         number: u64,
         disconnect: Option<u64>,
     ) {
-        if let Some((will, broker)) = will.zip(self.brokers.get_mut(&key.broker)) {
+        if let Some(will) = will
+            && let Some(broker) = self.brokers.get_mut(&key.broker)
+        {
             broker.end_will(&will, number, disconnect);
         }
     }
 
-    /// Follows whether a native broker has given up a connection that its cable still shows as open.
+    /// Follows whether a native broker has given up a connection that its cable still shows as
+    /// open.
     pub(super) fn follow_presence(&mut self, board: &HostName, event: &BrokerEvent) {
         let session = match event {
             BrokerEvent::Disconnected { client, .. } => Some(SessionKey {
@@ -379,7 +416,7 @@ impl Ledger {
                 .bridges
                 .all
                 .iter()
-                .find(|known| known.cable.as_str() == bridge)
+                .find(|facts| facts.cable.as_str() == bridge)
                 .map(BridgeFacts::local_key),
             _ => None,
         };
@@ -388,7 +425,8 @@ impl Ledger {
         }
     }
 
-    /// This machine has no connection for the session any more.
+    /// Marks a session as offline if its connection has an end at `board`, which has given that
+    /// connection up.
     pub(super) fn hang_up(&mut self, board: &HostName, key: &SessionKey) {
         let connection = self
             .find_session(key)
@@ -411,7 +449,8 @@ impl Ledger {
             if session.connection != Some(number) {
                 continue;
             }
-            (session.connection, session.away_since) = (None, session.away_since.or(Some(at)));
+            session.connection = None;
+            session.away_since = session.away_since.or(Some(at));
             session.expected.clear();
             session.queue.update(false, at);
             let has_ended = !session.persistent && session.rules.is_none();
@@ -432,7 +471,8 @@ impl Ledger {
 
     /// The filters of a SUBSCRIBE on this connection, with the options that they have there.
     fn filters_of(&self, number: u64, subscribe: &Subscribe) -> Vec<(Filter, SubscribeOptions)> {
-        let bridge = self.tracker().connection(number).is_some_and(|own| own.connect.bridge);
+        let bridge =
+            self.tracker().connection(number).is_some_and(|connection| connection.connect.bridge);
         // The bridge bit of CONNECT implies these options. [mosquitto.conf manual, `try_private`]
         let options = |options: SubscribeOptions| SubscribeOptions {
             no_local: options.no_local || bridge,
@@ -443,7 +483,13 @@ impl Ledger {
         filters.map(|(filter, requested)| (filter.clone(), options(*requested))).collect()
     }
 
-    fn subscribe(&mut self, key: &SessionKey, number: u64, subscribe: &Subscribe, at: u64) {
+    fn subscribe(
+        &mut self,
+        key: &SessionKey,
+        number: u64,
+        subscribe: &Subscribe,
+        entry_number: u64,
+    ) {
         // The broker reads nothing on a connection that it has given up.
         if self
             .find_session(key)
@@ -453,13 +499,14 @@ impl Ledger {
         }
         for (filter, options) in self.filters_of(number, subscribe) {
             let session = self.session(key);
-            session.add_subscription(&filter, options, at);
+            session.add_subscription(&filter, options, entry_number);
             // Before SUBACK, the broker may deliver messages but need not.
-            let known = session.subscriptions.get(&filter).copied();
-            // A new subscription counts as unread only where that is certain: the broker reports each SUBSCRIBE that it
-            // reads, and the ledger has missed no earlier one. It must also have come after CONNACK. `connack` replays
-            // the earlier ones before it sets the connection, and the broker may have read those already.
-            if known.is_none()
+            let existing = session.subscriptions.get(&filter).copied();
+            // A new subscription counts as unread only where that is certain: the broker reports
+            // each SUBSCRIBE that it reads, and the ledger has missed no earlier one. It must also
+            // have come after CONNACK. `connack` replays the earlier ones before it sets the
+            // connection, and the broker may have read those already.
+            if existing.is_none()
                 && session.connection == Some(number)
                 && self.restarts.knows_all_subscriptions(&key.broker)
                 && self.brokers.reports(&key.broker)
@@ -470,7 +517,7 @@ impl Ledger {
             self.brokers.set_subscription(
                 key,
                 &filter,
-                known.unwrap_or(Subscription { options, since: None }),
+                existing.unwrap_or(Subscription { options, since: None }),
             );
         }
     }
@@ -481,7 +528,7 @@ impl Ledger {
         number: u64,
         request: &Subscribe,
         answers: &FilterAck,
-        at: u64,
+        entry_number: u64,
     ) {
         self.unread.clear_subscriptions(key);
         let filters = self.filters_of(number, request);
@@ -498,7 +545,7 @@ impl Ledger {
                     let since = subscriptions
                         .get(&filter)
                         .and_then(|subscription| subscription.since)
-                        .or(Some(at));
+                        .or(Some(entry_number));
                     session.grant(&filter, qos);
                     self.brokers.set_subscription(key, &filter, Subscription { options, since });
                 }
@@ -507,10 +554,9 @@ impl Ledger {
                     && subscriptions.get(&filter).is_some_and(|old| old.since.is_some()) => {}
                 // MQTT does not say whether the earlier subscription stays.
                 None => {
-                    if subscriptions
-                        .get_mut(&filter)
-                        .is_some_and(|refused| refused.since.take().is_none())
-                    {
+                    let Some(refused) = subscriptions.get_mut(&filter) else { continue };
+                    let was_granted = refused.since.take().is_some();
+                    if !was_granted {
                         subscriptions.remove(&filter);
                         self.withdraw_deliveries(key, |_| true);
                     }
@@ -519,8 +565,8 @@ impl Ledger {
         }
     }
 
-    /// A native broker has read an UNSUBSCRIBE. Its UNSUBACK may still wait for a commit, while the broker already reads
-    /// further messages, also those that a cable has shown earlier.
+    /// A native broker has read an UNSUBSCRIBE. Its UNSUBACK may still wait for a commit, while the
+    /// broker already reads further messages, also those that a cable has shown earlier.
     pub(super) fn unsubscribed(&mut self, key: &SessionKey, filter: &Filter) {
         if let Some(session) = self.brokers.find_session_mut(key) {
             session.subscriptions.remove(filter);
@@ -528,7 +574,8 @@ impl Ledger {
         }
     }
 
-    /// Ends the deliveries of these messages that were expected for a subscription which the broker does not have.
+    /// Ends the pending deliveries that were expected for a subscription which the broker does not
+    /// have. `is_affected` selects their messages.
     fn withdraw_deliveries(&mut self, key: &SessionKey, is_affected: impl Fn(&Message) -> bool) {
         let Some(session) = self.find_session(key) else { return };
         let is_void = |(message, index): &&DeliveryKey| {
@@ -548,6 +595,7 @@ impl Ledger {
         }
     }
 
+    /// Records an UNSUBSCRIBE. Until UNSUBACK, messages may still come, but are not owed.
     fn unsubscribe(&mut self, key: &SessionKey, unsubscribe: &Unsubscribe) {
         for filter in &unsubscribe.filters {
             if let Some(subscribed) = self.session(key).subscriptions.get_mut(filter) {
@@ -556,12 +604,12 @@ impl Ledger {
         }
     }
 
-    fn unsuback(&mut self, key: &SessionKey, request: &Unsubscribe, at: u64) {
+    fn unsuback(&mut self, key: &SessionKey, request: &Unsubscribe, entry_number: u64) {
         let session = self.session(key);
         for filter in &request.filters {
             session.subscriptions.remove(filter);
             for period in session.history.iter_mut().filter(|period| period.filter == *filter) {
-                period.until.get_or_insert(at);
+                period.until.get_or_insert(entry_number);
             }
         }
     }

@@ -1,4 +1,9 @@
-//! Whether a broker delivered what it owes.
+//! Decides the status of a delivery, which is one message to one session: whether it is done, may
+//! still come, or is lost. The verdict counts these statuses, and the windows show them.
+//!
+//! The ledger stores only what it has seen ([`DeliveryProgress`]). The status also depends on the
+//! time and on the session: an unsent message is `Waiting` while its subscriber is offline, and
+//! `Lost` once the broker has had enough time to send it.
 
 use std::time::Duration;
 
@@ -28,16 +33,17 @@ impl Ledger {
     pub fn delivery_status(&self, message: &Message, delivery: &Delivery) -> DeliveryStatus {
         // Most deliveries are finished, and need no look at their session.
         let session =
-            delivery.progress.is_open().then(|| self.find_session(&delivery.to)).flatten();
+            if delivery.progress.is_open() { self.find_session(&delivery.to) } else { None };
         let is_stalled =
-            |connection| self.tracker().connection(connection).is_some_and(|own| own.dropped);
+            |number| self.tracker().connection(number).is_some_and(|connection| connection.dropped);
         self.doubts.status(message, delivery, session, is_stalled, self.now)
     }
 
     /// The status when no more packets are expected.
     pub fn final_delivery_status(&self, message: &Message, delivery: &Delivery) -> DeliveryStatus {
         let mut status = self.delivery_status(message, delivery);
-        // The run ends before two machines have met again, and the one that serves this client does not have the message.
+        // The run ends before two machines have met again, and the one that serves this client does
+        // not have the message.
         if status == DeliveryStatus::Waiting
             && self.find_session(&delivery.to).is_some_and(Session::is_online)
         {
@@ -50,12 +56,14 @@ impl Ledger {
         if self.clients.is_stuck(&delivery.to, self.now) {
             return DeliveryStatus::Waiting;
         }
-        self.find_session(&delivery.to).map_or(status, |session| missing(session, delivery))
+        self.find_session(&delivery.to).map_or(status, |session| overdue_status(session, delivery))
     }
 }
 
 impl Doubts {
-    /// `is_stalled` says whether a packet was dropped on the connection with a number.
+    /// The status of a delivery to `session` at the time `now`. It is a method of `Doubts`, so that
+    /// a snapshot can ask without a ledger. `is_stalled` says whether a packet was dropped on the
+    /// connection with a given number.
     pub(super) fn status(
         &self,
         message: &Message,
@@ -64,8 +72,10 @@ impl Doubts {
         is_stalled: impl Fn(u64) -> bool,
         now: Duration,
     ) -> DeliveryStatus {
+        if !delivery.owed {
+            return DeliveryStatus::Fulfilled;
+        }
         match delivery.progress {
-            _ if !delivery.owed => return DeliveryStatus::Fulfilled,
             DeliveryProgress::Refused(reason) => return DeliveryStatus::Dropped(reason),
             progress if progress.is_fulfilled() => return DeliveryStatus::Fulfilled,
             _ if !message.promised => return DeliveryStatus::Fulfilled,
@@ -76,14 +86,14 @@ impl Doubts {
             return DeliveryStatus::Dropped(DropReason::Expired);
         }
         let Some(session) = session else { return DeliveryStatus::Fulfilled };
-        match session.connection {
-            _ if session.is_late(message, delivery, now) => {
-                if self.is_diverged(&delivery.to.broker) {
-                    DeliveryStatus::Waiting
-                } else {
-                    missing(session, delivery)
-                }
+        if session.is_late(message, delivery, now) {
+            // The broker's other machine may still have the message.
+            if self.is_diverged(&delivery.to.broker) {
+                return DeliveryStatus::Waiting;
             }
+            return overdue_status(session, delivery);
+        }
+        match session.connection {
             // The broker has ended this session, but the cable does not show that yet.
             Some(_) if !session.is_online() && !session.persistent => DeliveryStatus::Fulfilled,
             Some(_) if !session.is_online() => DeliveryStatus::Waiting,
@@ -95,7 +105,7 @@ impl Doubts {
 }
 
 /// The status of a message that should have arrived.
-fn missing(session: &Session, delivery: &Delivery) -> DeliveryStatus {
+fn overdue_status(session: &Session, delivery: &Delivery) -> DeliveryStatus {
     if session.may_have_refused(delivery) {
         DeliveryStatus::Dropped(DropReason::QueueFull)
     } else {

@@ -1,4 +1,9 @@
-//! What is not certain about open deliveries: whether their broker has saved them, and which of its machines has them.
+//! Remembers what the ledger cannot be sure of, so that it does not call a message lost too early.
+//!
+//! - A broker that has ended may not have saved an open delivery (one message to one session). Its
+//!   next start shows whether it still has the delivery.
+//! - The two machines of a broker with a standby may have *diverged*: they have different states,
+//!   and perhaps only one has a message.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,8 +16,8 @@ use crate::verdict::journey::Loss;
 /// Each snapshot has a copy, which shares its memory with the ledger.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Doubts {
-    /// The open deliveries that their broker may not have saved before it ended. Once it is known to lack one, that has
-    /// the reason.
+    /// The open deliveries that their broker may not have saved before it ended. The value is the
+    /// reason of the loss, once the broker is known to lack the delivery.
     unsaved: Arc<BTreeMap<DeliveryKey, Option<Loss>>>,
     /// The brokers whose two machines have different states.
     diverged: Arc<BTreeSet<Endpoint>>,

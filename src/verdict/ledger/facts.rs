@@ -1,4 +1,7 @@
-//! Records the facts of a trace, which no packet shows.
+//! Records the *facts* of a trace in the ledger. A fact is an entry for something that the verdict
+//! must know and no packet shows: a broker has restored its state or has crashed, a disk was
+//! erased, the run has ended. Because facts are in the trace, a saved trace gives the same verdict
+//! as its run.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,6 +19,7 @@ use crate::verdict::{Breach, Verdict, conclude};
 /// What is only counted, for the whole run.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Totals {
+    /// The attempts to connect through each cable while it was cut or silent.
     pub attempts: BTreeMap<CableName, Attempts>,
     /// The messages of text clients that each standby has dropped.
     pub dropped_lines: BTreeMap<HostName, u64>,
@@ -24,12 +28,16 @@ pub(crate) struct Totals {
 }
 
 impl Totals {
+    /// Adds a cause for each standby that has dropped messages.
     pub(super) fn add_causes(&self, causes: &mut Causes) {
         for (board, count) in &self.dropped_lines {
             let session = SessionKey::of_whole_broker(&Endpoint::Board(board.clone()));
             causes.add(Cause::LinesDropped, &session, || {
                 let messages = counted(count, "message");
-                format!("`{board}` dropped {messages} of text clients without an ACK: it was the standby, and did not take over")
+                format!(
+                    "`{board}` dropped {messages} of text clients without an ACK: it was the \
+                     standby, and did not take over"
+                )
             });
         }
     }
@@ -102,12 +110,13 @@ impl Ledger {
     /// The verdict with which the run has ended, if the trace has one.
     #[cfg(feature = "live")]
     pub(crate) fn final_verdict(&self) -> Option<Arc<Verdict>> {
-        Some(Arc::clone(&self.conclusion.as_ref()?.1))
+        let (_, verdict) = self.conclusion.as_ref()?;
+        Some(Arc::clone(verdict))
     }
 
     /// The final verdict, if this entry has given it.
     pub(crate) fn verdict_given_by(&self, entry: &Entry) -> Option<Arc<Verdict>> {
         let (number, verdict) = self.conclusion.as_ref()?;
-        (*number == entry.number).then(|| Arc::clone(verdict))
+        if *number == entry.number { Some(Arc::clone(verdict)) } else { None }
     }
 }

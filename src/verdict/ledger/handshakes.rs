@@ -1,4 +1,9 @@
-//! The handshakes of QoS 1 and 2, in both directions.
+//! Records the acknowledgements of QoS 1 and 2 in the ledger.
+//!
+//! For a message that comes to a broker, PUBACK or PUBREC is the broker's promise to deliver it,
+//! and the end of the handshake makes its deliveries *due*. For a message that a broker sends, the
+//! end of the handshake finishes that delivery. On a bridge both ends are brokers, so one packet
+//! has both meanings.
 
 use std::sync::Arc;
 
@@ -12,7 +17,8 @@ use crate::verdict::Cause;
 use crate::verdict::tracker::SessionKey;
 
 impl Ledger {
-    /// Records a PUBACK, PUBREC, PUBREL or PUBCOMP that arrived. Both ends may be brokers.
+    /// Records a PUBACK, PUBREC, PUBREL or PUBCOMP that arrived. An end is `None` if it is a
+    /// client.
     pub(super) fn handshake(
         &mut self,
         sender: Option<&ConnectionEnd>,
@@ -23,23 +29,23 @@ impl Ledger {
         match packet {
             Packet::PubAck(ack) | Packet::PubRec(ack) => {
                 let accepted = !ack.reason.is_error();
-                let is_pubrec = matches!(packet, Packet::PubRec(_));
+                let ends_handshake = matches!(packet, Packet::PubAck(_)) || !accepted;
                 // With its acknowledgement, the broker accepts or refuses the message.
-                if let Some(end) = sender {
-                    let known = self.session(&end.session).incoming.get(&ack.id).cloned();
-                    if let Some(incoming) = known {
-                        let first = self.acknowledged(incoming.message, ack.reason, entry);
-                        self.count_acknowledgement(first, entry);
-                        if !is_pubrec && accepted {
-                            self.mark_due(incoming.message);
+                if let Some(end) = sender
+                    && let Some(incoming) = self.session(&end.session).incoming.get(&ack.id)
+                {
+                    let message = incoming.message;
+                    let is_first = self.acknowledged(message, ack.reason, entry);
+                    self.count_acknowledgement(is_first, entry);
+                    if ends_handshake {
+                        if accepted {
+                            self.mark_due(message);
                         }
-                        if !is_pubrec || !accepted {
-                            self.session(&end.session).incoming.remove(&ack.id);
-                        }
+                        self.session(&end.session).incoming.remove(&ack.id);
                     }
                 }
                 if let Some(end) = receiver {
-                    self.add_handshake_packet(end, ack.id, entry, !is_pubrec || !accepted);
+                    self.add_handshake_packet(end, ack.id, entry, ends_handshake);
                 }
             }
             Packet::PubRel(ack) => {
@@ -71,41 +77,44 @@ impl Ledger {
         }
     }
 
+    /// Adds a packet to the delivery that the broker at `end` has sent with this packet id.
     fn add_handshake_packet(
         &mut self,
         end: &ConnectionEnd,
         id: PacketId,
         entry: &Arc<Entry>,
-        over: bool,
+        ends_handshake: bool,
     ) {
         let outgoing = &mut self.session(&end.session).outgoing;
-        let Some(delivery) = outgoing.get(&id).copied() else { return };
-        if over {
+        let Some((message_key, index)) = outgoing.get(&id).copied() else { return };
+        if ends_handshake {
             outgoing.remove(&id);
         }
-        if let Some(message) = self.messages.get_mut(delivery.0) {
-            let delivery = &mut message.deliveries[delivery.1];
+        if let Some(message) = self.messages.get_mut(message_key) {
+            let delivery = &mut message.deliveries[index];
             delivery.packets.push(Arc::clone(entry));
-            if over && delivery.progress.arrived() {
+            if ends_handshake && delivery.progress.arrived() {
                 delivery.progress = DeliveryProgress::Done;
             }
         }
     }
 
     /// Counts the first acknowledgement of each message that arrives at a program.
-    fn count_acknowledgement(&mut self, first: bool, entry: &Entry) {
+    fn count_acknowledgement(&mut self, is_first: bool, entry: &Entry) {
         if let Event::Packet(event) = &entry.event
             && let Endpoint::Program(name) = event.receiver()
         {
-            *self.anomalies.answered.entry(name.clone()).or_default() += u64::from(first);
+            *self.anomalies.answered.entry(name.clone()).or_default() += u64::from(is_first);
         }
     }
 
-    /// rumqttd forgets the open handshakes of a connection that ends. No PUBCOMP follows, so its PUBREC makes a message due.
+    /// rumqttd forgets the open handshakes of a connection that ends. No PUBCOMP follows, so its
+    /// PUBREC makes a message due.
     pub(super) fn cut_handshakes(&mut self, key: &SessionKey) {
-        let Some(session) = self.find_session(key).filter(|_| self.is_rumqttd(&key.broker)) else {
+        if !self.is_rumqttd(&key.broker) {
             return;
-        };
+        }
+        let Some(session) = self.find_session(key) else { return };
         let incoming = session
             .incoming
             .values()
@@ -123,7 +132,13 @@ impl Ledger {
         if !promised.is_empty() || session.persistent && session.outgoing.values().any(has_arrived)
         {
             let broker = SessionKey::of_whole_broker(&key.broker);
-            self.causes.add(Cause::CutHandshake, &broker, || format!("a connection of `{}` ended during a handshake of QoS 2, and rumqttd can then lose or duplicate that message", key.broker));
+            self.causes.add(Cause::CutHandshake, &broker, || {
+                format!(
+                    "a connection of `{}` ended during a handshake of QoS 2, and rumqttd can then \
+                     lose or duplicate that message",
+                    key.broker
+                )
+            });
         }
         let session = self.session(key);
         session.incoming.retain(|_, publish| !promised.contains(&publish.message));
@@ -135,13 +150,13 @@ impl Ledger {
 
     /// The remote broker has lost the session, so the bridge sends its unfinished messages again,
     /// as new.
-    pub(super) fn requeue_deliveries(&mut self, dialer: &SessionKey) {
-        let again = std::mem::take(&mut self.session(dialer).outgoing).into_values();
-        for key in again {
-            let Some(message) = self.messages.get(key.0) else { continue };
-            let content = message.sent_content(key.1);
-            self.session(dialer).add_pending(key, content);
+    pub(super) fn requeue_deliveries(&mut self, bridge: &SessionKey) {
+        let unfinished = std::mem::take(&mut self.session(bridge).outgoing);
+        for (message_key, index) in unfinished.into_values() {
+            let Some(message) = self.messages.get(message_key) else { continue };
+            let content = message.sent_content(index);
+            self.session(bridge).add_pending((message_key, index), content);
         }
-        self.session(dialer).newest.clear();
+        self.session(bridge).newest.clear();
     }
 }

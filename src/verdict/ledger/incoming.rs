@@ -1,5 +1,12 @@
-//! Messages that arrive at a broker, and the acknowledgements that make the broker responsible for
-//! them.
+//! Records in the ledger the messages that arrive at a broker. A message goes through these steps:
+//!
+//! 1. Its PUBLISH arrives, and it gets a *delivery* for each subscribed session.
+//! 2. A native broker, which is Twinboard's own, reports the number that it gave to the message.
+//! 3. PUBACK or PUBREC reaches the publisher: the message is *promised*, or refused.
+//! 4. The handshake ends: the deliveries are *due*, and can be late from then on.
+//!
+//! A message that a bridge brings is linked to its *parent* at the previous broker. That is how
+//! loops are found.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,10 +33,20 @@ use crate::verdict::journey::Refusal;
 use crate::verdict::tracker::SessionKey;
 
 /// The number of looping topics that are told apart.
-const LOOPS: usize = 1_000;
+const MAX_LOOPS: usize = 1_000;
 /// An outgoing PUBLISH may have this many bytes more than the incoming one, in addition to its
 /// topic.
-const OVERHEAD: usize = 16;
+const OVERHEAD_BYTES: usize = 16;
+
+/// Where a new message has been before.
+struct Lineage {
+    /// See [`Message::original`].
+    original: Option<MessageKey>,
+    /// See [`Message::visits`].
+    visits: BTreeMap<Endpoint, u32>,
+    /// How often it or its copies have come to this broker. More than once means a loop.
+    passes: u32,
+}
 
 impl Ledger {
     /// Records a PUBLISH that arrives at a broker. `delivery` is set if a bridge delivered it from
@@ -49,14 +66,14 @@ impl Ledger {
         }
         let session = self.session(&end.session);
         if let Some(id) = publish.packet_id
-            && let Some(known) = session.incoming.get(&id)
-            && session.is_repeat(known, publish, sent_topic, connection)
+            && let Some(unfinished) = session.incoming.get(&id)
+            && session.is_repeat(unfinished, publish, sent_topic, connection)
         {
             // A repeated PUBLISH. A broker recognizes it with QoS 2, but may forward it again with
             // QoS 1.
-            let known = IncomingPublish { connection, ..known.clone() };
-            let message = known.message;
-            session.incoming.insert(id, known);
+            let unfinished = IncomingPublish { connection, ..unfinished.clone() };
+            let message = unfinished.message;
+            session.incoming.insert(id, unfinished);
             let was_refused =
                 self.messages.get(message).is_some_and(|earlier| earlier.passed_on == 0);
             if publish.qos == QoS::AtLeastOnce || was_refused {
@@ -94,8 +111,9 @@ impl Ledger {
         }
     }
 
-    /// A broker that has lost its state sends `parent` with the open packet id of an equal message. The ledger counts it as
-    /// a new message, although a native broker takes it for a repeat if it has QoS 2.
+    /// Detects that the previous broker has lost its state, and sends `parent` with the packet id
+    /// of an equal, unfinished message. The ledger counts it as a new message, although a native
+    /// broker takes it for a repeat if it has QoS 2.
     fn note_reused_id(
         &mut self,
         from: &SessionKey,
@@ -103,13 +121,14 @@ impl Ledger {
         parent: MessageKey,
     ) {
         let PublishPacket { publish, topic, connection, .. } = *packet;
-        if let Some(id) = publish.packet_id.filter(|_| !publish.dup)
+        if let Some(id) = publish.packet_id
+            && !publish.dup
             && let Some(session) = self.find_session(from)
-            && let Some(known) = session.incoming.get(&id)
-            && session.is_repeat(known, publish, topic, connection)
+            && let Some(unfinished) = session.incoming.get(&id)
+            && session.is_repeat(unfinished, publish, topic, connection)
             && self
                 .messages
-                .get(known.message)
+                .get(unfinished.message)
                 .is_some_and(|earlier| earlier.parent != Some(parent))
             && self.restarts.opening(&from.broker).is_some()
         {
@@ -128,8 +147,11 @@ impl Ledger {
         entry: &Arc<Entry>,
         delivery: Option<DeliveryKey>,
     ) -> MessageKey {
-        let at = from.broker.clone();
-        let version = Version::of(&publish.properties).filter(|_| self.session(from).peer);
+        // Between peers, a retained message carries its version and its first QoS as properties.
+        let version = match Version::of(&publish.properties) {
+            Some(version) if self.session(from).peer => Some(version),
+            _ => None,
+        };
         let retain = publish.retain || version.is_some();
         let original_qos = version.map_or(publish.qos, |version| version.qos.min(publish.qos));
         let qos = match &publisher.rule {
@@ -137,52 +159,27 @@ impl Ledger {
             None => original_qos,
         };
         let parent = delivery.map(|(message, _)| message);
-        let before = parent.and_then(|key| self.messages.get(key));
-        let original = before.map(|message| message.original.unwrap_or(message.key));
-        let mut visits = before.map(|message| message.visits.clone()).unwrap_or_default();
-        let visit = visits.entry(at.clone()).or_default();
-        // The remote broker has sent back what this bridge has published there.
-        let cable = |session: &SessionKey| Some(self.behind_bridge(session)?.1);
-        let is_echo = *visit > 0
-            && publisher.rule.is_some()
-            && before.is_some_and(|before| {
-                before.publisher.rule.is_none() && cable(&before.publisher_key()) == cable(from)
-            });
-        if is_echo {
-            self.causes.add(Cause::Echo, from, || {
-                format!(
-                    "{topic} came back to `{at}` as an echo, so its subscribers receive it twice"
-                )
-            });
-        }
-        if let Some(before) = before {
-            self.causes.bridged(from, (&before.topic, topic), &before.payload);
-        }
-        *visit += u32::from(!is_echo);
-        let mut passes = *visit;
-        // Where bridges form a mesh, a message has many copies, and each may come back only once.
-        if passes > 1
-            && let Some(original) = original.and_then(|key| self.messages.get_mut(key))
-        {
-            let returns = original.returns.entry(at.clone()).or_default();
-            *returns += 1;
-            passes = passes.max(*returns + 1);
-        }
+        let Lineage { original, visits, passes } =
+            self.record_visit(from, topic, &publisher, parent);
         let is_allowed = self.may(from, Action::Write, topic);
         let deliveries =
             if is_allowed { self.deliveries_for(from, topic, qos, retain) } else { Vec::new() };
         if is_allowed {
             self.clients.message(entry.at, &Accepted { publisher: from, topic, publish });
         }
-        if self.is_diverged(&at) {
-            self.clients.forget_retained(&at);
+        if self.is_diverged(&from.broker) {
+            self.clients.forget_retained(&from.broker);
         }
-        let is_bridged = parent.is_some()
-            || matches!(&entry.event, Event::Packet(packet) if packet.sender().as_board().is_some());
-        *if is_bridged { &mut self.counts.bridged } else { &mut self.counts.published } += 1;
+        let is_from_broker =
+            matches!(&entry.event, Event::Packet(packet) if packet.sender().as_board().is_some());
+        if parent.is_some() || is_from_broker {
+            self.counts.bridged += 1;
+        } else {
+            self.counts.published += 1;
+        }
         let key = self.messages.add(Message {
             key: MessageKey(0),
-            broker: at.clone(),
+            broker: from.broker.clone(),
             topic: topic.clone(),
             payload: publish.payload.clone(),
             qos,
@@ -202,7 +199,7 @@ impl Ledger {
             original,
             visits,
             returns: BTreeMap::new(),
-            refused: (!is_allowed).then_some(Reason::NotAuthorized),
+            refused: if is_allowed { None } else { Some(Reason::NotAuthorized) },
             deliveries,
         });
         while let Some(gone) = self.messages.evict() {
@@ -221,12 +218,58 @@ impl Ledger {
             delivery.child = Some(key);
         }
         if retain {
-            self.retain(from, topic, publish);
+            self.record_retained(from, topic, publish);
         }
         if passes > 1 {
             self.add_loop(key, passes, entry);
         }
         key
+    }
+
+    /// Counts the visit of a new message at the broker of `from`. If a bridge has brought it from
+    /// `parent`, this also notes an echo, and an old topic in the payload.
+    fn record_visit(
+        &mut self,
+        from: &SessionKey,
+        topic: &Topic,
+        publisher: &Publisher,
+        parent: Option<MessageKey>,
+    ) -> Lineage {
+        let broker = &from.broker;
+        let Some(parent) = parent.and_then(|key| self.messages.get(key)) else {
+            let visits = BTreeMap::from([(broker.clone(), 1)]);
+            return Lineage { original: None, visits, passes: 1 };
+        };
+        let original = parent.original.unwrap_or(parent.key);
+        let mut visits = parent.visits.clone();
+        let visits_here = visits.entry(broker.clone()).or_default();
+        let cable_of = |session: &SessionKey| self.behind_bridge(session).map(|(_, cable)| cable);
+        // In an echo, the remote broker sends back what this bridge has published there.
+        let is_echo = *visits_here > 0
+            && publisher.rule.is_some()
+            && parent.publisher.rule.is_none()
+            && cable_of(&parent.publisher_key()) == cable_of(from);
+        if is_echo {
+            self.causes.add(Cause::Echo, from, || {
+                format!(
+                    "{topic} came back to `{broker}` as an echo, so its subscribers receive it \
+                     twice"
+                )
+            });
+        } else {
+            *visits_here += 1;
+        }
+        self.causes.bridged(from, &parent.topic, topic, &parent.payload);
+        let mut passes = *visits_here;
+        // Where bridges form a mesh, a message has many copies, and each may come back only once.
+        if passes > 1
+            && let Some(original) = self.messages.get_mut(original)
+        {
+            let returns = original.returns.entry(broker.clone()).or_default();
+            *returns += 1;
+            passes = passes.max(*returns + 1);
+        }
+        Lineage { original: Some(original), visits, passes }
     }
 
     /// Counts that the broker may forward a message once more.
@@ -254,7 +297,7 @@ impl Ledger {
         let bridge = self.bridges.local(from);
         let caps = bridge.into_iter().flat_map(|bridge| {
             let matching = bridge.rules.matching(Direction::In, topic).into_iter();
-            matching.map(|at| bridge.rules[at].qos())
+            matching.map(|index| bridge.rules[index].qos())
         });
         caps.max().map_or(qos, |cap| cap.min(qos))
     }
@@ -263,9 +306,9 @@ impl Ledger {
     fn forget(&mut self, message: &Message) {
         self.journeys.forget_message(message.key);
         self.doubts.clear(message.key);
-        for (at, delivery) in message.deliveries.iter().enumerate() {
+        for (index, delivery) in message.deliveries.iter().enumerate() {
             match self.delivery_status(message, delivery) {
-                DeliveryStatus::Lost => self.anomalies.lost.push((message.clone(), at)),
+                DeliveryStatus::Lost => self.anomalies.lost.push((message.clone(), index)),
                 DeliveryStatus::UnderWay | DeliveryStatus::Waiting | DeliveryStatus::Stalled => {
                     self.counts.unjudged += 1;
                 }
@@ -273,7 +316,7 @@ impl Ledger {
             }
             let Some(broker) = self.brokers.get_mut(&delivery.to.broker) else { continue };
             let Some(session) = broker.sessions.get_mut(&delivery.to.client) else { continue };
-            session.forget((message.key, at), message, delivery);
+            session.forget((message.key, index), message, delivery);
             if session.is_unused() {
                 broker.sessions.remove(&delivery.to.client);
             }
@@ -297,31 +340,30 @@ impl Ledger {
         }
     }
 
-    fn retain(&mut self, from: &SessionKey, topic: &Topic, publish: &Publish) {
+    fn record_retained(&mut self, from: &SessionKey, topic: &Topic, publish: &Publish) {
         // Only the check of bridges needs this: both ends must retain the same.
         if !self.bridges.locals.contains(&from.broker)
             && !self.bridges.remotes.contains_key(&from.broker)
         {
             return;
         }
-        let bridge = self.behind_bridge(from).is_some();
+        let writer =
+            if self.behind_bridge(from).is_some() { Some(from.client.clone()) } else { None };
         let broker = self.brokers.get_or_add(&from.broker);
         let retained = broker.retained.entry(topic.clone()).or_default();
         retained.payload = publish.payload.clone();
-        retained.writers.insert(bridge.then(|| from.client.clone()));
+        retained.writers.insert(writer);
     }
 
     /// Records a message that came back to a broker.
     fn add_loop(&mut self, key: MessageKey, passes: u32, entry: &Arc<Entry>) {
         let Some(message) = self.messages.get(key) else { return };
-        let (at, topic) = (message.broker.clone(), message.topic.clone());
-        if self.anomalies.loops.len() >= LOOPS
-            && !self.anomalies.loops.contains_key(&(at.clone(), topic.clone()))
-        {
+        let place = (message.broker.clone(), message.topic.clone());
+        if self.anomalies.loops.len() >= MAX_LOOPS && !self.anomalies.loops.contains_key(&place) {
             return;
         }
         let path = self.loop_path(key);
-        let found = self.anomalies.loops.entry((at, topic)).or_insert_with(|| Loop {
+        let found = self.anomalies.loops.entry(place).or_insert_with(|| Loop {
             passes,
             messages: 0,
             between: (entry.at, entry.at),
@@ -332,7 +374,8 @@ impl Ledger {
         found.messages += 1;
         self.last_return = Some((key, passes));
         found.between.1 = entry.at;
-        (found.last, found.path) = (key, path);
+        found.last = key;
+        found.path = path;
     }
 
     /// The way of a message since it was last at its broker.
@@ -344,8 +387,8 @@ impl Ledger {
             && let Some(parent) = message.parent.and_then(|key| self.messages.get(key))
         {
             let delivery = parent.deliveries.iter().find(|delivery| delivery.child == Some(child));
-            let out = delivery.and_then(|delivery| delivery.rule.clone());
-            let rule = out.or_else(|| Some(message.publisher.rule.as_ref()?.0.clone()));
+            let outgoing_rule = delivery.and_then(|delivery| delivery.rule.clone());
+            let rule = outgoing_rule.or_else(|| Some(message.publisher.rule.as_ref()?.0.clone()));
             path.push((parent.broker.clone(), rule.unwrap_or_default()));
             if Some(&parent.broker) == home.as_ref() {
                 break;
@@ -391,7 +434,7 @@ impl Ledger {
         accepted
     }
 
-    /// An acknowledgement can arrive after its broker has lost the message for some sessions.
+    /// Ends the deliveries that the broker had lost before its acknowledgement arrived.
     fn lose_if_unsaved(&mut self, key: MessageKey) {
         let Some(message) = self.messages.get(key) else { return };
         let unsaved = self.doubts.deliveries_of(key).into_iter();
@@ -402,7 +445,8 @@ impl Ledger {
         }
     }
 
-    /// A broker acknowledges a QoS 2 message that it takes for a repeat, and does not forward it again.
+    /// Rejects a QoS 2 message that the broker takes for a repeat: it acknowledges such a message,
+    /// but does not forward it again.
     fn reject_if_received_before(&mut self, key: MessageKey, entry: &Entry) {
         let Some(message) = self.messages.get(key) else { return };
         let Some(id) = message.packet_id else { return };
@@ -422,22 +466,25 @@ impl Ledger {
     pub(super) fn mark_due(&mut self, key: MessageKey) {
         let Some(message) = self.messages.get(key) else { return };
         let mut due = Vec::new();
-        for (at, delivery) in
-            message.deliveries.iter().enumerate().filter(|(_, delivery)| {
-                delivery.owed && delivery.progress != DeliveryProgress::Lost
-            })
-        {
+        for (index, delivery) in message.deliveries.iter().enumerate() {
+            if !delivery.owed || delivery.progress == DeliveryProgress::Lost {
+                continue;
+            }
             let Some(session) = self.find_session(&delivery.to) else { continue };
             let owed = session.is_owed(message, delivery);
             // A broker does not send packets that are too large for the client. [MQTT-3.1.2-25]
-            let size = message.size() + delivery.topic.as_str().len() + OVERHEAD;
-            due.push((at, owed && session.max_packet_size.is_none_or(|maximum| size <= maximum)));
+            let size = message.size() + delivery.topic.as_str().len() + OVERHEAD_BYTES;
+            due.push((
+                index,
+                owed && session.max_packet_size.is_none_or(|maximum| size <= maximum),
+            ));
         }
         let now = self.now;
         let Some(message) = self.messages.get_mut(key) else { return };
-        for (at, owed) in due {
-            let delivery = &mut message.deliveries[at];
-            (delivery.owed, delivery.due) = (owed, delivery.due.or(Some(now)));
+        for (index, owed) in due {
+            let delivery = &mut message.deliveries[index];
+            delivery.owed = owed;
+            delivery.due = delivery.due.or(Some(now));
         }
     }
 
@@ -446,34 +493,32 @@ impl Ledger {
         self.count_no_forward(key);
         let Some(message) = self.messages.get_mut(key) else { return };
         message.refused = reason;
-
-        let deliveries = message
-            .deliveries
-            .iter_mut()
-            .enumerate()
-            .filter(|(_, delivery)| delivery.progress == DeliveryProgress::NotSent);
-        let deliveries: Vec<_> = deliveries
-            .map(|(at, delivery)| {
+        let mut unsent = Vec::new();
+        for (index, delivery) in message.deliveries.iter_mut().enumerate() {
+            if delivery.progress == DeliveryProgress::NotSent {
                 delivery.owed = false;
-                (at, delivery.to.clone())
-            })
-            .collect();
-        for (at, to) in deliveries {
-            self.close_delivery(&to, (key, at));
+                unsent.push((index, delivery.to.clone()));
+            }
+        }
+        for (index, to) in unsent {
+            self.close_delivery(&to, (key, index));
         }
     }
 
+    /// Removes a delivery from those that wait to be sent to a session.
     pub(super) fn close_delivery(&mut self, to: &SessionKey, key: DeliveryKey) {
-        let Some(message) = self.messages.get(key.0) else { return };
-        let content = message.sent_content(key.1);
+        let (message_key, index) = key;
+        let Some(message) = self.messages.get(message_key) else { return };
+        let content = message.sent_content(index);
         self.session(to).remove_pending(key, &content);
     }
 
     /// Records the number that a native broker gave to a message. Returns that message.
-    pub(super) fn numbered(
+    pub(super) fn record_number(
         &mut self,
         broker: &Endpoint,
-        (number, topic): (MessageId, &Topic),
+        number: MessageId,
+        topic: &Topic,
         packet: Option<&IncomingPacket>,
         client: Option<&ClientId>,
     ) -> Option<MessageKey> {
@@ -495,7 +540,7 @@ impl Ledger {
 
     /// Records that a native broker got a retained message from a peer that is not newer than its
     /// own: it ignores the message, or sends the newest one again after it.
-    pub(super) fn outdated(
+    pub(super) fn record_outdated(
         &mut self,
         broker: &Endpoint,
         client: &ClientId,
@@ -525,7 +570,7 @@ impl Ledger {
     }
 
     /// Records that a native broker refused a message for one session.
-    pub(super) fn refused(
+    pub(super) fn refuse_delivery(
         &mut self,
         broker: &Endpoint,
         number: Option<MessageId>,
@@ -536,8 +581,8 @@ impl Ledger {
     ) {
         let key = SessionKey { broker: broker.clone(), client: client.clone() };
         self.session(&key).may_resend_retained = true;
-        let known = number.and_then(|number| self.messages.key_by_number(broker, number));
-        let delivery = |message: &Message| {
+        let numbered = number.and_then(|number| self.messages.key_by_number(broker, number));
+        let open_delivery = |message: &Message| {
             message.deliveries.iter().position(|delivery| {
                 delivery.to.client == *client
                     && delivery.topic == *topic
@@ -548,16 +593,17 @@ impl Ledger {
         let newest = || {
             let recent = self.messages.iter().rev().take(RECENT);
             let mut at_broker = recent.filter(|message| message.broker == *broker);
-            at_broker.find_map(|message| Some((message.key, delivery(message)?)))
+            at_broker.find_map(|message| Some((message.key, open_delivery(message)?)))
         };
-        let found =
-            known.and_then(|key| Some((key, delivery(self.messages.get(key)?)?))).or_else(newest);
-        let Some((message, at)) = found else { return };
+        let found = numbered
+            .and_then(|key| Some((key, open_delivery(self.messages.get(key)?)?)))
+            .or_else(newest);
+        let Some((message, index)) = found else { return };
         if let Some(message) = self.messages.get_mut(message) {
-            message.deliveries[at].progress = DeliveryProgress::Refused(reason);
-            message.deliveries[at].packets.push(Arc::clone(entry));
+            message.deliveries[index].progress = DeliveryProgress::Refused(reason);
+            message.deliveries[index].packets.push(Arc::clone(entry));
         }
-        self.close_delivery(&key, (message, at));
+        self.close_delivery(&key, (message, index));
     }
 
     /// Packets are missing in the trace. They may contain any open delivery, so those that are not

@@ -1,5 +1,14 @@
-//! Records what a journey needs besides the messages of the ledger: which journey each PUBLISH belongs to, and what nobody
-//! owes, such as will messages and the copies of retained ones. The verdict does not read it.
+//! Records what is needed to tell the *journey* of a message: its way from the publisher over all
+//! brokers and bridges to each receiver. `journeys.rs` builds a journey from this log when a window
+//! or a command asks for it.
+//!
+//! The ledger has the messages and their deliveries already. This log adds which journey each
+//! PUBLISH belongs to, why a delivery had to wait, and what no broker owes, such as will messages
+//! and the copies of retained messages. Nothing here decides whether a promise was kept.
+//!
+//! [`JourneyLog`] is the data, [`RecordedJourneys`] owns it, and [`Recorder`] makes the changes
+//! that need other parts of the ledger. A *native* broker is Twinboard's own, which numbers its
+//! messages and reports what it does with them.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -30,76 +39,116 @@ const MAX_PER_JOURNEY: usize = 500;
 /// The limit for each table of things that may never be looked up.
 const MAX_WAITING: usize = 1_000;
 
-/// The part of which each snapshot has a copy.
+/// The recorded data of all journeys. Each snapshot has a cheap copy of it.
 #[derive(Debug, Clone, Default)]
 pub(super) struct JourneyLog {
-    /// By the key of the journey.
-    pub records: SharedMap<Arc<Record>>,
-    /// By the number of the entry: each PUBLISH, and what native brokers publish and drop.
+    /// The record of each journey, by its key.
+    pub records: SharedMap<Arc<JourneyRecord>>,
+    /// The journey of each PUBLISH, and of each event in which a native broker publishes or drops a
+    /// message; by the number of the entry.
     pub tags: SharedMap<Tag>,
-    /// By the key of the message.
+    /// The journey of each message of the ledger, by the key of the message.
     pub of_message: SharedMap<JourneyKey>,
+    /// The topics on which a will message has been published.
     pub will_topics: Arc<BTreeSet<Topic>>,
     /// By the number of the entry: each PUBLISH that has reached a balancer, but not its client.
     pub at_balancer: SharedMap<()>,
 }
 
-/// The part that only the recording needs.
+/// What later entries may have to be matched with. Snapshots do not need it.
 #[derive(Debug, Clone, Default)]
 struct Pending {
     /// The numbers of will messages at native brokers.
     wills: BTreeMap<(MessageId, Endpoint), JourneyKey>,
     /// The messages with QoS 1 or 2 that have not reached their first broker.
     unsent: BTreeMap<(SessionKey, PacketId), JourneyKey>,
-    /// The journeys that began without a message, oldest first. They are forgotten with their entries.
+    /// The journeys that began without a message, oldest first. They are forgotten with their
+    /// entries.
     loose: VecDeque<JourneyKey>,
-    /// The newest entries of [`JourneyLog::at_balancer`], each with its connection and its payload.
-    to_forward: VecDeque<(u64, Arc<Connection>, PayloadDigest)>,
+    /// The newest packets of [`JourneyLog::at_balancer`].
+    to_forward: VecDeque<AwaitedForward>,
 }
 
+/// A PUBLISH that a balancer has still to forward to its client.
+#[derive(Debug, Clone)]
+struct AwaitedForward {
+    entry: u64,
+    connection: Arc<Connection>,
+    payload: PayloadDigest,
+}
+
+/// Links a trace entry to its journey.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Tag {
     pub journey: JourneyKey,
-    /// The entry with which the message came to the broker that sends or reports it; 0 if that is not known.
+    /// The entry with which the message came to the broker that sends or reports it; 0 if that is
+    /// not known.
     pub came: u64,
 }
 
-/// It has no payload of a packet, so the limits of the messages and of the entries bound its memory, too.
+/// What is recorded of one journey. It holds no payload of a packet, so the limits of the messages
+/// and of the entries bound its memory, too.
 #[derive(Debug, Clone)]
-pub(super) struct Record {
+pub(super) struct JourneyRecord {
     pub origin: Origin,
     pub at: Duration,
     pub topic: Topic,
-    /// As they were when it began.
+    /// The bridges as they were when the journey began.
     pub bridges: Arc<Bridges>,
-    /// One for each broker that it came to.
+    /// The ledger's message at each broker that the journey has reached.
     pub messages: Vec<MessageKey>,
-    pub will: Option<Box<Will>>,
-    /// The entries of the publisher's PUBLISH packets that were lost, and whether it sends them again.
-    pub attempts: (Vec<u64>, bool),
-    pub copies: Vec<Copy>,
-    /// The sessions that could not get it at once. Of two notes for one session, the later one counts.
-    pub delays: Vec<(Option<MessageKey>, ClientId, HopState)>,
+    pub will: Option<Box<ReportedWill>>,
+    /// The entries of the publisher's PUBLISH packets that were lost.
+    pub lost_attempts: Vec<u64>,
+    /// Whether the publisher will repeat its lost PUBLISH.
+    pub is_resent: bool,
+    pub copies: Vec<SentCopy>,
+    /// The sessions that could not get it at once. Of two notes for one session, the later one
+    /// counts.
+    pub delays: Vec<Delay>,
     pub refusals: Vec<(MessageKey, Refusal)>,
     /// The brokers at which it may have had subscribers that the ledger does not know.
     pub uncertain: Vec<Endpoint>,
     pub is_complete: bool,
 }
 
+/// A note that a session could not get a message at once, and what happened instead.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Delay {
+    /// `None` for a will message, for which the ledger has no message.
+    pub message: Option<MessageKey>,
+    pub client: ClientId,
+    pub state: HopState,
+}
+
+impl JourneyRecord {
+    /// The state in the last [`Delay`] of this message and client.
+    pub(super) fn last_delay(
+        &self,
+        message: Option<MessageKey>,
+        client: &ClientId,
+    ) -> Option<&HopState> {
+        let last =
+            self.delays.iter().rfind(|delay| delay.message == message && delay.client == *client);
+        last.map(|delay| &delay.state)
+    }
+}
+
 /// A will message that a native broker has reported.
 #[derive(Debug, Clone)]
-pub(super) struct Will {
+pub(super) struct ReportedWill {
     pub broker: Endpoint,
     pub payload: Bytes,
     pub qos: QoS,
     pub retain: bool,
-    /// The sessions that should get it, each with its connection at that time. Their packets are among the copies.
+    /// The sessions that should get it, each with its connection at that time. Their packets are
+    /// among the copies.
     pub deliveries: Vec<(Delivery, Option<u64>)>,
 }
 
 /// A PUBLISH of a broker that belongs to no delivery.
 #[derive(Debug, Clone)]
-pub(super) struct Copy {
+pub(super) struct SentCopy {
     pub entry: u64,
     /// The message at that broker, if it has one.
     pub message: Option<MessageKey>,
@@ -115,10 +164,14 @@ impl JourneyLog {
     /// Whether an entry is about a will message.
     pub(super) fn is_will(&self, entry: &Entry) -> bool {
         let record = self.key_of(entry).and_then(|key| self.records.get(key.0));
-        record.is_some_and(|own| matches!(own.origin, Origin::Will(_)))
+        record.is_some_and(|record| matches!(record.origin, Origin::Will(_)))
     }
 
-    fn record(&mut self, key: JourneyKey) -> Option<&mut Record> {
+    fn has_record(&self, key: JourneyKey) -> bool {
+        self.records.get(key.0).is_some()
+    }
+
+    fn record_mut(&mut self, key: JourneyKey) -> Option<&mut JourneyRecord> {
         self.records.get_mut(key.0).map(Arc::make_mut)
     }
 
@@ -156,11 +209,12 @@ impl RecordedJourneys {
         self.sent_wills
     }
 
-    /// The ledger no longer has this message.
+    /// Removes a message that the ledger has forgotten, and its journey if that has no other
+    /// message.
     pub(super) fn forget_message(&mut self, message: MessageKey) {
         let Some(key) = self.log.of_message.remove(message.0) else { return };
-        let Some(record) = self.log.record(key) else { return };
-        record.messages.retain(|own| *own != message);
+        let Some(record) = self.log.record_mut(key) else { return };
+        record.messages.retain(|other| *other != message);
         record.is_complete = false;
         if record.messages.is_empty() {
             self.log.records.remove(key.0);
@@ -178,7 +232,8 @@ impl RecordedJourneys {
         }
     }
 
-    /// The will messages that were queued for a session are lost, except those for which `is_kept` is true.
+    /// The will messages that were queued for a session are lost, except those for which `is_kept`
+    /// is true.
     pub(super) fn lose_wills(
         &mut self,
         session: &SessionKey,
@@ -191,20 +246,20 @@ impl RecordedJourneys {
             .filter(|((number, _), _)| is_kept(*number))
             .map(|(_, journey)| *journey)
             .collect();
-        let is_queued = |record: &Arc<Record>| {
-            let last = record
-                .delays
-                .iter()
-                .rfind(|(message, client, _)| message.is_none() && *client == session.client);
-            last.is_some_and(|(.., state)| *state == HopState::Queued)
+        let is_queued = |record: &Arc<JourneyRecord>| {
+            record.last_delay(None, &session.client) == Some(&HopState::Queued)
                 && record.copies.iter().all(|copy| copy.to != *session)
         };
         for (_, journey) in wills() {
             if !kept.contains(journey)
                 && self.log.records.get(journey.0).is_some_and(is_queued)
-                && let Some(record) = self.log.record(*journey)
+                && let Some(record) = self.log.record_mut(*journey)
             {
-                record.delays.push((None, session.client.clone(), HopState::Lost(loss)));
+                record.delays.push(Delay {
+                    message: None,
+                    client: session.client.clone(),
+                    state: HopState::Lost(loss),
+                });
             }
         }
     }
@@ -212,12 +267,13 @@ impl RecordedJourneys {
     /// Notes why a message does not reach a session.
     pub(super) fn note_hop(&mut self, key: MessageKey, client: &ClientId, state: HopState) {
         let journey = self.log.of_message.get(key.0).copied();
-        if let Some(record) = journey.and_then(|journey| self.log.record(journey)) {
-            record.delays.push((Some(key), client.clone(), state));
+        if let Some(record) = journey.and_then(|journey| self.log.record_mut(journey)) {
+            record.delays.push(Delay { message: Some(key), client: client.clone(), state });
         }
     }
 
-    /// A broker's PUBLISH has passed its cable. If that leads to a balancer, the client does not have it yet.
+    /// A broker's PUBLISH has passed its cable. If that leads to a balancer, the client does not
+    /// have it yet.
     pub(super) fn await_forward(&mut self, sent: &PublishPacket<'_>) {
         if let Event::Packet(event) = &sent.entry.event
             && event.connection.balancer.is_some()
@@ -227,35 +283,36 @@ impl RecordedJourneys {
             let waiting = &mut self.pending.to_forward;
             // With so many on their way, the oldest is taken to have arrived.
             if waiting.len() == MAX_WAITING
-                && let Some((oldest, ..)) = waiting.pop_front()
+                && let Some(oldest) = waiting.pop_front()
             {
-                self.log.at_balancer.remove(oldest);
+                self.log.at_balancer.remove(oldest.entry);
             }
-            waiting.push_back((
-                sent.entry.number,
-                Arc::clone(&event.connection),
-                PayloadDigest::of(&sent.publish.payload),
-            ));
+            waiting.push_back(AwaitedForward {
+                entry: sent.entry.number,
+                connection: Arc::clone(&event.connection),
+                payload: PayloadDigest::of(&sent.publish.payload),
+            });
             self.log.at_balancer.insert(sent.entry.number, ());
         }
     }
 
-    /// A balancer's client has got a PUBLISH: the oldest one with this payload on its newest connection.
+    /// A balancer's client has got a PUBLISH: the oldest one with this payload on its newest
+    /// connection.
     pub(super) fn follow_forward(&mut self, client: Option<&ClientId>, payload: PayloadDigest) {
         let waiting = self.pending.to_forward.iter().enumerate().rev();
-        let fitting = waiting.filter(|(_, (_, connection, digest))| {
-            *digest == payload && connection.client.as_ref() == client
+        let fitting = waiting.filter(|(_, awaited)| {
+            awaited.payload == payload && awaited.connection.client.as_ref() == client
         });
-        if let Some((index, &(entry, ..))) =
-            fitting.max_by_key(|(_, (_, connection, _))| connection.number)
+        if let Some((index, awaited)) = fitting.max_by_key(|(_, awaited)| awaited.connection.number)
         {
+            self.log.at_balancer.remove(awaited.entry);
             self.pending.to_forward.remove(index);
-            self.log.at_balancer.remove(entry);
         }
     }
 }
 
-/// Adds to the journeys what depends on other parts of the ledger. It can only read those, so it changes no verdict.
+/// Adds to the journeys what depends on other parts of the ledger. It can only read those, so it
+/// changes no verdict.
 pub(super) struct Recorder<'a> {
     journeys: &'a mut JourneyLog,
     pending: &'a mut Pending,
@@ -285,14 +342,15 @@ impl<'a> Recorder<'a> {
         if matches!(origin, Origin::Will(_)) && self.journeys.will_topics.len() < MAX_WAITING {
             Arc::make_mut(&mut self.journeys.will_topics).insert(topic.clone());
         }
-        let record = Record {
+        let record = JourneyRecord {
             origin,
             at: entry.at,
             topic: topic.clone(),
             bridges: Arc::clone(self.bridges),
             messages: Vec::new(),
             will: None,
-            attempts: (Vec::new(), false),
+            lost_attempts: Vec::new(),
+            is_resent: false,
             copies: Vec::new(),
             delays: Vec::new(),
             refusals: Vec::new(),
@@ -303,13 +361,15 @@ impl<'a> Recorder<'a> {
         JourneyKey(entry.number)
     }
 
-    /// The same for a journey that may never have a message.
+    /// Begins a journey that may never get a message in the ledger, and is then forgotten with its
+    /// first entry.
     fn begin_loose_journey(&mut self, entry: &Entry, origin: Origin, topic: &Topic) -> JourneyKey {
         self.pending.loose.push_back(JourneyKey(entry.number));
         self.begin_journey(entry, origin, topic)
     }
 
-    /// An entry is about a message at the broker that sends or reports it.
+    /// Notes that an entry is about this message, which its broker sends or reports. Returns the
+    /// journey of the message.
     pub(super) fn tag_with_message(
         &mut self,
         entry: &Entry,
@@ -328,24 +388,28 @@ impl<'a> Recorder<'a> {
         key: MessageKey,
     ) {
         let entry = packet.entry;
-        let tagged = self.journeys.tags.get(entry.number).map(|tag| tag.journey);
-        let known = self.journeys.of_message.get(key.0).copied();
-        let journey = (known.or(tagged).or_else(|| self.take_unsent(from, packet)))
-            .filter(|journey| self.journeys.records.get(journey.0).is_some())
-            .unwrap_or_else(|| self.begin_journey(entry, origin_of(entry), packet.topic));
-        if tagged != Some(journey) {
+        let of_entry = self.journeys.tags.get(entry.number).map(|tag| tag.journey);
+        let of_message = self.journeys.of_message.get(key.0).copied();
+        let journey = match of_message.or(of_entry).or_else(|| self.take_unsent(from, packet)) {
+            Some(journey) if self.journeys.has_record(journey) => journey,
+            _ => self.begin_journey(entry, origin_of(entry), packet.topic),
+        };
+        if of_entry != Some(journey) {
             self.journeys.tag(entry, journey, 0);
         }
-        let Some(message) = self.messages.get(key).filter(|_| known.is_none()) else { return };
+        if of_message.is_some() {
+            return;
+        }
+        let Some(message) = self.messages.get(key) else { return };
         let delays: Vec<_> = self.delays(Some(key), &message.deliveries).collect();
         self.journeys.of_message.insert(key.0, journey);
-        let uncertain =
-            (!self.restarts.knows_all_subscriptions(&from.broker)).then(|| from.broker.clone());
-        let Some(record) = self.journeys.record(journey) else { return };
+        let Some(record) = self.journeys.record_mut(journey) else { return };
         if record.messages.len() < MAX_PER_JOURNEY {
             record.messages.push(key);
             record.delays.extend(delays);
-            record.uncertain.extend(uncertain);
+            if !self.restarts.knows_all_subscriptions(&from.broker) {
+                record.uncertain.push(from.broker.clone());
+            }
         } else {
             record.is_complete = false;
         }
@@ -353,12 +417,15 @@ impl<'a> Recorder<'a> {
 
     /// The journey of an earlier PUBLISH that this one repeats, if that has not arrived.
     fn take_unsent(&mut self, from: &SessionKey, packet: &PublishPacket<'_>) -> Option<JourneyKey> {
-        let id = packet.publish.packet_id.filter(|_| !self.pending.unsent.is_empty())?;
+        if self.pending.unsent.is_empty() {
+            return None;
+        }
+        let id = packet.publish.packet_id?;
         let journey = self.pending.unsent.remove(&(from.clone(), id))?;
         let Event::Packet(first) = &self.entries.get(journey.0)?.event else { return None };
         let is_same = first.publish()?.payload == packet.publish.payload
             && first.topic() == Some(packet.topic);
-        is_same.then_some(journey)
+        if is_same { Some(journey) } else { None }
     }
 
     /// What becomes of those deliveries whose sessions have no connection.
@@ -366,56 +433,82 @@ impl<'a> Recorder<'a> {
         &self,
         message: Option<MessageKey>,
         deliveries: &[Delivery],
-    ) -> impl Iterator<Item = (Option<MessageKey>, ClientId, HopState)> {
+    ) -> impl Iterator<Item = Delay> {
         deliveries.iter().filter_map(move |delivery| {
-            let session = self.brokers.find_session(&delivery.to).filter(|own| !own.is_online())?;
-            let state = match delivery.qos {
-                _ if delivery.progress == DeliveryProgress::Lost => {
-                    HopState::Lost(Loss::SessionLost)
-                }
-                _ if delivery.group().is_some() => {
-                    return None;
-                }
-                _ if !session.persistent => HopState::Lost(Loss::NoSession { is_clean: true }),
-                QoS::AtMostOnce if self.tracker.connecting().any(|key| **key == delivery.to) => {
-                    return None;
-                }
-                QoS::AtMostOnce => HopState::Dropped(DropReason::Away),
-                _ => HopState::Queued,
-            };
-            Some((message, delivery.to.client.clone(), state))
+            let state = self.state_while_offline(delivery)?;
+            Some(Delay { message, client: delivery.to.client.clone(), state })
         })
+    }
+
+    /// What becomes of a delivery to an offline session. Returns `None` if the session is online,
+    /// or if the outcome is still open.
+    fn state_while_offline(&self, delivery: &Delivery) -> Option<HopState> {
+        let session = self.brokers.find_session(&delivery.to)?;
+        if session.is_online() {
+            return None;
+        }
+        if delivery.progress == DeliveryProgress::Lost {
+            return Some(HopState::Lost(Loss::SessionLost));
+        }
+        // The group of a shared subscription has no connection of its own.
+        if delivery.group().is_some() {
+            return None;
+        }
+        if !session.persistent {
+            return Some(HopState::Lost(Loss::NoSession { is_clean: true }));
+        }
+        if delivery.qos > QoS::AtMostOnce {
+            return Some(HopState::Queued);
+        }
+        let is_connecting = self.tracker.connecting().any(|key| **key == delivery.to);
+        if is_connecting { None } else { Some(HopState::Dropped(DropReason::Away)) }
     }
 
     /// A client's PUBLISH has not reached its broker.
     pub(super) fn follow_attempt(&mut self, from: &SessionKey, packet: &PublishPacket<'_>) {
-        let (entry, id) = (packet.entry, packet.publish.packet_id);
+        let entry = packet.entry;
+        let id = packet.publish.packet_id;
         if super::is_brokers_own(packet.topic) {
             return;
         }
         let session = self.brokers.find_session(from);
         let is_resent = id.is_some() && session.is_some_and(|session| session.persistent);
-        let earlier = id.filter(|_| packet.publish.dup).and_then(|id| session?.incoming.get(&id));
-        let journey =
-            earlier.and_then(|earlier| self.journeys.of_message.get(earlier.message.0)).copied();
-        let journey = journey.unwrap_or_else(|| {
-            let journey = (self.take_unsent(from, packet))
-                .unwrap_or_else(|| self.begin_loose_journey(entry, origin_of(entry), packet.topic));
-            if self.pending.unsent.len() >= MAX_WAITING {
-                self.pending.unsent.clear();
-            }
-            self.pending.unsent.extend(id.map(|id| ((from.clone(), id), journey)));
-            journey
-        });
+        // It may repeat a PUBLISH that has arrived.
+        let journey = if packet.publish.dup
+            && let Some(id) = id
+            && let Some(session) = session
+            && let Some(earlier) = session.incoming.get(&id)
+            && let Some(journey) = self.journeys.of_message.get(earlier.message.0)
+        {
+            *journey
+        } else {
+            self.remember_unsent(from, packet)
+        };
         self.journeys.tag(entry, journey, 0);
-        if let Some(record) = self.journeys.record(journey) {
-            push_bounded(&mut record.attempts.0, entry.number);
-            record.attempts.1 = is_resent;
+        if let Some(record) = self.journeys.record_mut(journey) {
+            push_bounded(&mut record.lost_attempts, entry.number);
+            record.is_resent = is_resent;
         }
     }
 
-    /// A broker sends what it does not owe: a retained message, a will message, or one from before the trace. `number` is
-    /// what a native broker has reported for this PUBLISH.
+    /// Remembers a message that has never reached its broker, so that its repeats get the same
+    /// journey. Returns that journey.
+    fn remember_unsent(&mut self, from: &SessionKey, packet: &PublishPacket<'_>) -> JourneyKey {
+        let journey = match self.take_unsent(from, packet) {
+            Some(journey) => journey,
+            None => self.begin_loose_journey(packet.entry, origin_of(packet.entry), packet.topic),
+        };
+        if self.pending.unsent.len() >= MAX_WAITING {
+            self.pending.unsent.clear();
+        }
+        if let Some(id) = packet.publish.packet_id {
+            self.pending.unsent.insert((from.clone(), id), journey);
+        }
+        journey
+    }
+
+    /// A broker sends what it does not owe: a retained message, a will message, or one from before
+    /// the trace. `number` is what a native broker has reported for this PUBLISH.
     pub(super) fn follow_copy(
         &mut self,
         to: &SessionKey,
@@ -427,41 +520,49 @@ impl<'a> Recorder<'a> {
             Some(number) => self.messages.key_by_number(&to.broker, number),
             None => self.retained_like(to, packet),
         };
-        let journey =
-            message.and_then(|key| self.tag_with_message(entry, key)).unwrap_or_else(|| {
-                let reported =
-                    number.and_then(|number| self.pending.wills.get(&(number, to.broker.clone())));
-                let reported =
-                    reported.copied().filter(|key| self.journeys.records.get(key.0).is_some());
-                let journey =
-                    reported.unwrap_or_else(|| self.journey_by_content(to, packet, number));
-                let is_will = self
-                    .journeys
-                    .records
-                    .get(journey.0)
-                    .is_some_and(|own| matches!(own.origin, Origin::Will(_)));
-                self.journeys.tag(entry, journey, if is_will { journey.0 } else { 0 });
-                journey
-            });
+        let journey = message
+            .and_then(|key| self.tag_with_message(entry, key))
+            .unwrap_or_else(|| self.tag_without_message(to, packet, number));
         let copy =
-            Copy { entry: entry.number, message, to: to.clone(), is_exact: number.is_some() };
-        if let Some(record) = self.journeys.record(journey) {
+            SentCopy { entry: entry.number, message, to: to.clone(), is_exact: number.is_some() };
+        if let Some(record) = self.journeys.record_mut(journey) {
             push_bounded(&mut record.copies, copy);
         }
     }
 
+    /// Finds or begins the journey of a broker's PUBLISH for which the ledger has no message, and
+    /// tags the entry with it.
+    fn tag_without_message(
+        &mut self,
+        to: &SessionKey,
+        packet: &PublishPacket<'_>,
+        number: Option<MessageId>,
+    ) -> JourneyKey {
+        let journey = if let Some(number) = number
+            && let Some(&will) = self.pending.wills.get(&(number, to.broker.clone()))
+            && self.journeys.has_record(will)
+        {
+            will
+        } else {
+            self.journey_by_content(to, packet, number)
+        };
+        let record = self.journeys.records.get(journey.0);
+        let is_will = record.is_some_and(|record| matches!(record.origin, Origin::Will(_)));
+        self.journeys.tag(packet.entry, journey, if is_will { journey.0 } else { 0 });
+        journey
+    }
+
     /// The newest retained message of a broker that this PUBLISH may be a copy of.
     fn retained_like(&self, to: &SessionKey, packet: &PublishPacket<'_>) -> Option<MessageKey> {
-        let session = self.brokers.find_session(to).filter(|_| packet.publish.retain)?;
-        let is_sent_as = |topic: &Topic| {
-            let routes = || session.routes(topic, QoS::ExactlyOnce, false);
-            topic == packet.topic || routes().iter().any(|route| route.0 == *packet.topic)
-        };
+        if !packet.publish.retain {
+            return None;
+        }
+        let session = self.brokers.find_session(to)?;
         let fits = |message: &&Message| {
             message.retain
                 && message.payload == packet.publish.payload
                 && message.broker == to.broker
-                && is_sent_as(&message.topic)
+                && session.is_sent_as(&message.topic, packet.topic)
         };
         Some(self.messages.iter().rev().take(RECENT).find(fits)?.key)
     }
@@ -473,33 +574,35 @@ impl<'a> Recorder<'a> {
         packet: &PublishPacket<'_>,
         number: Option<MessageId>,
     ) -> JourneyKey {
-        if number
-            .zip(self.restarts.opening(&to.broker))
-            .is_some_and(|(number, opening)| opening.has_retained(number))
+        if let Some(number) = number
+            && let Some(opening) = self.restarts.opening(&to.broker)
+            && opening.has_retained(number)
         {
             return self.begin_loose_journey(packet.entry, Origin::Restored, packet.topic);
         }
         let content = (packet.topic.clone(), packet.publish.payload.clone());
-        let broker = self.brokers.get(&to.broker).filter(|_| number.is_none());
-        if !broker.is_some_and(|broker| broker.wills.contains_key(&content)) {
+        let is_will = number.is_none()
+            && self
+                .brokers
+                .get(&to.broker)
+                .is_some_and(|broker| broker.wills.contains_key(&content));
+        if !is_will {
             return self.begin_loose_journey(packet.entry, Origin::Broker, packet.topic);
         }
-        let is_same = |key: &&JourneyKey| {
-            self.journeys.records.get(key.0).is_some_and(|record| {
-                (&record.origin, &record.topic) == (&Origin::Will(None), packet.topic)
-                    && record
-                        .copies
-                        .iter()
-                        .all(|copy| copy.to.broker == to.broker && copy.to != *to)
-            })
-        };
-        let last = self.pending.loose.back().filter(is_same).copied();
-        last.unwrap_or_else(|| {
-            self.begin_loose_journey(packet.entry, Origin::Will(None), packet.topic)
-        })
+        // The broker may just have sent the same will message to other subscribers.
+        if let Some(&last) = self.pending.loose.back()
+            && let Some(record) = self.journeys.records.get(last.0)
+            && record.origin == Origin::Will(None)
+            && record.topic == *packet.topic
+            && record.copies.iter().all(|copy| copy.to.broker == to.broker && copy.to != *to)
+        {
+            return last;
+        }
+        self.begin_loose_journey(packet.entry, Origin::Will(None), packet.topic)
     }
 
-    /// Follows what a native broker does with a message. The ledger has not recorded this event yet.
+    /// Follows what a native broker does with a message. The ledger has not recorded this event
+    /// yet.
     pub(super) fn follow_broker_event(
         &mut self,
         broker: &Endpoint,
@@ -508,8 +611,9 @@ impl<'a> Recorder<'a> {
     ) {
         match event {
             BrokerEvent::TakenOut { message, becomes, .. } if !self.pending.wills.is_empty() => {
-                let journey = self.pending.wills.get(&(*message, broker.clone())).copied();
-                self.pending.wills.extend(journey.map(|key| ((*becomes, broker.clone()), key)));
+                if let Some(&journey) = self.pending.wills.get(&(*message, broker.clone())) {
+                    self.pending.wills.insert((*becomes, broker.clone()), journey);
+                }
             }
             BrokerEvent::Queued { message, client, behind, .. } => {
                 let state = if *behind == WaitReason::Offline {
@@ -521,10 +625,9 @@ impl<'a> Recorder<'a> {
             }
             BrokerEvent::Dropped { message: Some(number), client, reason, .. } => {
                 let message = self.messages.key_by_number(broker, *number);
+                let journey = message.and_then(|key| self.tag_with_message(entry, key));
                 // A message expires in its queue. For all other reasons, it has never been there.
-                if message.and_then(|key| self.tag_with_message(entry, key)).is_none()
-                    || *reason != DropReason::Expired
-                {
+                if journey.is_none() || *reason != DropReason::Expired {
                     self.note_delay(broker, *number, client, HopState::Dropped(*reason));
                 }
             }
@@ -542,7 +645,8 @@ impl<'a> Recorder<'a> {
         }
     }
 
-    /// A native broker reports that it publishes the will of `owner`, for which these deliveries are expected.
+    /// A native broker reports that it publishes the will of `owner`, for which these deliveries
+    /// are expected.
     pub(super) fn follow_will(
         &mut self,
         owner: &SessionKey,
@@ -556,17 +660,18 @@ impl<'a> Recorder<'a> {
         if super::is_brokers_own(topic) {
             return;
         }
-        // The event has no payload. The first copy corrects this if two wills have the same topic and size.
+        // The event has no payload. The first copy corrects this if two wills have the same topic
+        // and size.
         let wills = self.brokers.get(&owner.broker).into_iter().flat_map(|broker| &broker.wills);
-        let fitting =
-            wills.filter(|((own, payload), _)| own == topic && payload.len() == *size_bytes);
+        let fitting = wills.filter(|((will_topic, payload), _)| {
+            will_topic == topic && payload.len() == *size_bytes
+        });
         let Some(((_, payload), _)) = fitting.max_by_key(|(_, will)| will.is_due) else { return };
 
         // The broker may report the will before the cable reports the end of that connection.
-        let is_gone = |session: &super::Session| !session.persistent;
-        deliveries.retain(|own| {
-            own.to != *owner || !self.brokers.find_session(owner).is_some_and(is_gone)
-        });
+        if self.brokers.find_session(owner).is_some_and(|session| !session.persistent) {
+            deliveries.retain(|delivery| delivery.to != *owner);
+        }
         let delays = self.delays(None, &deliveries).collect();
         let deliveries = deliveries
             .into_iter()
@@ -576,7 +681,7 @@ impl<'a> Recorder<'a> {
                 (delivery, connection)
             })
             .collect();
-        let will = Will {
+        let will = ReportedWill {
             broker: owner.broker.clone(),
             payload: payload.clone(),
             qos: *qos,
@@ -586,8 +691,9 @@ impl<'a> Recorder<'a> {
         let journey =
             self.begin_loose_journey(entry, Origin::Will(Some(owner.client.clone())), topic);
         self.journeys.tag(entry, journey, entry.number);
-        if let Some(record) = self.journeys.record(journey) {
-            (record.will, record.delays) = (Some(Box::new(will)), delays);
+        if let Some(record) = self.journeys.record_mut(journey) {
+            record.will = Some(Box::new(will));
+            record.delays = delays;
         }
         if self.pending.wills.len() >= MAX_WAITING {
             self.pending.wills.pop_first();
@@ -607,14 +713,15 @@ impl<'a> Recorder<'a> {
             Some(key) => self.journeys.of_message.get(key.0),
             None => self.pending.wills.get(&(number, broker.clone())),
         };
-        let note = (message, client.clone(), state);
-        let is_new = |key: &&JourneyKey| {
-            self.journeys.records.get(key.0).is_some_and(|record| !record.delays.contains(&note))
-        };
-        if let Some(record) =
-            journey.filter(is_new).copied().and_then(|key| self.journeys.record(key))
-        {
-            record.delays.push(note);
+        let Some(&journey) = journey else { return };
+        let delay = Delay { message, client: client.clone(), state };
+        let is_new = self
+            .journeys
+            .records
+            .get(journey.0)
+            .is_some_and(|record| !record.delays.contains(&delay));
+        if is_new && let Some(record) = self.journeys.record_mut(journey) {
+            record.delays.push(delay);
         }
     }
 
@@ -622,14 +729,14 @@ impl<'a> Recorder<'a> {
     pub(super) fn follow_restored(&mut self, key: MessageKey, sent: &PublishPacket<'_>) {
         let journey = self.begin_journey(sent.entry, Origin::Restored, sent.topic);
         self.journeys.of_message.insert(key.0, journey);
-        if let Some(record) = self.journeys.record(journey) {
+        if let Some(record) = self.journeys.record_mut(journey) {
             record.messages.push(key);
         }
     }
 
     pub(super) fn note_refusal(&mut self, key: MessageKey, refusal: Refusal, entry: &Entry) {
         let journey = self.tag_with_message(entry, key);
-        if let Some(record) = journey.and_then(|journey| self.journeys.record(journey)) {
+        if let Some(record) = journey.and_then(|journey| self.journeys.record_mut(journey)) {
             push_bounded(&mut record.refusals, (key, refusal));
         }
     }

@@ -1,11 +1,16 @@
-//! The journeys of all messages at one moment. A journey is built only when somebody asks for it.
+//! Builds the [`Journey`] of a message, which answers "what has become of it?" for the windows and
+//! commands. A journey has a *visit* for each broker that the message has reached, and a *hop* for
+//! each way to a receiver, with a state such as delivered, queued or lost.
+//!
+//! [`Journeys`] is a cheap copy of the parts of the ledger that this needs, so each snapshot of a
+//! running system has one. A journey is built only when somebody calls [`Journeys::get`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::doubts::Doubts;
-use super::journey_log::{Copy, JourneyLog, Record};
+use super::journey_log::{JourneyLog, JourneyRecord, SentCopy};
 use super::{
     Delivery, DeliveryProgress, DeliveryStatus, Ledger, Message, MessageKey, Session, SessionKey,
 };
@@ -13,14 +18,14 @@ use crate::broker::event::DropReason;
 use crate::mqtt::{ClientId, Direction, QoS, Topic};
 use crate::program::fence::is_internal;
 use crate::system::name::{CableName, HostName};
-use crate::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
+use crate::trace::{BridgeFacts, Endpoint, Entry, EntryLog, Event, PacketEvent};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::journey::{
     Hop, HopState, Journey, JourneyKey, Loss, Origin, Receiver, Refusal, Visit,
 };
 use crate::verdict::shared_map::SharedMap;
 
-/// It shares nearly all its memory with the ledger, so each snapshot can have one.
+/// The data of all journeys at one moment. It shares nearly all its memory with the ledger.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Journeys {
     messages: SharedMap<Arc<Message>>,
@@ -52,12 +57,14 @@ pub(crate) struct Publication<'a> {
     pub payload: &'a [u8],
     pub retain: bool,
     pub is_will: bool,
-    /// Whether it is a will that was seen only on its way to a subscriber, perhaps long after newer messages.
+    /// Whether it is a will that was seen only on its way to a subscriber, perhaps long after newer
+    /// messages.
     pub may_be_old: bool,
 }
 
 impl JourneyLog {
-    /// The message or the will that a client has published with this entry. Repetitions and copies are none.
+    /// The message or the will that a client has published with this entry. Returns `None` for a
+    /// repeated PUBLISH, and for the copies that brokers pass on.
     pub(super) fn publication<'a>(&'a self, entry: &'a Entry) -> Option<Publication<'a>> {
         let record = self.records.get(entry.number)?;
         let carried = || {
@@ -135,19 +142,22 @@ impl Journeys {
         }
     }
 
-    /// How many messages a board's broker still has to send to a client, as far as the packets show it.
+    /// How many messages a board's broker still has to send to a client, as far as the packets show
+    /// it.
     pub(crate) fn queued_for(&self, board: &str, client: &ClientId) -> usize {
         let broker = Endpoint::Board(HostName::new(board));
         let key = SessionKey { broker, client: client.clone() };
         self.queue_lengths.get(&key).copied().unwrap_or_default()
     }
 
-    /// The journey of a PUBLISH, or of a native broker's report that it has published or dropped a message.
+    /// The journey of a PUBLISH, or of a native broker's report that it has published or dropped a
+    /// message.
     pub(crate) fn key_of(&self, entry: &Entry) -> Option<JourneyKey> {
         self.log.key_of(entry)
     }
 
-    /// For such an entry of a broker: the number of the entry with which that broker got the message; 0 if it is not known.
+    /// For an entry in which a broker sends or reports a message: the number of the entry with
+    /// which that broker got the message; 0 if it is not known.
     pub(crate) fn came_with(&self, entry: &Entry) -> Option<u64> {
         Some(self.log.tags.get(entry.number)?.came)
     }
@@ -178,22 +188,23 @@ impl Journeys {
     /// The last message that has come to a broker on this topic.
     pub(crate) fn last_on(&self, broker: &Endpoint, topic: &Topic) -> Option<JourneyKey> {
         let mut newest = self.messages.values().rev();
-        let message = newest
-            .find(|own| own.topic == *topic && own.broker == *broker && own.refused.is_none());
+        let message = newest.find(|message| {
+            message.topic == *topic && message.broker == *broker && message.refused.is_none()
+        });
         let since = message.map_or(0, |message| message.accepted_between().0);
-        let is_will = |(_, record): &(u64, &Arc<Record>)| {
+        let is_will = |(_, record): &(u64, &Arc<JourneyRecord>)| {
             record.topic == *topic
                 && record.will.as_ref().is_some_and(|will| will.broker == *broker)
         };
-        let will = self
-            .log
-            .will_topics
-            .contains(topic)
-            .then(|| self.log.records.since(since).rfind(is_will));
-        will.flatten().map(|(key, _)| JourneyKey(key)).or_else(|| self.key_of_message(message?.key))
+        if self.log.will_topics.contains(topic)
+            && let Some((key, _)) = self.log.records.since(since).rfind(is_will)
+        {
+            return Some(JourneyKey(key));
+        }
+        self.key_of_message(message?.key)
     }
 
-    /// Whether that last message is a will message.
+    /// Whether the last message that has come to a broker on this topic is a will message.
     pub(crate) fn ends_with_will(&self, broker: &Endpoint, topic: &Topic) -> bool {
         self.log.will_topics.contains(topic)
             && matches!(
@@ -202,12 +213,13 @@ impl Journeys {
             )
     }
 
-    /// None if the ledger has forgotten the message.
+    /// Builds a journey. Returns `None` if the ledger has forgotten the message.
     pub(crate) fn get(&self, key: JourneyKey) -> Option<Journey> {
         let record = self.log.records.get(key.0)?;
         let messages: Vec<_> =
-            record.messages.iter().filter_map(|own| self.messages.get(own.0)).collect();
-        let numbers = record.attempts.0.iter().chain(record.copies.iter().map(|copy| &copy.entry));
+            record.messages.iter().filter_map(|message| self.messages.get(message.0)).collect();
+        let numbers =
+            record.lost_attempts.iter().chain(record.copies.iter().map(|copy| &copy.entry));
         let mut packets =
             numbers.filter_map(|number| packet(self.entries.get(*number)?)?.publish());
         let payload = (messages.first().map(|message| &message.payload))
@@ -223,7 +235,7 @@ impl Journeys {
             hops: Vec::new(),
             is_complete: record.is_complete,
         };
-        let mut builder = Builder { all: self, record, journey };
+        let mut builder = JourneyBuilder { journeys: self, record, journey };
         builder.begin(messages.first().map(|first| &***first));
         for message in messages {
             builder.add_message(message);
@@ -257,34 +269,41 @@ fn packet(entry: &Entry) -> Option<&PacketEvent> {
     }
 }
 
-struct Builder<'a> {
-    all: &'a Journeys,
-    record: &'a Record,
+/// Builds one journey from its record, visit by visit.
+struct JourneyBuilder<'a> {
+    journeys: &'a Journeys,
+    record: &'a JourneyRecord,
     journey: Journey,
 }
 
-impl Builder<'_> {
+impl JourneyBuilder<'_> {
     /// Adds the hop of the publisher, or the visit at a broker that has no message for it.
     fn begin(&mut self, first: Option<&Message>) {
         match self.record.origin {
-            Origin::Client(_) => self.add_first_hop(first.filter(|own| own.parent.is_none())),
+            Origin::Client(_) => {
+                self.add_first_hop(first.filter(|message| message.parent.is_none()));
+            }
             Origin::Restored if first.is_some_and(Message::is_restored) => {}
             Origin::Will(_) | Origin::Broker | Origin::Restored => self.add_first_visit(),
         }
     }
 
+    /// Adds the hop from the publisher to its broker. `message` is `None` if it has not arrived.
     fn add_first_hop(&mut self, message: Option<&Message>) {
-        let (lost, is_resent) = &self.record.attempts;
-        let lost = lost.iter().filter_map(|number| self.all.entries.get(*number));
-        let mut entries: Vec<_> =
-            lost.chain(message.iter().flat_map(|own| &own.incoming_packets)).cloned().collect();
+        let lost = self
+            .record
+            .lost_attempts
+            .iter()
+            .filter_map(|number| self.journeys.entries.get(*number));
+        let mut entries: Vec<_> = lost
+            .chain(message.iter().flat_map(|message| &message.incoming_packets))
+            .cloned()
+            .collect();
         entries.sort_by_key(|entry| entry.number);
         let Some(first) = entries.first().and_then(|entry| packet(entry)) else { return };
-        let (cable, qos) = (
-            first.connection.cable.clone(),
-            first.publish().map_or(QoS::AtMostOnce, |own| own.qos),
-        );
-        let state = match (message, is_resent) {
+        let cable = first.connection.cable.clone();
+        let qos = first.publish().map_or(QoS::AtMostOnce, |publish| publish.qos);
+        let state = match (message, self.record.is_resent) {
             (Some(_), _) => HopState::Delivered,
             (None, true) => HopState::Stalled(cable.clone()),
             (None, false) => HopState::Lost(Loss::OnCable),
@@ -294,24 +313,28 @@ impl Builder<'_> {
         self.journey.hops.push(Hop { entries, ..hop });
     }
 
+    /// Adds the visit of a message that begins at a broker, such as a will message, with its hops.
     fn add_first_visit(&mut self) {
-        let (record, entry, at) = (self.record, self.journey.key.0, self.record.at);
-        let first = self.all.entries.get(entry).and_then(|entry| packet(entry));
-        let of_copy = first.and_then(|first| Some((first.sender(), first.publish()?)));
-        let of_copy = of_copy.map(|(broker, publish)| (broker, publish.qos, publish.retain));
-        let of_will = record.will.as_ref().map(|will| (&will.broker, will.qos, will.retain));
-        let Some((broker, qos, retain)) = of_will.or(of_copy.filter(|_| !record.copies.is_empty()))
-        else {
+        let record = self.record;
+        let entry = self.journey.key.0;
+        let (broker, qos, retain) = if let Some(will) = &record.will {
+            (&will.broker, will.qos, will.retain)
+        } else if !record.copies.is_empty()
+            && let Some(first_copy) =
+                self.journeys.entries.get(entry).and_then(|entry| packet(entry))
+            && let Some(publish) = first_copy.publish()
+        {
+            (first_copy.sender(), publish.qos, publish.retain)
+        } else {
             return;
         };
-        let (broker, topic) = (broker.clone(), record.topic.clone());
         self.journey.visits.push(Visit {
-            broker,
-            topic,
+            broker: broker.clone(),
+            topic: record.topic.clone(),
             qos,
             retain,
             entry,
-            at,
+            at: record.at,
             hop: None,
             message: None,
             knows_subscribers: record.will.is_some(),
@@ -319,31 +342,35 @@ impl Builder<'_> {
         });
         self.add_copies(None);
         for (delivery, connection) in record.will.iter().flat_map(|will| &will.deliveries) {
-            let delay = self.delay(None, &delivery.to);
-            let mut sent = self
-                .journey
-                .hops
-                .iter_mut()
-                .filter(|hop| hop.to.session() == Some(&delivery.to.client));
-            if let Some(hop) =
-                sent.next().filter(|_| !delay.as_ref().is_some_and(HopState::is_loss))
-            {
-                (hop.delay, hop.is_retained) = (delay, false);
-            } else {
-                let is_open =
-                    connection.is_some_and(|number| self.all.open_connections.contains(&number));
-                let state = match delay.clone() {
-                    Some(state) => state,
-                    None if is_open => self.without_news(at),
-                    None if delivery.qos == QoS::AtMostOnce => HopState::Lost(Loss::OnCable),
-                    None => HopState::Interrupted,
-                };
-                let hop = self.hop(delivery, state);
-                self.journey.hops.push(Hop { delay, ..hop });
-            }
+            self.add_will_delivery(delivery, *connection);
         }
     }
 
+    /// Completes the hop of a will message to one session, or adds that hop if the broker has not
+    /// sent the message. `connection` is the one that the session had when the will was published.
+    fn add_will_delivery(&mut self, delivery: &Delivery, connection: Option<u64>) {
+        let delay = self.delay(None, &delivery.to);
+        let is_to_session = |hop: &&mut Hop| hop.to.session() == Some(&delivery.to.client);
+        if !delay.as_ref().is_some_and(HopState::is_loss)
+            && let Some(hop) = self.journey.hops.iter_mut().find(is_to_session)
+        {
+            hop.delay = delay;
+            hop.is_retained = false;
+            return;
+        }
+        let is_open =
+            connection.is_some_and(|number| self.journeys.open_connections.contains(&number));
+        let state = match delay.clone() {
+            Some(state) => state,
+            None if is_open => self.without_news(self.record.at),
+            None if delivery.qos == QoS::AtMostOnce => HopState::Lost(Loss::OnCable),
+            None => HopState::Interrupted,
+        };
+        let hop = self.hop(delivery, state);
+        self.journey.hops.push(Hop { delay, ..hop });
+    }
+
+    /// Adds the visit of a message at its broker, with a hop for each delivery and each copy.
     fn add_message(&mut self, message: &Arc<Message>) {
         let Some(first) = message.incoming_packets.first() else { return };
         let brought = |hop: &Hop| hop.entries.iter().any(|entry| entry.number == first.number);
@@ -367,9 +394,9 @@ impl Builder<'_> {
             .iter()
             .find(|(key, _)| *key == message.key && message.number.is_none());
         let refusal = reported.map(|(_, refusal)| *refusal).or(message.refused.map(Refusal::Code));
-        self.journey.hops.extend(
-            refusal.map(|refusal| self.dead_end(Receiver::Nobody, HopState::Refused(refusal))),
-        );
+        if let Some(refusal) = refusal {
+            self.journey.hops.push(self.dead_end(Receiver::Nobody, HopState::Refused(refusal)));
+        }
         // A refused message has only the deliveries that were begun before.
         let is_begun = |delivery: &&Delivery| {
             refusal.is_none() || delivery.progress != DeliveryProgress::NotSent
@@ -377,7 +404,8 @@ impl Builder<'_> {
         for delivery in message.deliveries.iter().filter(is_begun) {
             let delay = self.delay(Some(message.key), &delivery.to);
             let hop = self.hop(delivery, self.state(message, delivery, delay.as_ref()));
-            // A bridge gets the retain flag with live messages, too. But what was not queued can only come as retained.
+            // A bridge gets the retain flag with live messages, too. But what was not queued can
+            // only come as retained.
             let was_missed = message.retain && delay.as_ref().is_some_and(HopState::is_loss);
             let is_retained = hop.is_retained || was_missed && hop.publishes().next().is_some();
             self.journey.hops.push(Hop { delay, is_retained, ..hop });
@@ -386,13 +414,12 @@ impl Builder<'_> {
     }
 
     /// The index of the visit that is being added.
-    fn visit(&self) -> usize {
+    fn current_visit(&self) -> usize {
         self.journey.visits.len() - 1
     }
 
     fn delay(&self, message: Option<MessageKey>, to: &SessionKey) -> Option<HopState> {
-        let mut notes = self.record.delays.iter();
-        Some(notes.rfind(|(own, client, _)| (*own, client) == (message, &to.client))?.2.clone())
+        self.record.last_delay(message, &to.client).cloned()
     }
 
     fn hop(&self, delivery: &Delivery, state: HopState) -> Hop {
@@ -403,7 +430,7 @@ impl Builder<'_> {
             is_inferred: !delivery.exact
                 && delivery.packets.iter().any(|entry| packet(entry).is_some()),
             entries: delivery.packets.clone(),
-            ..Hop::new(Some(self.visit()), to, delivery.topic.clone(), delivery.qos, state)
+            ..Hop::new(Some(self.current_visit()), to, delivery.topic.clone(), delivery.qos, state)
         }
     }
 
@@ -419,7 +446,7 @@ impl Builder<'_> {
             None => Receiver::Client {
                 // The group of a shared subscription has no client id.
                 id: first
-                    .and_then(|own| own.connection.client.clone())
+                    .and_then(|event| event.connection.client.clone())
                     .unwrap_or_else(|| session.client.clone()),
                 program: match first.map(PacketEvent::receiver) {
                     Some(Endpoint::Program(name)) => Some(name.clone()),
@@ -429,30 +456,34 @@ impl Builder<'_> {
         }
     }
 
-    /// Adds a hop for each copy of the present visit. A repeated PUBLISH belongs to the hop of the first one.
+    /// Adds a hop for each copy of the present visit. A repeated PUBLISH belongs to the hop of the
+    /// first one.
     fn add_copies(&mut self, message: Option<MessageKey>) {
-        let (visit, first) = (self.visit(), self.journey.hops.len());
-        for Copy { entry, to, is_exact, .. } in
+        let visit = self.current_visit();
+        let first_hop = self.journey.hops.len();
+        for SentCopy { entry, to, is_exact, .. } in
             self.record.copies.iter().filter(|copy| copy.message == message)
         {
-            let entry = self.all.entries.get(*entry);
-            let Some((entry, event)) = entry.and_then(|entry| Some((entry, packet(entry)?))) else {
-                continue;
-            };
+            let Some(entry) = self.journeys.entries.get(*entry) else { continue };
+            let Some(event) = packet(entry) else { continue };
             let Some((publish, topic)) = event.publish().zip(event.topic()) else { continue };
-            let state =
-                match (event.outcome.arrived(), self.all.stalled.get(&event.connection.number)) {
-                    (true, _) => HopState::Delivered,
-                    (false, _) if publish.qos == QoS::AtMostOnce => HopState::Lost(Loss::OnCable),
-                    (false, Some(cable)) => HopState::Stalled(cable.clone()),
-                    (false, None) => HopState::Interrupted,
-                };
+            let state = if event.outcome.arrived() {
+                HopState::Delivered
+            } else if publish.qos == QoS::AtMostOnce {
+                HopState::Lost(Loss::OnCable)
+            } else if let Some(cable) = self.journeys.stalled.get(&event.connection.number) {
+                HopState::Stalled(cable.clone())
+            } else {
+                HopState::Interrupted
+            };
             let entries = vec![Arc::clone(entry)];
             let to = self.receiver(to, &entries);
-            match self.journey.hops[first..].iter_mut().rfind(|hop| publish.dup && hop.to == to) {
+            match self.journey.hops[first_hop..].iter_mut().rfind(|hop| publish.dup && hop.to == to)
+            {
                 Some(hop) if hop.state == HopState::Delivered => hop.entries.extend(entries),
                 Some(hop) => {
-                    (hop.state, hop.entries) = (state, [hop.entries.clone(), entries].concat());
+                    hop.state = state;
+                    hop.entries.extend(entries);
                 }
                 None => self.journey.hops.push(Hop {
                     is_retained: publish.retain,
@@ -464,13 +495,13 @@ impl Builder<'_> {
         }
     }
 
+    /// The present state of a delivery. `delay` is the last note on why it was not sent at once.
     fn state(&self, message: &Message, delivery: &Delivery, delay: Option<&HopState>) -> HopState {
-        let session = self.all.sessions.get(&delivery.to);
-        let is_stalled = |connection| self.all.stalled.contains_key(&connection);
-        match (
-            self.all.doubts.status(message, delivery, session, is_stalled, self.all.now),
-            delivery.progress,
-        ) {
+        let session = self.journeys.sessions.get(&delivery.to);
+        let is_stalled = |connection| self.journeys.stalled.contains_key(&connection);
+        let status =
+            self.journeys.doubts.status(message, delivery, session, is_stalled, self.journeys.now);
+        match (status, delivery.progress) {
             (_, DeliveryProgress::Arrived | DeliveryProgress::Done) => HopState::Delivered,
             // Its sender may repeat it, and then a new session gets it.
             (_, DeliveryProgress::Lost | DeliveryProgress::SessionEnded)
@@ -492,38 +523,34 @@ impl Builder<'_> {
                 HopState::Dropped(reason)
             }
             (_, DeliveryProgress::Unknown) => HopState::Unknown,
-
-            (_, progress) => {
-                match delay.filter(|delay| delay.is_loss() && delivery.packets.is_empty()) {
-                    Some(loss) => loss.clone(),
-                    None if progress.is_open() => self.open_state(
-                        message,
-                        delivery,
-                        session,
-                        delay == Some(&HopState::Queued),
-                    ),
-                    None if delivery.packets.is_empty() => HopState::Lost(Loss::SessionEnded),
-                    None => HopState::Lost(Loss::OnCable),
+            (_, progress) => match delay {
+                Some(loss) if loss.is_loss() && delivery.packets.is_empty() => loss.clone(),
+                _ if progress.is_open() => {
+                    let was_queued = delay == Some(&HopState::Queued);
+                    self.open_state(message, delivery, session, was_queued)
                 }
-            }
+                _ if delivery.packets.is_empty() => HopState::Lost(Loss::SessionEnded),
+                _ => HopState::Lost(Loss::OnCable),
+            },
         }
     }
 
-    /// A broker may have lost an unacknowledged message with its connection, and accept it again when it is repeated.
+    /// Whether a message counts as accepted by its broker. A broker may have lost an unacknowledged
+    /// message with its connection, and accept it only when it is repeated.
     fn is_accepted(&self, message: &Message) -> bool {
         let is_connected = || {
-            message
-                .last_publish()
-                .is_some_and(|packet| self.all.open_connections.contains(&packet.connection.number))
+            message.last_publish().is_some_and(|packet| {
+                self.journeys.open_connections.contains(&packet.connection.number)
+            })
         };
         message.promised
             || message.packet_id.is_none()
             || !self.is_unread(message) && is_connected()
     }
 
-    /// Whether its broker would have reported it if it had accepted it.
+    /// Whether the broker reports each message that it accepts, and has not reported this one.
     fn is_unread(&self, message: &Message) -> bool {
-        message.number.is_none() && self.all.reporting.contains(&message.broker)
+        message.number.is_none() && self.journeys.reporting.contains(&message.broker)
     }
 
     /// The state of a delivery that has not arrived, and that no broker has given up.
@@ -539,64 +566,87 @@ impl Builder<'_> {
             return if is_sent { HopState::Lost(Loss::OnCable) } else { HopState::Unknown };
         };
         let is_kept = delivery.qos > QoS::AtMostOnce && session.persistent;
-        // Mosquitto forwards a message with QoS 2 only after its PUBREL.
-        let incoming = message.incoming_packets.last().and_then(|entry| packet(entry));
-        let incoming =
-            incoming.filter(|_| message.qos == QoS::ExactlyOnce && delivery.due.is_none());
-        let own = session.connection.filter(|_| delivery.qos > QoS::AtMostOnce);
-        let mut connections =
-            own.into_iter().chain(incoming.map(|packet| packet.connection.number));
-        let came = self.journey.visits[self.visit()].at;
-        let index = message.deliveries.iter().position(|one| one.to == delivery.to);
-        let is_unsaved =
-            index.is_some_and(|index| self.all.doubts.is_in_doubt((message.key, index)));
-        let is_unread = self.is_unread(message);
-        match connections.find_map(|number| self.all.stalled.get(&number)) {
-            _ if is_sent && !is_kept => HopState::Lost(Loss::OnCable),
-            _ if message.expires_at.is_some_and(|at| at <= self.all.now) => {
-                HopState::Dropped(DropReason::Expired)
-            }
-            _ if !message.promised
-                && (is_unsaved
-                    || is_unread
-                        && (is_kept && !session.is_online()
-                            || self.all.now >= came + LOST_AFTER)) =>
-            {
-                HopState::Unacknowledged
-            }
-            _ if self.all.doubts.is_diverged(&message.broker) => HopState::Diverged,
-            // Only a cable has it any more.
-            _ if is_unsaved && session.connection.is_some() => HopState::InFlight,
-            _ if !session.is_online() && (is_kept || was_queued) => HopState::Queued,
-            _ if self.all.connecting.contains(&delivery.to) => HopState::InFlight,
-            // The broker has sent it into a connection that has ended since.
-            _ if session.connection.is_none() => HopState::Lost(Loss::OnCable),
-            _ if !is_kept && !was_queued && session.queue.connected_at() > came => {
-                HopState::Lost(Loss::OnCable)
-            }
-            Some(cable) => HopState::Stalled(cable.clone()),
-            None if delivery.owed
-                || was_queued
-                || self.all.awaiting_standby.contains(&message.broker) =>
-            {
-                HopState::InFlight
-            }
-            None => self.without_news(came),
+        let Journeys { doubts, connecting, awaiting_standby, now, .. } = self.journeys;
+        if is_sent && !is_kept {
+            return HopState::Lost(Loss::OnCable);
         }
+        if message.expires_at.is_some_and(|at| at <= *now) {
+            return HopState::Dropped(DropReason::Expired);
+        }
+        let came = self.journey.visits[self.current_visit()].at;
+        let index = message.deliveries.iter().position(|other| other.to == delivery.to);
+        let is_unsaved = index.is_some_and(|index| doubts.is_in_doubt((message.key, index)));
+        let would_be_queued = is_kept && !session.is_online();
+        let stays_unread =
+            self.is_unread(message) && (would_be_queued || *now >= came + LOST_AFTER);
+        if !message.promised && (is_unsaved || stays_unread) {
+            return HopState::Unacknowledged;
+        }
+        if doubts.is_diverged(&message.broker) {
+            return HopState::Diverged;
+        }
+        // The broker lacks the message, but a cable may still have it.
+        if is_unsaved && session.connection.is_some() {
+            return HopState::InFlight;
+        }
+        if !session.is_online() && (is_kept || was_queued) {
+            return HopState::Queued;
+        }
+        if connecting.contains(&delivery.to) {
+            return HopState::InFlight;
+        }
+        // The broker has sent it into a connection that has ended since.
+        let has_reconnected = session.queue.connected_at() > came;
+        if session.connection.is_none() || (has_reconnected && !is_kept && !was_queued) {
+            return HopState::Lost(Loss::OnCable);
+        }
+        if let Some(cable) = self.stalling_cable(message, delivery, session) {
+            return HopState::Stalled(cable.clone());
+        }
+        if delivery.owed || was_queued || awaiting_standby.contains(&message.broker) {
+            return HopState::InFlight;
+        }
+        self.without_news(came)
     }
 
-    /// The state of a message that came at this time, that nobody owes, and of which no packet was seen.
+    /// The cable that has dropped a packet for which a delivery may wait: on the connection of the
+    /// subscriber, or on that of the publisher.
+    fn stalling_cable(
+        &self,
+        message: &Message,
+        delivery: &Delivery,
+        session: &Session,
+    ) -> Option<&CableName> {
+        let stalled = &self.journeys.stalled;
+        if delivery.qos > QoS::AtMostOnce
+            && let Some(connection) = session.connection
+            && let Some(cable) = stalled.get(&connection)
+        {
+            return Some(cable);
+        }
+        // Mosquitto forwards a message with QoS 2 only after its PUBREL.
+        if message.qos == QoS::ExactlyOnce && delivery.due.is_none() {
+            let incoming = packet(message.incoming_packets.last()?)?;
+            return stalled.get(&incoming.connection.number);
+        }
+        None
+    }
+
+    /// The state of a message that came at this time, that nobody owes, and of which no packet was
+    /// seen.
     fn without_news(&self, came: Duration) -> HopState {
-        if self.all.now < came + LOST_AFTER { HopState::InFlight } else { HopState::Unknown }
+        if self.journeys.now < came + LOST_AFTER { HopState::InFlight } else { HopState::Unknown }
     }
 
-    /// The trace has the packets between a broker and a balancer, which may not have reached the client.
+    /// Corrects the hops that look delivered, but have only reached a balancer. The trace has the
+    /// packets between the broker and the balancer, and not those to the client.
     fn stop_at_balancers(&mut self) {
         for hop in self.journey.hops.iter_mut().filter(|hop| hop.state == HopState::Delivered) {
-            let mut arrived = hop.publishes().filter(|(_, packet)| packet.outcome.arrived());
-            let is_stopped =
-                arrived.all(|(entry, _)| self.all.log.at_balancer.get(entry.number).is_some());
-            drop(arrived);
+            let is_stopped = hop
+                .publishes()
+                .filter(|(_, packet)| packet.outcome.arrived())
+                .all(|(entry, _)| self.journeys.log.at_balancer.get(entry.number).is_some());
+
             let Some((_, last)) = hop.publishes().next_back() else { continue };
             if !is_stopped {
                 continue;
@@ -608,11 +658,11 @@ impl Builder<'_> {
                 .map(|client| SessionKey { broker: connection.target.clone(), client });
             let is_kept = hop.qos > QoS::AtMostOnce
                 && session
-                    .and_then(|key| self.all.sessions.get(&key))
+                    .and_then(|key| self.journeys.sessions.get(&key))
                     .is_some_and(|session| session.persistent);
-            hop.state = match self.all.stalled.get(&connection.number) {
+            hop.state = match self.journeys.stalled.get(&connection.number) {
                 Some(cable) => HopState::Stalled(cable.clone()),
-                None if self.all.open_connections.contains(&connection.number) => {
+                None if self.journeys.open_connections.contains(&connection.number) => {
                     HopState::InFlight
                 }
                 None if is_kept => HopState::Queued,
@@ -622,8 +672,9 @@ impl Builder<'_> {
         }
     }
 
+    /// A hop without packets, which says why the message does not go on from the current visit.
     fn dead_end(&self, to: Receiver, state: HopState) -> Hop {
-        self.dead_end_at(self.visit(), to, state)
+        self.dead_end_at(self.current_visit(), to, state)
     }
 
     fn dead_end_at(&self, visit: usize, to: Receiver, state: HopState) -> Hop {
@@ -631,14 +682,15 @@ impl Builder<'_> {
         Hop::new(Some(visit), to, topic.clone(), *qos, state)
     }
 
-    /// Adds the bridges without a rule that lead to brokers which do not get the message, and the lack of subscribers.
+    /// Adds the hops that say why the message goes no further: nobody subscribes to it, or no rule
+    /// of a bridge matches.
     fn add_dead_ends(&mut self) {
         let Journey { visits, hops, .. } = &self.journey;
-        let goals = hops.iter().filter_map(|hop| match &hop.to {
+        let destinations = hops.iter().filter_map(|hop| match &hop.to {
             Receiver::Bridge { to, .. } => Some(to),
             _ => None,
         });
-        let goals: Vec<_> = goals.chain(visits.iter().map(counted_broker)).collect();
+        let destinations: Vec<_> = destinations.chain(visits.iter().map(counted_broker)).collect();
         let mut ends = Vec::new();
         for (index, visit) in visits.iter().enumerate() {
             let is_refused = self.journey.hops_from(index).any(|hop| hop.to == Receiver::Nobody);
@@ -660,32 +712,43 @@ impl Builder<'_> {
                 };
                 ends.push(self.dead_end_at(index, Receiver::Nobody, state));
             }
-            for bridge in &self.record.bridges.all {
-                let (direction, to, session) = match counted_broker(visit) {
-                    here if *here == bridge.local => {
-                        (Direction::Out, &bridge.remote, &bridge.local_session)
-                    }
-                    here if *here == bridge.remote => {
-                        (Direction::In, &bridge.local, &bridge.remote_session)
-                    }
-                    _ => continue,
-                };
-                if !goals.contains(&to) && bridge.rules.matching(direction, &visit.topic).is_empty()
-                {
-                    let to = Receiver::Bridge {
-                        cable: bridge.cable.clone(),
-                        to: to.clone(),
-                        session: session.clone(),
-                    };
-                    ends.push(self.dead_end_at(
-                        index,
-                        to,
-                        HopState::NoRule { direction, local: bridge.local.clone() },
-                    ));
-                }
-            }
+            let bridges = self.record.bridges.all.iter();
+            ends.extend(
+                bridges.filter_map(|bridge| self.unmatched_bridge(index, bridge, &destinations)),
+            );
         }
         self.journey.hops.extend(ends);
+    }
+
+    /// The dead end at a bridge that leads away from the visit with this index, and has no rule for
+    /// the message. A bridge to one of the `destinations` is none: the message has another way
+    /// there.
+    fn unmatched_bridge(
+        &self,
+        index: usize,
+        bridge: &BridgeFacts,
+        destinations: &[&Endpoint],
+    ) -> Option<Hop> {
+        let visit = &self.journey.visits[index];
+        let here = counted_broker(visit);
+        let (direction, to, session) = if *here == bridge.local {
+            (Direction::Out, &bridge.remote, &bridge.local_session)
+        } else if *here == bridge.remote {
+            (Direction::In, &bridge.local, &bridge.remote_session)
+        } else {
+            return None;
+        };
+        if destinations.contains(&to) || !bridge.rules.matching(direction, &visit.topic).is_empty()
+        {
+            return None;
+        }
+        let to = Receiver::Bridge {
+            cable: bridge.cable.clone(),
+            to: to.clone(),
+            session: session.clone(),
+        };
+        let state = HopState::NoRule { direction, local: bridge.local.clone() };
+        Some(self.dead_end_at(index, to, state))
     }
 }
 

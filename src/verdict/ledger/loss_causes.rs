@@ -1,5 +1,9 @@
-//! Names what has made brokers lose or repeat messages: an erased disk, no persistence, a pair with two states, or a bridge
-//! without its subscription. It counts no loss itself.
+//! Explains to the user why brokers have lost or repeated messages: a disk was erased, a broker has
+//! no persistence, a primary and its standby had different states, or a bridge had not subscribed
+//! yet.
+//!
+//! Each explanation is a [`Cause`], which becomes a note of the verdict. The losses themselves are
+//! counted elsewhere.
 
 use super::restarts::log::Wipe;
 use super::{DeliveryProgress, Ledger, MessageKey, SessionKey};
@@ -8,6 +12,7 @@ use crate::trace::Endpoint;
 use crate::verdict::causes::{Cause, Causes};
 
 impl Ledger {
+    /// Adds the causes that concern a whole broker. A lost state is named only if it has done harm.
     pub(super) fn add_loss_causes(&self, causes: &mut Causes) {
         let has_duplicates =
             self.anomalies.duplicates.count + self.anomalies.out_of_order.count > 0;
@@ -29,10 +34,15 @@ impl Ledger {
             let whole_broker = SessionKey::of_whole_broker(broker);
             match wipe {
                 Wipe::Erased => causes.add(Cause::DiskErased, &whole_broker, || {
-                    format!("the disk of `{machine}` was erased, with its sessions and their queues")
+                    format!(
+                        "the disk of `{machine}` was erased, with its sessions and their queues"
+                    )
                 }),
                 Wipe::InMemory => causes.add(Cause::InMemory, &whole_broker, || {
-                    format!("`{machine}` has no persistence, and lost its sessions and their queues when it ended")
+                    format!(
+                        "`{machine}` has no persistence, and lost its sessions and their queues \
+                         when it ended"
+                    )
                 }),
             }
         }
@@ -52,8 +62,9 @@ impl Ledger {
             })
     }
 
-    /// A broker has acknowledged a message. A bridge that should fetch it for a subscriber, and has no subscription there
-    /// yet, never will. Only a retained message comes with the later subscription.
+    /// Adds a cause for each bridge that should fetch this acknowledged message for a subscriber,
+    /// but has no subscription at its broker yet. Only a retained message comes with the later
+    /// subscription.
     pub(super) fn note_unsubscribed_bridges(&mut self, key: MessageKey) {
         let Some(message) = self.messages.get(key) else { return };
         if message.retain
@@ -79,8 +90,8 @@ impl Ledger {
                 {
                     self.causes.add(Cause::NotSubscribed, &session, || {
                         format!(
-                            "a message on {} did not reach the subscribers at `{}`, because `{}` acknowledged it while the \
-                             bridge `{}` had no subscription there",
+                            "a message on {} did not reach the subscribers at `{}`, because `{}` \
+                             acknowledged it while the bridge `{}` had no subscription there",
                             message.topic, bridge.local, message.broker, bridge.cable
                         )
                     });
@@ -89,7 +100,8 @@ impl Ledger {
         }
     }
 
-    /// Whether a client of this broker would get a message on this topic, now or when it comes back.
+    /// Whether a client of this broker would get a message on this topic, now or when it comes
+    /// back.
     fn has_subscriber(&self, broker: &Endpoint, topic: &Topic) -> bool {
         let Some(state) = self.brokers.get(broker) else { return false };
         let clients = self.brokers.possible_subscribers(broker, topic).into_iter();

@@ -1,5 +1,9 @@
-//! The messages of the ledger: one for each broker that a message came to, with its deliveries to
-//! the sessions there.
+//! The messages that the ledger remembers, and their deliveries.
+//!
+//! A [`Message`] is one message at one broker, and has a [`Delivery`] for each session there that
+//! should or may get it. A message that crosses a bridge becomes a second `Message` at the next
+//! broker; `parent` and `child` link the two. [`Messages`] stores them, finds them by the numbers
+//! that a native (Twinboard's own) broker reports, and forgets old ones to bound its memory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,9 +24,9 @@ use crate::verdict::tracker::SessionKey;
 /// The number of messages that are remembered. Up to twice as many are kept if their deliveries are
 /// still open.
 const MAX_MESSAGES: usize = 20_000;
-/// The same limit, in bytes of payload.
+/// Like [`MAX_MESSAGES`], but for the total size of the payloads.
 const MAX_MESSAGE_BYTES: usize = 64 << 20;
-/// With fewer messages than this, it is not worth to look for those of which nothing is owed.
+/// At least this many messages are added to `Messages::unfulfilled` before it is pruned again.
 const MIN_UNFULFILLED: usize = 64;
 /// If a broker does not say which message it means, this many of the newest ones are searched.
 pub(super) const RECENT: usize = 1_000;
@@ -150,8 +154,8 @@ impl Message {
         SessionKey { broker: self.broker.clone(), client: self.publisher.client.clone() }
     }
 
-    /// Whether its broker had it in a queue before the trace began. Its publisher is not known, and its payload only once it
-    /// is sent.
+    /// Whether its broker had it in a queue before the trace began. Its publisher is not known, and
+    /// its payload only once it is sent.
     pub(crate) fn is_restored(&self) -> bool {
         self.incoming_packets.first().is_some_and(|entry| entry.event.is_fact())
     }
@@ -164,8 +168,9 @@ impl Message {
         })
     }
 
-    /// The number of the PUBLISH by which its subscribers are chosen. A native broker reports it if it accepts only a
-    /// repeated one.
+    /// The entry number of the PUBLISH at which the broker chose the subscribers. That is the last
+    /// PUBLISH that arrived if a native broker has numbered the message, because it may have
+    /// accepted only a repeat. Otherwise it is the first.
     pub(super) fn routed_at(&self) -> u64 {
         let mut publishes =
             self.incoming_packets.iter().filter(|entry| entry.event.is_arrived_publish());
@@ -173,7 +178,7 @@ impl Message {
         publish.map_or(0, |entry| entry.number)
     }
 
-    /// The board to which that came. A broker with a standby has two.
+    /// The board that received its last PUBLISH. A broker with a standby runs on two boards.
     pub(super) fn machine(&self) -> Option<&HostName> {
         self.last_publish()?.receiver().as_board()
     }
@@ -191,7 +196,8 @@ impl Message {
         (self.deliveries[delivery].topic.clone(), self.payload.clone())
     }
 
-    /// The messages for which MQTT promises an order with this one, if it is sent with QoS `sent`.
+    /// The key that this message shares with all messages among which MQTT promises an order, if it
+    /// is sent with QoS `sent`.
     pub(super) fn order_key(&self, sent: QoS) -> OrderKey {
         (self.topic.clone(), self.publisher.client.clone(), self.qos, sent)
     }
@@ -211,7 +217,7 @@ impl Message {
     pub fn accepted_between(&self) -> (u64, Option<u64>) {
         let first = self.incoming_packets.first().map_or(0, |entry| entry.number);
         let last = self.incoming_packets.iter().map(|entry| entry.number).max();
-        (first, last.filter(|_| self.promised))
+        (first, if self.promised { last } else { None })
     }
 
     /// Whether no delivery that is owed is open.
@@ -231,9 +237,10 @@ pub(crate) struct Messages {
     by_key: SharedMap<Arc<Message>>,
     /// The number comes first, because it is compared faster than a name.
     numbers: BTreeMap<(MessageId, Endpoint), MessageKey>,
-    /// All messages of which something may be owed, and some others. So a verdict need not visit all messages.
+    /// The messages that may still be owed, and fulfilled ones that are not pruned yet. It spares a
+    /// verdict the visit of all messages.
     unfulfilled: BTreeSet<MessageKey>,
-    /// The size of `unfulfilled` from which on the others are removed.
+    /// When `unfulfilled` grows beyond this size, the fulfilled messages are removed from it.
     max_unfulfilled: usize,
     next: u64,
     bytes: usize,
@@ -252,13 +259,14 @@ impl Messages {
         self.unfulfilled.insert(key);
         if self.unfulfilled.len() > self.max_unfulfilled {
             let Self { by_key, unfulfilled, .. } = self;
-            unfulfilled.retain(|key| by_key.get(key.0).is_some_and(|known| !known.is_fulfilled()));
+            unfulfilled
+                .retain(|key| by_key.get(key.0).is_some_and(|stored| !stored.is_fulfilled()));
             self.max_unfulfilled = 2 * self.unfulfilled.len() + MIN_UNFULFILLED;
         }
         key
     }
 
-    /// All messages of which something may be owed, and some others; oldest first.
+    /// The messages that may still be owed, and some fulfilled ones; oldest first.
     pub(crate) fn unfulfilled(&self) -> impl Iterator<Item = &Message> {
         self.unfulfilled.iter().filter_map(|key| self.get(*key))
     }
@@ -278,25 +286,28 @@ impl Messages {
     pub(crate) fn set_number(&mut self, key: MessageKey, number: MessageId) {
         if let Some(message) = self.by_key.get_mut(key.0).map(Arc::make_mut) {
             // A repeated PUBLISH gets another number, and the broker may still have the first.
-            message.other_numbers.extend(message.number.replace(number));
+            if let Some(earlier) = message.number.replace(number) {
+                message.other_numbers.push(earlier);
+            }
             self.numbers.insert((number, message.broker.clone()), key);
         }
     }
 
     /// Adds the number that a message got when a bridge rule changed its topic.
-    pub(crate) fn add_number(&mut self, at: &Endpoint, number: MessageId, other: MessageId) {
-        if let Some(key) = self.key_by_number(at, number)
+    pub(crate) fn add_number(&mut self, broker: &Endpoint, number: MessageId, other: MessageId) {
+        if let Some(key) = self.key_by_number(broker, number)
             && let Some(message) = self.by_key.get_mut(key.0).map(Arc::make_mut)
         {
             message.other_numbers.push(other);
-            self.numbers.insert((other, at.clone()), key);
+            self.numbers.insert((other, broker.clone()), key);
         }
     }
 
-    /// A broker that has lost its disk uses the numbers of an earlier start again.
+    /// Forgets the numbers that belong to the same start of the broker as `next`. A broker that has
+    /// lost its disk uses the numbers of an earlier start again.
     pub(super) fn forget_numbers_from(&mut self, broker: &Endpoint, next: MessageId) {
         let start = |number: MessageId| number.0 >> MessageId::START_SHIFT;
-        self.numbers.retain(|(number, at), _| start(*number) != start(next) || at != broker);
+        self.numbers.retain(|(number, owner), _| start(*number) != start(next) || owner != broker);
     }
 
     /// Sets the payload of a restored message.
@@ -308,12 +319,12 @@ impl Messages {
     }
 
     /// Finds a message by the number that the native broker gave to it.
-    pub(crate) fn key_by_number(&self, at: &Endpoint, number: MessageId) -> Option<MessageKey> {
-        self.numbers.get(&(number, at.clone())).copied()
+    pub(crate) fn key_by_number(&self, broker: &Endpoint, number: MessageId) -> Option<MessageKey> {
+        self.numbers.get(&(number, broker.clone())).copied()
     }
 
-    /// The message that a broker means when it refuses one. It handles those of a connection in their order, so this is the
-    /// oldest one that it has said nothing about.
+    /// The message that a broker means when it reports a refusal without a number. It handles the
+    /// messages of a connection in order, so this is the oldest one that it has said nothing about.
     pub(super) fn next_unreported(
         &self,
         broker: &Endpoint,
@@ -327,7 +338,8 @@ impl Messages {
                 && message.publisher.client == *client
                 && message.broker == *broker
         });
-        // Of equal ones, `max_by_key` returns the last.
+        // Unacknowledged messages and newer connections come first. In a tie, `max_by_key` returns
+        // the last item, which is the oldest message here.
         let oldest = unreported.max_by_key(|message| {
             (!message.promised, message.last_publish().map(|packet| packet.connection.number))
         });
@@ -339,6 +351,7 @@ impl Messages {
         self.by_key.values().map(Arc::as_ref)
     }
 
+    /// A cheap copy of all messages, for a snapshot.
     pub(super) fn shared(&self) -> SharedMap<Arc<Message>> {
         self.by_key.clone()
     }
@@ -356,37 +369,35 @@ impl Messages {
     /// Ends an open delivery. It is lost if the broker should have sent it before `now`.
     pub(crate) fn close(
         &mut self,
-        (key, at): DeliveryKey,
+        (key, index): DeliveryKey,
         end: DeliveryProgress,
         session: &Session,
         now: Duration,
     ) {
         let Some(message) = self.by_key.get_mut(key.0).map(Arc::make_mut) else { return };
-        let delivery = &message.deliveries[at];
+        let delivery = &message.deliveries[index];
         if delivery.progress.is_open() {
             let lost =
                 session.is_late(message, delivery, now) && !session.may_have_refused(delivery);
-            message.deliveries[at].progress = if lost { DeliveryProgress::Lost } else { end };
+            message.deliveries[index].progress = if lost { DeliveryProgress::Lost } else { end };
         }
     }
 
     /// Removes a message if there are too many: a finished one if possible. Returns it.
     pub(crate) fn evict(&mut self) -> Option<Arc<Message>> {
-        let are_over = |times| {
+        let exceeds_limit_times = |times| {
             self.by_key.len() > times * MAX_MESSAGES || self.bytes > times * MAX_MESSAGE_BYTES
         };
-        if !are_over(1) {
+        if !exceeds_limit_times(1) {
             return None;
         }
-        let finished = self
-            .by_key
-            .values()
-            .take(16)
-            .find(|message| message.is_finished())
-            .map(|message| message.key);
-        let oldest = || self.by_key.values().next().map(|message| message.key);
-        let gone = finished.or_else(|| are_over(2).then(oldest).flatten());
-        let gone = self.by_key.remove(gone?.0)?;
+        let finished = self.by_key.values().take(16).find(|message| message.is_finished());
+        let key = match finished {
+            Some(message) => message.key,
+            None if exceeds_limit_times(2) => self.by_key.values().next()?.key,
+            None => return None,
+        };
+        let gone = self.by_key.remove(key.0)?;
         self.bytes -= gone.payload.len();
         self.incomplete = true;
         for number in gone.number.iter().chain(&gone.other_numbers) {

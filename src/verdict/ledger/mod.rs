@@ -1,5 +1,7 @@
-//! Records which broker owes which message to which session. It judges by the packets on cables, so it
-//! works for every kind of broker. The facts of the trace add what no packet shows, such as what a broker has restored.
+//! The ledger records which broker owes which message to which session. It judges by the packets on
+//! *cables*, the proxies through which all connections of the lab run, so it works for every kind
+//! of broker. A *native* broker, which is Twinboard's own, also reports events. The *facts* of the
+//! trace add what no packet shows, such as what a broker has restored.
 //!
 //! ```text
 //! trace ---> Ledger::record(entry)
@@ -14,8 +16,9 @@
 //! The PUBLISH of a bridge is both, so the path of a message through many brokers is known. The
 //! ledger does not decide what is a breach.
 //!
-//! Its state is in parts that keep their fields private: `Brokers`, `Messages`, `RecordedJourneys`, `RestartLog`, `PairLog`,
-//! `UnreadPackets`, `Doubts` and `RumqttdLog`. A method of `Ledger` is for what needs several of them.
+//! Its state is in parts that keep their fields private: `Brokers`, `Messages`, `RecordedJourneys`,
+//! `RestartLog`, `PairLog`, `UnreadPackets`, `Doubts` and `RumqttdLog`. A method of `Ledger` is for
+//! what needs several of them.
 
 mod anomalies;
 mod bridges;
@@ -74,7 +77,7 @@ use crate::broker::Event as BrokerEvent;
 use crate::broker::acl::Action;
 use crate::broker::event::DropReason;
 use crate::broker::http::is_for_bridge;
-use crate::mqtt::{Reason, Topic};
+use crate::mqtt::{ClientId, Reason, Topic};
 use crate::program;
 use crate::program::fence::is_fence;
 use crate::system::name::{CableName, NodeName};
@@ -114,6 +117,7 @@ pub struct Ledger {
 }
 
 impl Ledger {
+    /// Records the next entry of the trace.
     pub fn record(&mut self, entry: &Arc<Entry>) {
         let entry = &self.as_received(entry);
         self.entries.push(entry);
@@ -138,10 +142,11 @@ impl Ledger {
                 self.record_broker_event(&broker, event, entry);
             }
             Event::Program { program, event: program::Event::Ignored { topic, reason } } => {
-                self.ignored(program, topic, reason);
+                self.record_ignored_message(program, topic, reason);
             }
             Event::EngineDrops { board, client } => {
-                let (broker, client) = (Endpoint::Board(board.clone()), client.clone());
+                let broker = Endpoint::Board(board.clone());
+                let client = client.clone();
                 self.session(&SessionKey { broker, client }).drops_messages = true;
             }
             Event::Missed { packets } => {
@@ -167,16 +172,7 @@ impl Ledger {
                 self.set_bridges(&bridges.all);
             }
             Event::Bridges(bridges) => {
-                // A broker that goes on running has no reason to forget anything.
-                let is_running = |name: &Endpoint| {
-                    name.as_board().is_some_and(|board| self.restarts.is_running(board))
-                };
-                for (_, broker) in self.brokers.iter_mut().filter(|(name, _)| !is_running(name)) {
-                    broker
-                        .sessions
-                        .values_mut()
-                        .for_each(|session| session.may_be_forgotten = true);
-                }
+                self.excuse_stopped_brokers();
                 self.set_bridges(bridges);
             }
             Event::AccessLists(lists) => self.brokers.set_access_lists(lists),
@@ -184,36 +180,54 @@ impl Ledger {
         }
     }
 
-    /// A built-in program has ignored a message. That is the mistake of the client that has published it.
-    fn ignored(&mut self, program: &NodeName, topic: &str, reason: &str) {
-        /// The message is among so many of the newest ones.
-        const RECENT: usize = 100;
-        let recent = self.messages.iter().rev().take(RECENT);
-        let recent = recent.filter(|message| message.topic.as_str() == topic);
-        let originals: Vec<_> = recent
-            .map(|own| own.original.and_then(|key| self.messages.get(key)).unwrap_or(own))
-            .collect();
-        // A built-in program may have published its own state again since.
-        let is_users = |message: &&&Message| {
-            self.clients.iter().any(|client| client.session == message.publisher_key())
-        };
-        let original = originals.iter().find(is_users).or(originals.first()).copied();
-        // An empty message is meant to delete the retained one.
-        if original.is_some_and(|message| message.payload.is_empty()) {
-            return;
+    /// The system has been changed, so a broker that is not running may start again without its
+    /// sessions. A broker that goes on running has no reason to forget anything.
+    fn excuse_stopped_brokers(&mut self) {
+        for (name, broker) in self.brokers.iter_mut() {
+            let is_running = name.as_board().is_some_and(|board| self.restarts.is_running(board));
+            if !is_running {
+                for session in broker.sessions.values_mut() {
+                    session.may_be_forgotten = true;
+                }
+            }
         }
-        let session = original.map_or_else(
-            || SessionKey {
-                broker: Endpoint::Program(program.clone()),
-                client: crate::mqtt::ClientId::new(program.as_str()),
-            },
-            Message::publisher_key,
-        );
-        let from =
-            original.map(|own| format!(" from `{}`", own.publisher.client)).unwrap_or_default();
+    }
+
+    /// Records that a built-in program has ignored a message, as a mistake of its publisher.
+    fn record_ignored_message(&mut self, program: &NodeName, topic: &str, reason: &str) {
+        let (session, from) = match self.find_ignored_message(topic) {
+            // An empty message is meant to delete the retained one.
+            Some(message) if message.payload.is_empty() => return,
+            Some(message) => {
+                (message.publisher_key(), format!(" from `{}`", message.publisher.client))
+            }
+            None => {
+                let broker = Endpoint::Program(program.clone());
+                (SessionKey { broker, client: ClientId::new(program.as_str()) }, String::new())
+            }
+        };
         self.causes.add(Cause::Ignored, &session, || {
             format!("`{program}` ignored a message{from} on {topic}: {reason}")
         });
+    }
+
+    /// Guesses which message on this topic a program has ignored. Returns it as its client has
+    /// published it, before any bridge.
+    fn find_ignored_message(&self, topic: &str) -> Option<&Message> {
+        /// How many of the newest messages are searched.
+        const RECENT: usize = 100;
+        let recent = self.messages.iter().rev().take(RECENT);
+        let originals: Vec<_> = recent
+            .filter(|message| message.topic.as_str() == topic)
+            .map(|message| {
+                message.original.and_then(|key| self.messages.get(key)).unwrap_or(message)
+            })
+            .collect();
+        // A built-in program may have published its own state again since.
+        let from_user = originals.iter().find(|message| {
+            self.clients.iter().any(|client| client.session == message.publisher_key())
+        });
+        from_user.or(originals.first()).copied()
     }
 
     fn find_session(&self, key: &SessionKey) -> Option<&Session> {
@@ -233,7 +247,7 @@ impl Ledger {
         self.clients.lab.is_rumqttd(broker)
     }
 
-    /// Why something does not work as its owner expects.
+    /// The reasons why something does not work as its owner expects, each in words.
     pub(crate) fn diagnoses(&self) -> Vec<Diagnosis> {
         let mut causes = self.causes.clone();
         self.clients.add_open(self.now, &mut causes);
@@ -243,7 +257,8 @@ impl Ledger {
         causes.into_diagnoses()
     }
 
-    /// A bridge has a session at its own broker, which no CONNECT opens.
+    /// Replaces the known bridges. Each has a session at its own broker, which no CONNECT opens, so
+    /// those sessions begin and end here.
     fn set_bridges(&mut self, bridges: &[BridgeFacts]) {
         let staying: BTreeSet<_> = bridges.iter().map(BridgeFacts::local_key).collect();
         for old in &std::mem::take(&mut self.bridges).all {
@@ -265,7 +280,8 @@ impl Ledger {
             let before = session.rules.replace(OutgoingRules::of(bridge));
             session.persistent = bridge.persistent;
             if before.is_some() && before != session.rules {
-                // The bridge sends all retained messages again. What waits may get another topic, or none.
+                // The bridge sends all retained messages again. What waits may get another topic,
+                // or none.
                 session.may_resend_retained = true;
                 if let Some(session) = self.brokers.find_session_mut(&key) {
                     session.forget_pending(&mut self.messages, self.now);
@@ -284,8 +300,8 @@ impl Ledger {
         &self.protocol.tracker
     }
 
-    /// Whether the access list of its broker lets a client do this, if the list is known. Bridges have no limits at
-    /// their own broker.
+    /// Whether the access list of its broker lets a client do this, if the list is known. Bridges
+    /// have no limits at their own broker.
     fn may(&self, client: &SessionKey, action: Action, topic: &Topic) -> bool {
         self.brokers.allows(client, action, topic) || self.bridges.local(client).is_some()
     }
@@ -305,14 +321,13 @@ impl Ledger {
         self.counts.missed == 0
     }
 
-    /// The events of a native broker say exactly which message a packet contains.
+    /// Records an event of a native broker. These events say exactly which message a packet
+    /// contains.
     fn record_broker_event(&mut self, board: &Endpoint, event: &BrokerEvent, entry: &Arc<Entry>) {
         let broker = self.brokers.get_or_add(board);
         broker.reports_refusals = true;
-        let session = |client: &crate::mqtt::ClientId| SessionKey {
-            broker: board.clone(),
-            client: client.clone(),
-        };
+        let session =
+            |client: &ClientId| SessionKey { broker: board.clone(), client: client.clone() };
         match event {
             BrokerEvent::StoreFails { reason } => {
                 self.causes.store_fails(board, reason);
@@ -324,7 +339,7 @@ impl Ledger {
                     .protocol
                     .tracker
                     .connections()
-                    .any(|own| own.ends.client.as_ref() == Some(client)) =>
+                    .any(|connection| connection.ends.client.as_ref() == Some(client)) =>
             {
                 self.causes.refused(&session(client), reason);
             }
@@ -334,9 +349,12 @@ impl Ledger {
             BrokerEvent::Sent {
                 message: Some(message), client, packet_id, topic, cause, ..
             } => {
-                let (number, packet_id) = (*message, *packet_id);
-                let expected =
-                    ExpectedPublish { number, packet_id, topic: topic.clone(), cause: *cause };
+                let expected = ExpectedPublish {
+                    number: *message,
+                    packet_id: *packet_id,
+                    topic: topic.clone(),
+                    cause: *cause,
+                };
                 broker.sessions.entry(client.clone()).or_default().expected.push_back(expected);
             }
             BrokerEvent::Queued {
@@ -370,21 +388,22 @@ impl Ledger {
                     Recorder::of(self).follow_will(&owner, event, deliveries, entry);
                 }
                 if let Some(key) =
-                    self.numbered(board, (*message, topic), packet.as_deref(), client.as_ref())
+                    self.record_number(board, *message, topic, packet.as_deref(), client.as_ref())
                 {
                     Recorder::of(self).tag_with_message(entry, key);
                 }
             }
             BrokerEvent::Dropped { .. } => self.record_drop(board, event, entry),
             BrokerEvent::Outdated { client, topic, newest } => {
-                self.outdated(board, client, topic, *newest);
+                self.record_outdated(board, client, topic, *newest);
             }
-            BrokerEvent::SessionExpired { client } => self.session_ended(board, client, entry),
+            BrokerEvent::SessionExpired { client } => self.session_expired(board, client, entry),
             _ => {}
         }
     }
 
-    /// A native broker has not accepted a message, or does not give it to one session.
+    /// Records that a native broker has not accepted a message (then the event has no message
+    /// number), or does not give it to one session.
     fn record_drop(&mut self, board: &Endpoint, event: &BrokerEvent, entry: &Arc<Entry>) {
         let BrokerEvent::Dropped { message, client, topic, reason, .. } = event else { return };
         let session = SessionKey { broker: board.clone(), client: client.clone() };
@@ -404,10 +423,13 @@ impl Ledger {
             _ => {
                 if message.is_some() && *reason == DropReason::TooLarge {
                     self.causes.add(Cause::TooLarge, &session, || {
-                        format!("`{client}` did not get a message on {topic}: it is too large for its Maximum Packet Size")
+                        format!(
+                            "`{client}` did not get a message on {topic}: it is too large for its \
+                             Maximum Packet Size"
+                        )
                     });
                 }
-                self.refused(board, *message, client, topic, *reason, entry);
+                self.refuse_delivery(board, *message, client, topic, *reason, entry);
                 if message.is_none()
                     && let Some(key) = self.messages.next_unreported(board, client, topic)
                 {
@@ -417,7 +439,8 @@ impl Ledger {
         }
     }
 
-    /// Counts a message with QoS 0 that has not arrived, unless brokers or programs have sent it for their own purposes.
+    /// Counts a message with QoS 0 that has not arrived, unless brokers or programs have sent it
+    /// for their own purposes.
     fn count_lost_on_the_way(&mut self, topic: &Topic) {
         let is_internal = is_brokers_own(topic) || is_fence(topic.as_str());
         if !is_internal || is_for_bridge(topic) {
@@ -425,8 +448,8 @@ impl Ledger {
         }
     }
 
-    /// Whether a client misses a message that this session does not get. A peer is sent all messages, also those to which
-    /// none of its clients subscribes.
+    /// Whether a client misses a message that this session does not get. A peer is sent all
+    /// messages, also those to which none of its clients subscribes.
     fn is_wanted(&self, session: &SessionKey, topic: &Topic) -> bool {
         let is_peer = self.find_session(session).is_some_and(|session| session.peer);
         match self.behind_bridge(session) {
@@ -444,7 +467,8 @@ impl Ledger {
         self.messages.iter()
     }
 
-    /// All messages of which something may be owed, and some others; oldest first.
+    /// The messages that may still be owed to somebody, oldest first. Some finished messages may be
+    /// among them.
     pub fn unfulfilled(&self) -> impl Iterator<Item = &Message> {
         self.messages.unfulfilled()
     }
@@ -511,7 +535,8 @@ impl Ledger {
         self.journeys.log().key_of(entry)
     }
 
-    /// The message or the will that a client has published with this entry. Repetitions and copies are none.
+    /// The message or the will that a client has published with this entry. Returns `None` for a
+    /// repeated PUBLISH, and for the copies that brokers pass on.
     pub(crate) fn publication<'a>(&'a self, entry: &'a Entry) -> Option<Publication<'a>> {
         self.journeys.log().publication(entry)
     }
@@ -521,8 +546,8 @@ impl Ledger {
         &self.entries
     }
 
-    /// If a message came back to its broker since the last call: the cable of the bridge that brought it, its
-    /// topic there, and how often it was there.
+    /// If a message came back to its broker since the last call: the cable of the bridge that
+    /// brought it, its topic there, and how often it was there.
     pub fn take_return(&mut self) -> Option<(&CableName, &Topic, u32)> {
         let (message, passes) = self.last_return.take()?;
         let message = self.messages.get(message)?;
@@ -545,8 +570,9 @@ impl Ledger {
     }
 }
 
-/// Whether a topic belongs to the brokers themselves. Others that begin with `$`, such as `$aws/…`, are judged as any topic.
-fn is_brokers_own(topic: &crate::mqtt::Topic) -> bool {
+/// Whether a topic belongs to the brokers themselves. Others that begin with `$`, such as `$aws/…`,
+/// are judged as any topic.
+fn is_brokers_own(topic: &Topic) -> bool {
     const OWN: [&str; 8] =
         ["$SYS", "$CONTROL", "$share", "$bridge", "$cluster", "$health", "$retained", "$standby"];
     topic.is_dollar() && topic.levels().next().is_some_and(|first| OWN.contains(&first))

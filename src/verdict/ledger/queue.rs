@@ -1,4 +1,6 @@
-//! Models the queue of messages that a broker has for a session. It only sees packets.
+//! Estimates the state of the queue that a broker has for a session, from packets alone. The ledger
+//! uses it to tell a lost message from one that still waits, or that a full queue has refused. The
+//! *window* is the number of QoS 1 and 2 messages that a broker may have in flight.
 //!
 //! A message is late if the broker could have sent it, but did not: the session was connected for
 //! two seconds after the acknowledgement, and then either there was room for more messages, or a
@@ -52,7 +54,8 @@ pub struct Queue {
     busy_at: Option<Duration>,
     /// The bytes that were sent since the client's last packet. The client may not have read them.
     unread: usize,
-    /// Whether a fault may delay or drop its packets. A newer message then says nothing about an older one.
+    /// Whether a fault may delay or drop its packets. A newer message then says nothing about an
+    /// older one.
     is_disturbed: bool,
 }
 
@@ -60,15 +63,16 @@ impl Queue {
     /// Adds a message that may be sent `copies` times. Returns its position.
     pub fn add(&mut self, copies: u64, now: Duration) -> u64 {
         if self.is_idle(now) {
-            self.empty();
+            self.mark_empty();
         }
         self.last += copies;
         self.last
     }
 
     /// Marks the queue as empty: what was not sent will never be.
-    fn empty(&mut self) {
-        (self.sent, self.unknown) = (self.last, 0);
+    fn mark_empty(&mut self) {
+        self.sent = self.last;
+        self.unknown = 0;
     }
 
     /// Whether the broker may have refused or dropped the message at this position.
@@ -80,7 +84,7 @@ impl Queue {
     /// messages behind it have waited until now.
     pub fn mark_sent(&mut self, position: u64, received_at: Duration) {
         if self.last.saturating_sub(position) + self.unknown >= MIN_FULL_QUEUE {
-            self.was_full(position.min(self.sent + 1));
+            self.mark_full(position.min(self.sent + 1));
         }
         self.sent = self.sent.max(position);
         // Messages that waited for room are sent within this time.
@@ -94,12 +98,12 @@ impl Queue {
     pub fn send_unknown(&mut self) {
         self.unknown += 1;
         if self.last.saturating_sub(self.sent) + self.unknown >= MIN_FULL_QUEUE {
-            self.was_full(self.sent + 1);
+            self.mark_full(self.sent + 1);
         }
     }
 
     /// Marks the positions from `first` on: the queue may have been full while they waited.
-    fn was_full(&mut self, first: u64) {
+    fn mark_full(&mut self, first: u64) {
         match self.full.back_mut() {
             Some(full) if *full.end() + 1 >= first => {
                 *full = first.min(*full.start())..=self.last.max(*full.end());
@@ -111,7 +115,8 @@ impl Queue {
         }
     }
 
-    /// The session was served by another machine than the one that has its queue now. So nothing is late yet.
+    /// Forgets how far the broker has sent, so that nothing is late yet. This is for a session that
+    /// another machine has served than the one that has its queue now.
     pub(super) fn forget_progress(&mut self) {
         self.sent_until = Duration::ZERO;
     }
@@ -120,7 +125,8 @@ impl Queue {
         self.connected_at
     }
 
-    /// Whether a message of this connection has an unfinished handshake, so that the broker may have no room for more.
+    /// Whether a message of this connection has an unfinished handshake, so that the broker may
+    /// have no room for more.
     pub(super) fn awaits_acknowledgement(&self) -> bool {
         !self.in_flight.is_empty()
     }
@@ -134,9 +140,11 @@ impl Queue {
     pub fn connect(&mut self, receive_maximum: Option<u16>, now: Duration) {
         self.busy = receive_maximum
             .map_or(MIN_FULL_WINDOW, |receive_maximum| MIN_FULL_WINDOW.min(receive_maximum.into()));
-        (self.connected_at, self.free_since) = (now, None);
+        self.connected_at = now;
+        self.free_since = None;
         self.in_flight.clear();
-        (self.window, self.unread) = (1, 0);
+        self.window = 1;
+        self.unread = 0;
     }
 
     /// Records a packet from the broker, with its size in bytes.
@@ -166,15 +174,15 @@ impl Queue {
     /// that no fault delays its packets.
     pub fn update(&mut self, open: bool, now: Duration) {
         self.is_disturbed = !open;
-        let busy = !open || self.in_flight.len() >= self.busy;
-        if busy {
+        let is_busy = !open || self.in_flight.len() >= self.busy;
+        if is_busy {
             self.busy_at = Some(now);
         }
-        if !busy && self.in_flight.len() < self.window && self.unread < BUFFER_BYTES {
+        if !is_busy && self.in_flight.len() < self.window && self.unread < BUFFER_BYTES {
             self.free_since.get_or_insert(now);
         } else {
             if self.is_idle(now) {
-                self.empty();
+                self.mark_empty();
                 self.sent_until = now;
             }
             self.free_since = None;
@@ -187,6 +195,8 @@ impl Queue {
         sent_until >= due.max(self.connected_at) + LOST_AFTER
     }
 
+    /// Whether the broker has had room to send for [`EMPTY_AFTER`], so that its queue must be
+    /// empty.
     fn is_idle(&self, now: Duration) -> bool {
         self.free_since.is_some_and(|since| since + EMPTY_AFTER <= now)
     }
@@ -233,7 +243,8 @@ mod tests {
         let mut queue = connected();
         queue.packet_sent(&publish(1), 10);
         queue.update(true, at(11));
-        let (first, second) = (queue.add(1, at(11)), queue.add(1, at(20)));
+        let first = queue.add(1, at(11));
+        let second = queue.add(1, at(20));
         assert!(!queue.is_late(at(11), at(30)));
         queue.mark_sent(first, at(11));
         assert!(!queue.is_late(at(12), at(30)));

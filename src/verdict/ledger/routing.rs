@@ -1,4 +1,10 @@
-//! Which sessions should get a message that has come to a broker.
+//! Predicts which sessions should get a message that has come to a broker. The ledger does this
+//! routing itself, so that it can check the broker's.
+//!
+//! Each such session gets a [`Delivery`]. That is *owed* only if the broker must send it: with
+//! QoS 1 or 2, for a subscription that was acknowledged before. A broker may read packets in
+//! another order than the trace has them, so the prediction is corrected when a broker reports that
+//! it accepts or queues the message.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -40,7 +46,8 @@ impl Ledger {
                 continue;
             }
             let mut routes = session.routes(topic, qos, *client == from.client);
-            // A node of a cluster gets all retained messages, also those that it owes to none of its clients.
+            // A node of a cluster gets all retained messages, also those that it owes to none of
+            // its clients.
             if routes.is_empty()
                 && is_for_all_nodes
                 && session.peer
@@ -58,7 +65,8 @@ impl Ledger {
                 let mut delivery = Delivery { rule, owed, ..Delivery::new(to, sent_topic, qos) };
                 if self.restarts.is_session_lost(&delivery.to) {
                     // A retained message still comes with the next subscription.
-                    (delivery.progress, delivery.owed) = (DeliveryProgress::Lost, owed && !retain);
+                    delivery.progress = DeliveryProgress::Lost;
+                    delivery.owed = owed && !retain;
                 }
                 deliveries.push(delivery);
             }
@@ -77,7 +85,9 @@ impl Ledger {
         deliveries
     }
 
-    /// A broker has a message for a session whose subscription the ledger did not know when the message came.
+    /// Adds a delivery to a session whose subscription the ledger did not know when the message
+    /// came. Returns `None` if the message has such a delivery already, or if no subscription can
+    /// explain it.
     pub(super) fn add_unforeseen_delivery(
         &mut self,
         key: MessageKey,
@@ -93,10 +103,12 @@ impl Ledger {
             return None;
         }
         let session = self.find_session(to);
+        if session.is_some_and(|session| session.rules.is_some()) {
+            return None;
+        }
         let route =
             session.and_then(|session| session.routes(&message.topic, message.qos, false).pop());
         let (topic, qos) = match route {
-            _ if session.is_some_and(|session| session.rules.is_some()) => return None,
             Some((topic, qos, ..)) => (topic, qos),
             None if session.is_some_and(|session| session.seen_from_start) => return None,
             None => (message.topic.clone(), message.qos),
@@ -107,7 +119,8 @@ impl Ledger {
         Some((key, index))
     }
 
-    /// Whether the broker has not read any of the SUBSCRIBE packets for which a delivery is expected.
+    /// Whether the broker has not read any of the SUBSCRIBE packets for which a delivery is
+    /// expected.
     fn is_for_unread_subscription(&self, message: &Message, delivery: &Delivery) -> bool {
         self.find_session(&delivery.to).is_some_and(|session| {
             self.unread.has_only_unread_subscriptions(
@@ -119,26 +132,23 @@ impl Ledger {
         })
     }
 
-    /// A broker accepts a message for the first time. It may have read it before a SUBSCRIBE that is earlier in the trace,
-    /// and then that subscriber does not get it.
+    /// A broker accepts a message for the first time. It may have read it before a SUBSCRIBE that
+    /// is earlier in the trace, and then that subscriber does not get it.
     pub(super) fn remove_deliveries_for_unread_subscriptions(&mut self, key: MessageKey) {
-        let Some(message) =
-            self.messages.get(key).filter(|message| message.other_numbers.is_empty())
-        else {
-            return;
-        };
-        if !message
-            .deliveries
-            .iter()
-            .any(|delivery| self.is_for_unread_subscription(message, delivery))
-            || message.deliveries.iter().any(|delivery| !delivery.packets.is_empty())
+        let Some(message) = self.messages.get(key) else { return };
+        let was_accepted_before = !message.other_numbers.is_empty();
+        let is_unread = |delivery: &Delivery| self.is_for_unread_subscription(message, delivery);
+        let is_begun = |delivery: &Delivery| !delivery.packets.is_empty();
+        if was_accepted_before
+            || !message.deliveries.iter().any(is_unread)
+            || message.deliveries.iter().any(is_begun)
         {
             return;
         }
         // The sessions know their deliveries by index, so all are queued anew.
         let before = message.deliveries.clone();
         let mut deliveries = before.clone();
-        deliveries.retain(|delivery| !self.is_for_unread_subscription(message, delivery));
+        deliveries.retain(|delivery| !is_unread(delivery));
         for (index, delivery) in before.iter().enumerate() {
             self.close_delivery(&delivery.to, (key, index));
         }
@@ -148,14 +158,18 @@ impl Ledger {
         self.queue_deliveries(key, 0);
     }
 
-    /// A broker accepts a message. If it had to be repeated or had to wait, other sessions may subscribe to it by now,
-    /// and the broker may have lost some.
+    /// Routes a message again if its broker accepts it only after a repeat or a wait. By then,
+    /// other sessions may subscribe to it, and the broker may have lost some.
     pub(super) fn renew_deliveries(&mut self, key: MessageKey) {
         let has_ended = |delivery: &Delivery| {
             matches!(delivery.progress, DeliveryProgress::Lost | DeliveryProgress::SessionEnded)
         };
-        let is_late = |message: &&Message| !matches!(&message.incoming_packets[..], [first] if self.now < first.at + ACCEPT_TIME);
-        let Some(message) = self.messages.get(key).filter(is_late) else { return };
+        let Some(message) = self.messages.get(key) else { return };
+        if let [only_publish] = &message.incoming_packets[..]
+            && self.now < only_publish.at + ACCEPT_TIME
+        {
+            return;
+        }
         let mut renewed = self.deliveries_for(
             &message.publisher_key(),
             &message.topic,
@@ -192,10 +206,10 @@ impl Ledger {
     pub(super) fn queue_deliveries(&mut self, key: MessageKey, first: usize) {
         let Some(message) = self.messages.get_mut(key) else { return };
         let deliveries = message.deliveries.iter_mut().enumerate().skip(first);
-        for (at, delivery) in deliveries.filter(|(_, delivery)| delivery.progress.is_open()) {
+        for (index, delivery) in deliveries.filter(|(_, delivery)| delivery.progress.is_open()) {
             let broker = self.brokers.get_or_add(&delivery.to.broker);
             let session = broker.sessions.entry(delivery.to.client.clone()).or_default();
-            session.add_pending((key, at), (delivery.topic.clone(), message.payload.clone()));
+            session.add_pending((key, index), (delivery.topic.clone(), message.payload.clone()));
             if delivery.qos == QoS::AtMostOnce || broker.reports_refusals {
                 continue;
             }

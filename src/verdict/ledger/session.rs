@@ -1,4 +1,10 @@
-//! A session at a broker, as far as its connections show it.
+//! The ledger's model of one MQTT session at a broker, as far as packets show it: its
+//! subscriptions, its open handshakes, and the deliveries that wait for it. The ledger asks it
+//! whether a message should reach this session, and whether that message is overdue.
+//!
+//! A bridge has two sessions: an ordinary one at the remote broker, and one at its own broker,
+//! where [`OutgoingRules`] take the place of subscriptions. A point in time of the type `u64` is
+//! the number of a trace entry.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -43,11 +49,11 @@ pub struct Session {
     pub subscriptions: BTreeMap<Filter, Subscription>,
     /// All subscriptions, including ended ones.
     pub history: Vec<SubscriptionPeriod>,
-    /// Whether it may have missed a retained message, or has new rules. A bridge then sends all of them
-    /// again.
+    /// Whether it may have missed a retained message, or has new rules. A bridge then sends all of
+    /// them again.
     pub may_resend_retained: bool,
-    /// Whether the broker may lose it without breaking a promise: the system was changed since the last
-    /// connection, so the broker may have started again without its state.
+    /// Whether the broker may lose it without breaking a promise: the system was changed since the
+    /// last connection, so the broker may have started again without its state.
     pub may_be_forgotten: bool,
     /// Whether it belongs to a bridge between peers: see [`crate::broker::peer`].
     pub peer: bool,
@@ -70,7 +76,7 @@ pub struct Session {
     pub queue: Queue,
     /// Maximum Packet Size of the client, in bytes.
     pub max_packet_size: Option<usize>,
-    /// The newest message that arrived, for each order.
+    /// The newest message that has arrived, for each group of messages that must keep their order.
     pub newest: BTreeMap<OrderKey, MessageKey>,
     /// Packets that the native broker reported, but that did not come to the cable yet.
     pub expected: VecDeque<ExpectedPublish>,
@@ -145,12 +151,13 @@ impl Session {
         }
     }
 
-    /// Whether it has a connection that the broker has not given up. Behind a silent cable, a connection outlasts that.
+    /// Whether it has a connection that the broker has not given up. Behind a silent cable, a
+    /// connection outlasts that.
     pub(super) fn is_online(&self) -> bool {
         self.connection.is_some() && self.away_since.is_none()
     }
 
-    /// Its open deliveries are not judged any more.
+    /// Stops judging its open deliveries. Those that are late already count as lost.
     pub(super) fn forget_pending(&mut self, messages: &mut Messages, now: Duration) {
         let open = std::mem::take(&mut self.pending);
         for key in open.into_iter().chain(self.outgoing.values().copied()) {
@@ -162,16 +169,16 @@ impl Session {
 
     /// Records a SUBSCRIBE. The same options again renew the subscription.
     pub fn add_subscription(&mut self, filter: &Filter, requested: SubscribeOptions, at: u64) {
-        let same = |period: &&mut SubscriptionPeriod| {
+        let is_same_period = |period: &&mut SubscriptionPeriod| {
             period.filter == *filter && period.requested == requested && period.until.is_none()
         };
-        let is_plain = self.has_one_period_per_subscription();
-        let is_new = is_plain && !self.subscriptions.contains_key(filter);
-        if !is_new && let Some(period) = self.history.iter_mut().rev().find(same) {
+        let has_simple_history = self.has_one_period_per_subscription();
+        let is_new = has_simple_history && !self.subscriptions.contains_key(filter);
+        if !is_new && let Some(period) = self.history.iter_mut().rev().find(is_same_period) {
             period.renewed = at;
         } else {
             if self.history.len() >= MAX_PERIODS
-                && !is_plain
+                && !has_simple_history
                 && let Some(ended) = self.history.iter().position(|period| period.until.is_some())
             {
                 self.history.remove(ended);
@@ -204,8 +211,8 @@ impl Session {
         }
     }
 
-    /// Whether no subscription has ended or changed. Then the history need not be searched, which would take minutes
-    /// for a bridge with 100,000 rules.
+    /// Whether no subscription has ended or changed. Then the history need not be searched, which
+    /// would take minutes for a bridge with 100,000 rules.
     fn has_one_period_per_subscription(&self) -> bool {
         self.history.len() == self.subscriptions.len()
     }
@@ -220,10 +227,12 @@ impl Session {
         topic: &Topic,
         connection: u64,
     ) -> bool {
-        let same = earlier.content.0 == *topic && earlier.content.1 == publish.payload;
-        same && (publish.dup
-            || earlier.connection == connection
-            || self.new_qos2_connection != Some(connection))
+        let (earlier_topic, earlier_payload) = &earlier.content;
+        let is_same_content = earlier_topic == topic && *earlier_payload == publish.payload;
+        is_same_content
+            && (publish.dup
+                || earlier.connection == connection
+                || self.new_qos2_connection != Some(connection))
     }
 
     /// Removes and returns what the native broker reported of this PUBLISH. Repeated packets have a
@@ -235,16 +244,18 @@ impl Session {
     ) -> Option<ExpectedPublish> {
         let fits =
             |expected: &ExpectedPublish| expected.packet_id == id && expected.topic == *topic;
-        let at = self.expected.iter().position(fits)?;
-        self.expected.drain(..=at).next_back()
+        let index = self.expected.iter().position(fits)?;
+        self.expected.drain(..=index).next_back()
     }
 
     /// Whether the client will not repeat this message, which it sent with this packet id.
     pub fn has_given_up(&self, message: MessageKey, id: PacketId) -> bool {
-        let known = self.incoming.get(&id).filter(|incoming| incoming.message == message);
-        known.is_none_or(|incoming| {
-            self.new_qos2_connection.is_some_and(|connection| connection > incoming.connection)
-        })
+        match self.incoming.get(&id) {
+            Some(incoming) if incoming.message == message => {
+                self.new_qos2_connection.is_some_and(|connection| connection > incoming.connection)
+            }
+            _ => true,
+        }
     }
 
     /// Whether its Session Expiry Interval has passed. [MQTT 5.0, section 3.1.2.11.2]
@@ -253,44 +264,65 @@ impl Session {
         now >= since + Duration::from_secs(seconds.into())
     }
 
-    /// How a message is sent to this session; empty if no subscription matches. `own` says that the
-    /// session published the message itself.
-    pub fn routes(&self, topic: &Topic, qos: QoS, own: bool) -> Vec<DeliveryRoute> {
-        if let Some(rules) = &self.rules {
-            let forwarded = rules.forward(topic).filter(|_| !own);
-            let route = |(matching, remote): (Vec<&BridgeRule>, Topic)| {
-                let rule = matching.into_iter().max_by_key(|rule| rule.qos())?;
-                Some((remote, rule.qos().min(qos), Some(rule.to_string()), Some(0)))
-            };
-            return forwarded.and_then(route).into_iter().collect();
-        }
+    /// How a message is sent to this session: one route, or none if nothing matches. `is_publisher`
+    /// says that the session published the message itself.
+    pub fn routes(&self, topic: &Topic, qos: QoS, is_publisher: bool) -> Vec<DeliveryRoute> {
+        let route = match &self.rules {
+            // A bridge does not send back what it has brought.
+            Some(_) if is_publisher => None,
+            Some(rules) => rules.route(topic, qos),
+            None => self.route_by_subscriptions(topic, qos, is_publisher),
+        };
+        route.into_iter().collect()
+    }
+
+    /// Combines the matching subscriptions: the highest QoS and the earliest SUBACK count. Where a
+    /// broker may choose not to deliver the message, it is not owed.
+    fn route_by_subscriptions(
+        &self,
+        topic: &Topic,
+        qos: QoS,
+        is_publisher: bool,
+    ) -> Option<DeliveryRoute> {
         let mut best: Option<(QoS, Option<u64>)> = None;
-        let mut unsure = false;
+        let mut is_uncertain = false;
         for (filter, subscribed) in &self.subscriptions {
-            let silent = own && subscribed.options.no_local;
-            if silent || !filter.matches(topic) {
+            let is_suppressed = is_publisher && subscribed.options.no_local;
+            if is_suppressed || !filter.matches(topic) {
                 continue;
             }
             if filter.group().is_some() {
                 // mosquitto sends no second copy to a client that got the message as part of a
                 // group.
-                unsure = true;
+                is_uncertain = true;
                 continue;
             }
             let granted = subscribed.options.qos.min(qos);
             // With several subscriptions, mosquitto may use the QoS of any.
-            unsure |= granted == QoS::AtMostOnce;
+            is_uncertain |= granted == QoS::AtMostOnce;
             let since = subscribed.since;
-            let (most, first) = best.unwrap_or((granted, since));
-            best = Some((most.max(granted), first.into_iter().chain(since).min()));
+            let (highest_qos, earliest) = best.unwrap_or((granted, since));
+            best = Some((highest_qos.max(granted), earliest.into_iter().chain(since).min()));
         }
-        let found = best.map(|(qos, since)| (topic.clone(), qos, None, since.filter(|_| !unsure)));
-        found.into_iter().collect()
+        let (qos, since) = best?;
+        let owed_since = if is_uncertain { None } else { since };
+        Some((topic.clone(), qos, None, owed_since))
+    }
+
+    /// Whether a message on `topic` has the topic `sent_topic` when it is sent to this session. The
+    /// rules of a bridge may rename it.
+    pub(super) fn is_sent_as(&self, topic: &Topic, sent_topic: &Topic) -> bool {
+        topic == sent_topic
+            || self
+                .routes(topic, QoS::ExactlyOnce, false)
+                .iter()
+                .any(|(renamed, ..)| renamed == sent_topic)
     }
 
     /// The filters of its subscriptions, and of its rules if it belongs to a bridge.
     pub(super) fn filters(&self) -> impl Iterator<Item = &Filter> {
-        let rules = self.rules.iter().flat_map(|own| own.rules.subscribing(Direction::Out));
+        let rules =
+            self.rules.iter().flat_map(|outgoing| outgoing.rules.subscribing(Direction::Out));
         self.subscriptions.keys().chain(rules.map(|(_, rule)| rule.local_filter()))
     }
 
@@ -326,11 +358,11 @@ impl Session {
         if message.is_restored() {
             return true;
         }
-        let came = message.routed_at();
-        let own = delivery.to.client == message.publisher.client;
-        let routes = self.routes(&message.topic, message.qos, own);
+        let routed_at = message.routed_at();
+        let is_publisher = delivery.to.client == message.publisher.client;
+        let routes = self.routes(&message.topic, message.qos, is_publisher);
         let mut routes = routes.iter().filter(|(topic, ..)| *topic == delivery.topic);
-        routes.any(|(.., since)| since.is_some_and(|since| since <= came))
+        routes.any(|(.., since)| since.is_some_and(|since| since <= routed_at))
     }
 
     /// Whether a message should have arrived by `now`.
@@ -363,8 +395,8 @@ impl Session {
 
     /// Whether it has no more state than a new session.
     pub fn is_unused(&self) -> bool {
-        let silent = self.subscriptions.is_empty() && self.copies.is_empty();
-        silent && !self.persistent && self.connection.is_none() && self.rules.is_none()
+        let is_empty = self.subscriptions.is_empty() && self.copies.is_empty();
+        is_empty && !self.persistent && self.connection.is_none() && self.rules.is_none()
     }
 
     /// Removes a delivery of a message that the ledger forgets.
@@ -386,22 +418,23 @@ impl Session {
 }
 
 impl BridgeFacts {
-    /// Its session at the broker that dials.
+    /// The session of this bridge at its own broker.
     pub(super) fn local_key(&self) -> SessionKey {
         SessionKey { broker: self.local.clone(), client: self.local_session.clone() }
     }
 
-    /// The broker at the other end, where that is one of its two sessions.
+    /// The broker at the other end, if `session` is one of the two sessions of this bridge.
     pub(crate) fn other_end(&self, session: &SessionKey) -> Option<&Endpoint> {
         if self.is_local(session) {
             Some(&self.remote)
+        } else if self.remote == session.broker && self.remote_session == session.client {
+            Some(&self.local)
         } else {
-            let is_remote = self.remote == session.broker && self.remote_session == session.client;
-            is_remote.then_some(&self.local)
+            None
         }
     }
 
-    /// Whether that is its session at the broker that dials.
+    /// Whether `session` is the session of this bridge at its own broker.
     pub fn is_local(&self, session: &SessionKey) -> bool {
         self.local == session.broker && self.local_session == session.client
     }
@@ -432,9 +465,17 @@ impl OutgoingRules {
             return Some((vec![rule], rule.rename(Direction::Out, topic)?));
         }
         let matching = self.rules.matching(Direction::Out, topic).into_iter();
-        let matching: Vec<_> = matching.map(|at| &self.rules[at]).collect();
+        let matching: Vec<_> = matching.map(|index| &self.rules[index]).collect();
         let remote = self.rules.rename(Direction::Out, topic)?;
-        (!matching.is_empty()).then_some((matching, remote))
+        if matching.is_empty() { None } else { Some((matching, remote)) }
+    }
+
+    /// How the bridge sends a message: by the matching rule with the highest QoS. A rule needs no
+    /// SUBACK, so its messages are owed from entry 0 on.
+    fn route(&self, topic: &Topic, qos: QoS) -> Option<DeliveryRoute> {
+        let (matching, remote_topic) = self.forward(topic)?;
+        let rule = matching.into_iter().max_by_key(|rule| rule.qos())?;
+        Some((remote_topic, rule.qos().min(qos), Some(rule.to_string()), Some(0)))
     }
 }
 
@@ -449,6 +490,7 @@ pub struct Copies {
     /// The highest number of subscriptions that matched. The broker may send one copy for each.
     /// [MQTT-3.3.5-1]
     pub max_per_message: usize,
+    /// The delivery that was sent last.
     pub last: Option<DeliveryKey>,
 }
 
@@ -457,7 +499,9 @@ impl Copies {
     pub fn forget(&mut self, delivery: DeliveryKey, arrivals: usize) -> bool {
         self.pending.remove(&delivery);
         self.arrivals = self.arrivals.saturating_sub(arrivals);
-        self.last = self.last.filter(|last| *last != delivery);
+        if self.last == Some(delivery) {
+            self.last = None;
+        }
         self.pending.is_empty() && self.last.is_none()
     }
 }

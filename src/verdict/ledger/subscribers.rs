@@ -1,4 +1,6 @@
-//! Finds the sessions of a broker that may get a topic, without asking all of them. It does not decide who gets it.
+//! An index from topics to the clients of one broker that may subscribe to them, so that the ledger
+//! need not ask every session about every message. It only narrows the search: it may name a client
+//! that has unsubscribed, and the session itself decides whether it gets the message.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,20 +14,22 @@ const MIN_ROOM: usize = 64;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Subscribers {
     index: TopicIndex<ClientId>,
-    /// How many filters are added before it is built again. So its size stays in proportion to the sessions.
+    /// How many filters are added before it is built again. So its size stays in proportion to the
+    /// sessions.
     room: usize,
 }
 
 impl Subscribers {
     pub(super) fn of(sessions: &BTreeMap<ClientId, Session>) -> Self {
-        let mut all = Self { index: TopicIndex::default(), room: MIN_ROOM + sessions.len() };
+        let mut subscribers =
+            Self { index: TopicIndex::default(), room: MIN_ROOM + sessions.len() };
         for (client, session) in sessions {
             for filter in session.filters() {
-                all.index.insert(&TopicSet::of(filter), client.clone());
-                all.room += 1;
+                subscribers.index.insert(&TopicSet::of(filter), client.clone());
+                subscribers.room += 1;
             }
         }
-        all
+        subscribers
     }
 
     /// Adds a subscription that `sessions` has already.
@@ -57,11 +61,13 @@ mod tests {
 
     #[test]
     fn ended_subscriptions_are_dropped_and_others_stay() {
-        let (mut subscribers, mut sessions) = (Subscribers::default(), BTreeMap::new());
+        let mut subscribers = Subscribers::default();
+        let mut sessions = BTreeMap::new();
         let filter = Filter::parse("$share/g/a/#").expect("a filter");
         let topic = Topic::parse("a").expect("a topic");
         for number in 0..1_000 {
-            let (client, mut session) = (ClientId::new(&number.to_string()), Session::default());
+            let client = ClientId::new(&number.to_string());
+            let mut session = Session::default();
             let subscription = Subscription { options: SubscribeOptions::default(), since: None };
             session.subscriptions.insert(filter.clone(), subscription);
             sessions.retain(|client: &ClientId, _| client.as_str() == "0");

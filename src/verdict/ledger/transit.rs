@@ -1,5 +1,10 @@
-//! Decides what may still be on its way when a run ends: in a cable, or in the queue of a broker that has not had the
-//! chance to send it. Only a fault on a message's own way counts, and a delay counts only for as long as it can last.
+//! Decides whether a message that has not arrived at the end of a run is lost, or still on its way:
+//! in a *cable* (the proxy on which the lab sets network faults), or in the queue of a broker that
+//! has not had the chance to send it.
+//!
+//! Only a fault on the message's own way counts, and a delay counts only for as long as it can
+//! last. After 10 s, for example, a delay of 20 s on the subscriber's cable excuses a missing
+//! message, but a delay of 50 ms does not.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,23 +17,26 @@ use crate::trace::{BridgeFacts, Connection, Endpoint, Event};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::tracker::TrackedConnection;
 
-/// A run that ends with different states waits for a delay that is shorter than this.
+/// From this delay on, a connection always counts as held up. A run that ends with different states
+/// waits for a shorter delay to pass.
 const LONG_DELAY: Duration = Duration::from_secs(1);
 /// A PUBLISH has at most about so many bytes besides its topic and its payload.
 const HEADER_BYTES: usize = 64;
 
-/// The ways of messages at the present time of a ledger.
+/// Answers what may still be on its way, at the present time of a ledger.
 pub(crate) struct Transit<'a> {
     ledger: &'a Ledger,
     /// False if the cables are known to hold no packet, whatever faults they have.
     may_hold_packets: bool,
-    /// The size of the largest message, in bytes. It decides how long a slow cable can show no packet.
+    /// The size of the largest message, in bytes. It decides how long a slow cable can show no
+    /// packet.
     largest_bytes: usize,
     /// When each connection last had a packet other than a ping.
     last_on_connection: BTreeMap<u64, Duration>,
-    /// The same for each cable.
+    /// When each cable last had a packet other than a ping.
     last_on_cable: BTreeMap<&'a CableName, Duration>,
-    /// When the last command may have freed a way. It is not before the oldest entry that is still known.
+    /// When the last command may have freed a way. It is not before the oldest entry that is still
+    /// known.
     last_command: Duration,
 }
 
@@ -76,7 +84,8 @@ impl<'a> Transit<'a> {
         if self.may_still_arrive(message, delivery) { DeliveryStatus::UnderWay } else { status }
     }
 
-    /// Whether an open delivery to a connected session may still arrive, at the latest when all faults have ended.
+    /// Whether an open delivery to a connected session may still arrive, at the latest when all
+    /// faults have ended.
     fn may_still_arrive(&self, message: &Message, delivery: &Delivery) -> bool {
         let Some(session) = self.ledger.find_session(&delivery.to) else { return false };
         if is_overtaken(session, message, delivery) {
@@ -84,14 +93,15 @@ impl<'a> Transit<'a> {
         }
         let Some(connection) = self.connection_of(session) else { return false };
         let came = message.incoming_packets.last().map_or(Duration::ZERO, |entry| entry.at);
-        self.may_deliver(connection, came)
-            || self.awaits_pubrel(message)
-            // A receiver may stop acknowledging because its own subscribers are held up.
-            || session.queue.awaits_acknowledgement() && self.may_block_acknowledgements()
+        if self.may_deliver(connection, came) || self.awaits_pubrel(message) {
+            return true;
+        }
+        // A receiver may stop acknowledging because its own subscribers are held up.
+        session.queue.awaits_acknowledgement() && self.may_block_acknowledgements()
     }
 
-    /// Whether the broker waits for the PUBREL of a message, and the publisher has not had the chance to send it.
-    /// Mosquitto forwards and retains a message with QoS 2 only after that.
+    /// Whether the broker waits for the PUBREL of a message, and the publisher has not had the
+    /// chance to send it. Mosquitto forwards and retains a message with QoS 2 only after that.
     pub(in crate::verdict) fn awaits_pubrel(&self, message: &Message) -> bool {
         if message.qos != QoS::ExactlyOnce || message.number.is_some() {
             return false;
@@ -109,7 +119,8 @@ impl<'a> Transit<'a> {
         }
     }
 
-    /// Whether a message is still on its way from its broker over a bridge, or waits unread at the other end.
+    /// Whether a message is still on its way from its broker over a bridge, or waits unread at the
+    /// other end.
     pub(in crate::verdict) fn is_crossing(&self, message: &Message, bridge: &BridgeFacts) -> bool {
         let mut deliveries =
             message.deliveries.iter().filter(|delivery| bridge.other_end(&delivery.to).is_some());
@@ -127,8 +138,9 @@ impl<'a> Transit<'a> {
         })
     }
 
-    /// Whether a bridge is connected, but a fault may keep its packets back. The trace need not know those packets: they
-    /// may be subscriptions, will messages, or the retained messages that it sends when it connects.
+    /// Whether a bridge is connected, but a fault may keep its packets back. The trace need not
+    /// know those packets: they may be subscriptions, will messages, or the retained messages that
+    /// it sends when it connects.
     pub(in crate::verdict) fn is_bridge_held_up(&self, bridge: &BridgeFacts) -> bool {
         let session = self.ledger.find_session(&bridge.local_key());
         let connection = session.and_then(|session| self.connection_of(session));
@@ -145,12 +157,14 @@ impl<'a> Transit<'a> {
         Some(self.ledger.behind_bridge(&message.publisher_key())?.0)
     }
 
+    /// Whether a fault may be keeping back a packet of this connection now.
     fn is_held_up(&self, connection: &TrackedConnection) -> bool {
         let delay = self.longest_delay(connection);
         delay >= LONG_DELAY || self.ledger.now < self.last_packet(&connection.ends) + delay
     }
 
-    /// Whether a fault, a dropped packet or a stuck client anywhere may keep a broker from acknowledging messages.
+    /// Whether a fault, a dropped packet or a stuck client anywhere may keep a broker from
+    /// acknowledging messages.
     fn may_block_acknowledgements(&self) -> bool {
         let Ledger { clients, now, .. } = self.ledger;
         let mut connections = self.ledger.tracker().connections();
@@ -162,8 +176,8 @@ impl<'a> Transit<'a> {
         self.ledger.tracker().connection(session.connection?)
     }
 
-    /// Whether a connection has not been quiet for long enough to be sure that a packet which was ready at `ready_at` will
-    /// not come.
+    /// Whether a connection has not been quiet for long enough to be sure that a packet which was
+    /// ready at `ready_at` will not come.
     fn may_deliver(&self, connection: &TrackedConnection, ready_at: Duration) -> bool {
         let quiet_since = self.last_packet(&connection.ends).max(ready_at).max(self.last_command);
         self.ledger.now.saturating_sub(quiet_since)
@@ -183,8 +197,9 @@ impl<'a> Transit<'a> {
         last
     }
 
-    /// How long the present faults can keep a busy connection without a packet; [`Duration::MAX`] if there is no limit.
-    /// A broker with a standby sends nothing before the standby has saved it, so their link counts, too.
+    /// How long the present faults can keep a busy connection without a packet; [`Duration::MAX`]
+    /// if there is no limit. A broker with a standby sends nothing before the standby has saved it,
+    /// so their link counts, too.
     fn longest_delay(&self, connection: &TrackedConnection) -> Duration {
         let sessions = std::iter::once(&connection.session).chain(&connection.bridge);
         let links = sessions.flat_map(|session| self.ledger.standby_links(&session.broker));

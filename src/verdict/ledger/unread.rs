@@ -1,4 +1,10 @@
-//! The packets that a cable has shown, but that their receivers have not read.
+//! Remembers the packets that the trace shows as arrived, but that their receivers have not read.
+//! The trace is recorded between the two ends of a connection, so the ledger would otherwise draw
+//! wrong conclusions in two cases:
+//!
+//! - A broker handles a message before it reads a SUBSCRIBE that was recorded earlier. That
+//!   subscriber does not get the message.
+//! - A PUBLISH goes to a receiver that has closed the connection already. It is not delivered.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,7 +33,8 @@ impl UnreadPackets {
         self.subscriptions.remove(session);
     }
 
-    /// Whether a session subscribes to a topic only by SUBSCRIBE packets that its broker has not read.
+    /// Whether a session subscribes to a topic only by SUBSCRIBE packets that its broker has not
+    /// read.
     pub(super) fn has_only_unread_subscriptions(
         &self,
         key: &SessionKey,
@@ -53,7 +60,7 @@ impl UnreadPackets {
         self.publish = fact.number.checked_add(1);
     }
 
-    /// Whether this entry is such a PUBLISH.
+    /// Whether this entry is a PUBLISH whose receiver had closed the connection.
     pub(super) fn is_unread_publish(&self, entry: &Entry) -> bool {
         self.publish == Some(entry.number)
     }

@@ -4,11 +4,12 @@
 //! entries ---> Tracker ---> broken rules ---> ProtocolChecker: is it certain, and whose? ---> ProtocolViolation
 //! ```
 //!
-//! It reports only what is certain. A packet that came to a cable was sent. If it also arrived, the
-//! receiver may have read it or not. A packet that was lost before its cable is not known at all.
-//! A client may lose its session state without a sign, so its earlier connections do not count; a
-//! broker that sends "session present" still has the state. Only the brokers and the clients of the
-//! system are checked, not other clients.
+//! It reports only what is certain. Packets are recorded at a *cable*, the proxy between the two
+//! sides. A packet that came to a cable was sent. If it also arrived, the receiver may have read it
+//! or not. A packet that was lost before its cable is not known at all. A client may lose its
+//! session state without a sign, so its earlier connections do not count; a broker that sends
+//! "session present" still has the state. Only the brokers and the clients of the system are
+//! checked, not other clients.
 
 #[cfg(test)]
 mod tests;
@@ -18,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::breach::Breach;
-use super::tracker::{TrackedConnection, Tracker, Transition};
+use super::tracker::{FirstConnAck, TrackedConnection, Tracker, Transition, Violation};
 use crate::broker;
 use crate::cable::Direction;
 use crate::conf::scenario::BreachKind;
@@ -49,11 +50,11 @@ enum PauseCause {
 /// Checks the packets of all connections. See the module.
 #[derive(Debug, Clone, Default)]
 pub struct ProtocolChecker {
-    /// The ledger reads it, too.
+    /// Follows the connections, and finds the broken rules. The ledger reads it, too.
     pub(super) tracker: Tracker,
     cables: CableFaults,
-    /// The names of boards, programs and balancers that cannot answer at once, each with a cause and with the time that
-    /// an answer takes.
+    /// The names of boards, programs and balancers that cannot answer at once, each with a cause
+    /// and with the time that an answer takes.
     paused: BTreeMap<(String, PauseCause), Duration>,
     violations: Vec<ProtocolViolation>,
 }
@@ -73,7 +74,7 @@ impl ProtocolChecker {
         self.cables.record(&entry.event);
         match &entry.event {
             Event::Packet(event) => {
-                for (rule, before) in violations {
+                for Violation { rule, before } in violations {
                     if self.violations.len() < MAX_VIOLATIONS && self.is_reported(rule, event) {
                         self.violations.push(new_violation(rule, event, before, entry));
                     }
@@ -131,7 +132,8 @@ impl ProtocolChecker {
     /// Whether a fault, a frozen process or a disk may delay the packets of a connection.
     pub fn may_be_delayed(&self, connection: &Connection) -> bool {
         let is_paused = |name: &str| self.paused.keys().any(|(paused, _)| paused == name);
-        // A fault that has used itself up still matters to a connection on which it has dropped a packet.
+        // A fault that has used itself up still matters to a connection on which it has dropped a
+        // packet.
         let is_stalled =
             self.tracker.connection(connection.number).is_some_and(|tracked| tracked.dropped);
         let is_faulty = |cable: &CableName| {
@@ -157,7 +159,8 @@ impl ProtocolChecker {
         !self.paused.is_empty() || self.cables.is_any_disturbed()
     }
 
-    /// How much longer than usual the ends of a connection take to answer; [`Duration::MAX`] if one does not answer.
+    /// How much longer than usual the ends of a connection take to answer; [`Duration::MAX`] if one
+    /// does not answer.
     pub(super) fn pause_of_ends(&self, connection: &Connection) -> Duration {
         let balancer = connection.balancer.as_ref().map(|(balancer, _)| balancer.as_str());
         let ends = [Some(connection.dialer.name()), Some(connection.target.name()), balancer];
@@ -198,24 +201,26 @@ impl ProtocolChecker {
     pub fn omitted(&self, now: Duration) -> Vec<ProtocolViolation> {
         let mut omitted = Vec::new();
         for tracked in self.tracker.connections() {
-            let (Some((connack, present)), Some(handshakes)) =
-                (&tracked.connack, &tracked.handshakes)
-            else {
+            let Some(FirstConnAck { entry: connack, session_present }) = &tracked.connack else {
                 continue;
             };
+            let Some(handshakes) = &tracked.handshakes else { continue };
             let Event::Packet(event) = &connack.event else { continue };
             let connection = &event.connection;
             if connack.at + RESPONSE_TIME >= now || self.may_be_delayed(connection) {
                 continue;
             }
-            if *present {
+            if *session_present {
                 let missing = handshakes.not_released(connection.number);
                 omitted.extend(missing.map(|pubrel| {
                     let before = Some(Arc::clone(pubrel));
                     new_violation(ProtocolRule::PubrelNotResent, event, before, connack)
                 }));
             }
-            if !present && !tracked.subscribed && self.tracker.has_subscribed(&tracked.session) {
+            if !session_present
+                && !tracked.subscribed
+                && self.tracker.has_subscribed(&tracked.session)
+            {
                 let rule = ProtocolRule::NotResubscribed;
                 let description = format!("{} {}", connection.dialer, rule.description());
                 let entries = vec![Arc::clone(connack)];
@@ -226,6 +231,8 @@ impl ProtocolChecker {
     }
 }
 
+/// Describes a broken rule. `entry` has the offending packet, and `before` an earlier packet that
+/// shows why it is wrong.
 fn new_violation(
     rule: ProtocolRule,
     event: &PacketEvent,
@@ -235,7 +242,8 @@ fn new_violation(
     let by_broker = event.direction == Direction::In;
     let clause = rule.clause(event.level, by_broker);
     let clause = clause.map(|clause| format!(" [{clause}]")).unwrap_or_default();
-    let (from, to) = (event.sender(), event.receiver());
+    let from = event.sender();
+    let to = event.receiver();
     let description =
         format!("{from} {}{clause}: {} to {to}", rule.description(), event.describe());
     let entries = before.into_iter().chain([Arc::clone(entry)]).collect();

@@ -1,4 +1,6 @@
-//! Tests of the protocol rules, with traces that are made packet by packet.
+//! Tests that the protocol checker finds each violation of MQTT, and accepts correct traffic. Most
+//! cases list the packets between one client and its broker as [`Step`]s, with the rules that they
+//! break.
 
 use Direction::{In, Out};
 use Step::{Broker, Client, Dial, Lost};
@@ -83,6 +85,7 @@ fn suback(reasons: &[Reason]) -> Packet {
     Packet::SubAck(FilterAck::new(id(9), reasons.to_vec()))
 }
 
+/// The rules that these steps break, including the packets that are still missing after a minute.
 fn rules(level: ProtocolLevel, steps: &[Step]) -> Vec<ProtocolRule> {
     let mut trace = TestTrace::new();
     trace.level = level;
@@ -288,13 +291,13 @@ fn frozen_broker_may_be_late_until_it_is_thawed() {
         balancer: None,
     };
     let board = HostName::new("board");
-    let asked = |action| Event::Node { node: NodeName::new("board"), action };
+    let node_action = |action| Event::Node { node: NodeName::new("board"), action };
     let disk = |fault| Event::Disk { board: board.clone(), fault };
     for (event, may_be_late) in [
-        (asked(Action::Freeze), true),
+        (node_action(Action::Freeze), true),
         (disk(Some(DiskFault::Full)), true),
         (disk(None), true),
-        (asked(Action::Thaw), false),
+        (node_action(Action::Thaw), false),
     ] {
         trace.add_event(event.clone());
         assert_eq!(trace.ledger.protocol().may_be_delayed(&connection), may_be_late, "{event:?}");

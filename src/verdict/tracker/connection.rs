@@ -1,4 +1,10 @@
-//! One connection: what CONNECT and CONNACK agreed, and which packets wait for an answer.
+//! Follows one MQTT connection packet by packet: what CONNECT and CONNACK agreed, what it
+//! subscribes to, and which packets wait for an answer. On the way, it finds the rules of the
+//! standard that a packet breaks. The tracker has one [`TrackedConnection`] for each open
+//! connection.
+//!
+//! [`Direction::Out`] is from the client to the broker, and [`Direction::In`] is back. Arrays of
+//! two are indexed by the direction.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,8 +36,8 @@ pub(crate) struct TrackedConnection {
     pub connect_entry: u64,
     /// The time of its CONNECT.
     pub began: Duration,
-    /// The first CONNACK, and its session present flag.
-    pub connack: Option<(Arc<Entry>, bool)>,
+    /// The broker's answer to CONNECT, once it was sent.
+    pub connack: Option<FirstConnAck>,
     /// Whether that CONNACK has accepted the client.
     pub is_accepted: bool,
     /// Whether a newer connection has taken over the session.
@@ -48,8 +54,8 @@ pub(crate) struct TrackedConnection {
     pub(super) earlier_subscriptions: Arc<Subscriptions>,
     /// The handshakes of its session, from CONNACK until another connection asks for that session.
     pub(in crate::verdict) handshakes: Option<Handshakes>,
-    /// Those from before this CONNECT. CONNACK decides whether they are still valid.
-    earlier: Option<Handshakes>,
+    /// The handshakes from before this CONNECT. CONNACK decides whether they are still valid.
+    earlier_handshakes: Option<Handshakes>,
     /// Whether a broken rule would be certain.
     is_checked: bool,
     /// Whether the client sent other packets before CONNACK came, which is allowed.
@@ -59,13 +65,21 @@ pub(crate) struct TrackedConnection {
     in_flight: [BTreeSet<PacketId>; 2],
 }
 
+/// The first CONNACK of a connection. A second one breaks a rule, and changes nothing.
+#[derive(Debug, Clone)]
+pub(crate) struct FirstConnAck {
+    pub entry: Arc<Entry>,
+    pub session_present: bool,
+}
+
 impl TrackedConnection {
     pub(super) fn new(
         entry: &Entry,
         event: &PacketEvent,
         connect: &Connect,
-        (session, bridge): (SessionKey, Option<Arc<SessionKey>>),
-        earlier: Option<Handshakes>,
+        session: SessionKey,
+        bridge: Option<Arc<SessionKey>>,
+        earlier_handshakes: Option<Handshakes>,
     ) -> Self {
         Self {
             ends: Arc::clone(&event.connection),
@@ -83,7 +97,7 @@ impl TrackedConnection {
             subscriptions: Arc::default(),
             earlier_subscriptions: Arc::default(),
             handshakes: None,
-            earlier,
+            earlier_handshakes,
             is_checked: true,
             sent_before_connack: false,
             receive_maximum: [None, connect.properties.receive_maximum()],
@@ -91,10 +105,11 @@ impl TrackedConnection {
         }
     }
 
-    /// Whether the broker still had the session, or may have had it: MQTT 3.1 has no session present flag.
+    /// Whether the broker still had the session, or may have had it: MQTT 3.1 has no session
+    /// present flag.
     pub(crate) fn may_be_resumed(&self) -> bool {
         let is_unknown = self.connect.level == ProtocolLevel::V31;
-        self.connack.as_ref().is_some_and(|(_, present)| *present || is_unknown)
+        self.connack.as_ref().is_some_and(|connack| connack.session_present || is_unknown)
     }
 
     /// The brokers at its ends.
@@ -107,36 +122,41 @@ impl TrackedConnection {
         let is_clean = self.connect.clean_start;
         self.connack
             .as_ref()
-            .is_some_and(|(_, present)| !present && (is_clean || !self.may_be_resumed()))
+            .is_some_and(|connack| !connack.session_present && (is_clean || !self.may_be_resumed()))
     }
 
-    /// From now on, it breaks no rule, and its handshakes are not known.
+    /// Stops looking for broken rules, and forgets the handshakes, because they are no longer
+    /// certain.
     pub(super) fn stop_checking(&mut self) {
-        (self.is_checked, self.handshakes, self.earlier) = (false, None, None);
+        self.is_checked = false;
+        self.handshakes = None;
+        self.earlier_handshakes = None;
     }
 
-    /// The broker has accepted it. `is_first` says that its client was not connected before.
+    /// Records that the broker has accepted the connection, which takes over what is left of its
+    /// session. `is_first` says that its client was not connected before.
     pub(super) fn accept(&mut self, answer: &ConnAck, is_first: bool) {
         self.is_accepted = true;
         let earlier_subscriptions = std::mem::take(&mut self.earlier_subscriptions);
         if !self.is_new_session() {
             self.subscriptions = earlier_subscriptions;
         }
-        let (to, from) = (Direction::Out as usize, Direction::In as usize);
-        self.receive_maximum[to] = answer.properties.receive_maximum();
-        let mut handshakes = self.earlier.take().unwrap_or_default();
+        let to_broker = Direction::Out as usize;
+        let from_broker = Direction::In as usize;
+        self.receive_maximum[to_broker] = answer.properties.receive_maximum();
+        let mut handshakes = self.earlier_handshakes.take().unwrap_or_default();
         if !answer.session_present {
-            handshakes.sending[from] = Sending::default();
-            handshakes.receiving[to] =
+            handshakes.sending[from_broker] = Sending::default();
+            handshakes.receiving[to_broker] =
                 if self.is_new_session() { Receiving::new() } else { Receiving::default() };
             if is_first {
-                handshakes.receiving[from] = Receiving::new();
+                handshakes.receiving[from_broker] = Receiving::new();
             }
         }
-        handshakes.receiving[to].complete &= !self.sent_before_connack;
+        handshakes.receiving[to_broker].complete &= !self.sent_before_connack;
         // The client may have lost its session state.
-        handshakes.sending[to] = Sending::default();
-        self.handshakes = self.is_checked.then_some(handshakes);
+        handshakes.sending[to_broker] = Sending::default();
+        self.handshakes = if self.is_checked { Some(handshakes) } else { None };
     }
 
     /// Follows a packet after its CONNECT.
@@ -148,8 +168,9 @@ impl TrackedConnection {
         violations: &mut Vec<Violation>,
     ) -> Option<Transition> {
         self.dropped |= event.outcome == PacketOutcome::Dropped;
-        let (is_first, is_by_broker) = (self.connack.is_none(), event.direction == Direction::In);
-        self.sent_before_connack |= is_first && !is_by_broker;
+        let awaits_connack = self.connack.is_none();
+        let is_by_broker = event.direction == Direction::In;
+        self.sent_before_connack |= awaits_connack && !is_by_broker;
         let mut transition = None;
         let rule = match packet {
             // The cable repeated it, not the client. The broker closes the connection.
@@ -159,20 +180,29 @@ impl TrackedConnection {
             }
             _ if event.repeated => None,
             Packet::Connect(connect) => {
-                // A broker that takes it in spite of the rule has its will.
+                // A broker that accepts a second CONNECT uses the will of that packet.
                 self.connect = Arc::new(Connect::clone(connect));
                 transition = Some(Transition::Connect);
                 Some(ProtocolRule::ConnectOnce)
             }
-            Packet::ConnAck(_) if is_by_broker && !is_first => Some(ProtocolRule::ConnackOnce),
+            Packet::ConnAck(_) if is_by_broker && !awaits_connack => {
+                Some(ProtocolRule::ConnackOnce)
+            }
             Packet::ConnAck(answer) if is_by_broker => {
-                self.connack = Some((Arc::clone(entry), answer.session_present));
+                self.connack = Some(FirstConnAck {
+                    entry: Arc::clone(entry),
+                    session_present: answer.session_present,
+                });
                 transition = Some(Transition::ConnAck);
-                let has_none = answer.reason.is_error() || self.connect.clean_start;
-                (answer.session_present && has_none).then_some(ProtocolRule::FalseSessionPresent)
+                let cannot_have_session = answer.reason.is_error() || self.connect.clean_start;
+                if answer.session_present && cannot_have_session {
+                    Some(ProtocolRule::FalseSessionPresent)
+                } else {
+                    None
+                }
             }
             Packet::Auth(_) => None,
-            _ if is_by_broker && is_first => Some(ProtocolRule::ConnackFirst),
+            _ if is_by_broker && awaits_connack => Some(ProtocolRule::ConnackFirst),
             Packet::SubAck(answers) | Packet::UnsubAck(answers) if is_by_broker => {
                 let request = self.take_request(packet);
                 let rule = self.check_answer(request.as_ref(), answers);
@@ -196,7 +226,9 @@ impl TrackedConnection {
             _ => None,
         };
         if self.is_checked {
-            violations.extend(rule.map(|rule| (rule, None)));
+            if let Some(rule) = rule {
+                violations.push(Violation::of(rule));
+            }
             if !event.repeated {
                 self.sent(entry, event, packet, violations);
             }
@@ -209,12 +241,12 @@ impl TrackedConnection {
 
     /// Removes the request that a SUBACK or UNSUBACK answers.
     fn take_request(&mut self, answer: &Packet) -> Option<Packet> {
-        let at = self.requests.iter().position(|request| match (request, answer) {
+        let index = self.requests.iter().position(|request| match (request, answer) {
             (Packet::Subscribe(request), Packet::SubAck(answer)) => request.id == answer.id,
             (Packet::Unsubscribe(request), Packet::UnsubAck(answer)) => request.id == answer.id,
             _ => false,
         })?;
-        Some(self.requests.remove(at))
+        Some(self.requests.remove(index))
     }
 
     /// Changes the subscriptions as a SUBACK or UNSUBACK says.
@@ -239,21 +271,24 @@ impl TrackedConnection {
 
     /// The rule that a SUBACK or UNSUBACK breaks.
     fn check_answer(&self, request: Option<&Packet>, answers: &FilterAck) -> Option<ProtocolRule> {
-        let most: Vec<_> = match request {
+        let requested: Vec<_> = match request {
             Some(Packet::Subscribe(request)) => {
                 request.filters.iter().map(|(_, options)| options.qos).collect()
             }
-            // It has no reason codes.
+            // Before MQTT 5, an UNSUBACK has no reason codes.
             Some(_) if self.connect.level != ProtocolLevel::V5 => return None,
             Some(Packet::Unsubscribe(request)) => vec![QoS::ExactlyOnce; request.filters.len()],
             _ => return Some(ProtocolRule::UnexpectedSuback),
         };
-        if most.len() != answers.reasons.len() {
+        if requested.len() != answers.reasons.len() {
             return Some(ProtocolRule::WrongReasonCount);
         }
         let granted = answers.reasons.iter().map(|reason| QoS::from_level(reason.code()));
-        let is_higher = most.into_iter().zip(granted).any(|(most, granted)| granted > Some(most));
-        is_higher.then_some(ProtocolRule::GrantedHigherQos)
+        let is_higher = requested
+            .into_iter()
+            .zip(granted)
+            .any(|(requested, granted)| granted > Some(requested));
+        if is_higher { Some(ProtocolRule::GrantedHigherQos) } else { None }
     }
 
     /// Follows a packet of a handshake that was sent, even if it did not arrive.
@@ -269,13 +304,16 @@ impl TrackedConnection {
             (Packet::Publish(publish), _) => self.publish(entry, event, publish, violations),
             (Packet::PubRel(ack), Some(handshakes)) => {
                 let sending = &mut handshakes.sending[direction as usize];
-                let early = sending.pubrel_sent(ack.id, self.ends.number, entry);
-                violations
-                    .extend(early.map(|before| (ProtocolRule::PubrelBeforePubrec, Some(before))));
+                if let Some(before) = sending.pubrel_sent(ack.id, self.ends.number, entry) {
+                    let rule = ProtocolRule::PubrelBeforePubrec;
+                    violations.push(Violation { rule, before: Some(before) });
+                }
             }
             (_, Some(handshakes)) => {
-                let fits = handshakes.receiving[direction.opposite() as usize].acknowledge(packet);
-                violations.extend((!fits).then_some((ProtocolRule::UnexpectedAck, None)));
+                let receiving = &mut handshakes.receiving[direction.opposite() as usize];
+                if !receiving.acknowledge(packet) {
+                    violations.push(Violation::of(ProtocolRule::UnexpectedAck));
+                }
             }
             (_, None) => {}
         }
@@ -291,10 +329,10 @@ impl TrackedConnection {
         let Some(id) = publish.packet_id else { return };
         let direction = event.direction as usize;
         let in_flight = &mut self.in_flight[direction];
-        let most = self.receive_maximum[direction].map_or(usize::MAX, usize::from);
+        let limit = self.receive_maximum[direction].map_or(usize::MAX, usize::from);
         // mosquitto 2.0 exceeds it with repeated messages.
-        if in_flight.insert(id) && !publish.dup && in_flight.len() > most {
-            violations.push((ProtocolRule::ReceiveMaximum, None));
+        if in_flight.insert(id) && !publish.dup && in_flight.len() > limit {
+            violations.push(Violation::of(ProtocolRule::ReceiveMaximum));
         }
         let context = SendContext {
             connection: self.ends.number,
@@ -303,9 +341,13 @@ impl TrackedConnection {
         };
         let Some(handshakes) = &mut self.handshakes else { return };
         let sending = &mut handshakes.sending[direction];
-        match event.topic() {
-            Some(topic) => violations.extend(sending.publish(id, publish, topic, context, entry)),
-            None => sending.finish(id),
+        let Some(topic) = event.topic() else {
+            // Without its topic, the message cannot be compared with a repeat.
+            sending.finish(id);
+            return;
+        };
+        if let Some(violation) = sending.publish(id, publish, topic, context, entry) {
+            violations.push(violation);
         }
     }
 

@@ -1,4 +1,10 @@
-//! The open QoS 1 and 2 handshakes of a session: what each side sent, and what it may acknowledge.
+//! Follows the open QoS 1 and 2 handshakes of a session, to find packets that break MQTT's rules: a
+//! packet id that is still in use, a repeat without DUP, or an acknowledgement of nothing.
+//!
+//! Each direction has a [`Sending`], with the messages whose sender waits for an answer, and a
+//! [`Receiving`], with the acknowledgements that the receiver may send. They belong to the session,
+//! because handshakes go on over a new connection. [`Direction::In`] is from the broker to the
+//! client.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,12 +27,13 @@ pub(in crate::verdict) struct Handshakes {
 }
 
 impl Handshakes {
-    /// The messages whose sender waits for an acknowledgement: at most `most` in each direction.
-    pub(crate) fn unfinished(&self, most: usize) -> impl Iterator<Item = UnfinishedMessage> {
-        self.sending.iter().flat_map(move |sending| sending.unfinished().take(most))
+    /// The messages whose sender waits for an acknowledgement: at most `limit` in each direction.
+    pub(crate) fn unfinished(&self, limit: usize) -> impl Iterator<Item = UnfinishedMessage> {
+        self.sending.iter().flat_map(move |sending| sending.unfinished().take(limit))
     }
 
-    /// The PUBREL packets that the broker sent on another connection, and did not repeat on this one.
+    /// The PUBREL packets that the broker sent on another connection, and did not repeat on this
+    /// one.
     pub(crate) fn not_released(&self, connection: u64) -> impl Iterator<Item = &Arc<Entry>> {
         let open = self.sending[Direction::In as usize].open.values();
         open.filter(move |handshake| handshake.released.is_some_and(|on| on != connection))
@@ -41,10 +48,18 @@ pub(super) struct Sending {
     next: u64,
 }
 
+/// What a repeated PUBLISH must have in common with the first.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Content {
+    topic: Topic,
+    payload: Bytes,
+    qos: QoS,
+}
+
 /// A message whose handshake is not finished at the sender.
 #[derive(Debug, Clone)]
 struct Handshake {
-    content: (Topic, Bytes, QoS),
+    content: Content,
     /// Numbers the messages in the order in which they were first sent. `None` if that is not
     /// known: the message was repeated after its acknowledgement, which the sender did not store.
     order: Option<u64>,
@@ -69,8 +84,19 @@ pub(super) struct SendContext {
     pub(super) may_repeat: bool,
 }
 
-/// The violated rule, and the earlier packet that shows it.
-pub(in crate::verdict) type Violation = (ProtocolRule, Option<Arc<Entry>>);
+/// A rule that a packet breaks.
+pub(in crate::verdict) struct Violation {
+    pub rule: ProtocolRule,
+    /// The earlier packet that shows why this one is wrong.
+    pub before: Option<Arc<Entry>>,
+}
+
+impl Violation {
+    /// A violation that the packet shows by itself.
+    pub(super) fn of(rule: ProtocolRule) -> Self {
+        Self { rule, before: None }
+    }
+}
 
 impl Sending {
     /// Records a PUBLISH. Returns the rule that it violates.
@@ -82,7 +108,8 @@ impl Sending {
         send_context: SendContext,
         entry: &Arc<Entry>,
     ) -> Option<Violation> {
-        let content = (topic.clone(), publish.payload.clone(), publish.qos);
+        let content =
+            Content { topic: topic.clone(), payload: publish.payload.clone(), qos: publish.qos };
         let overtaken = self.is_overtaken(id, send_context.connection);
         let Some(handshake) = self.open.get_mut(&id) else {
             self.begin(id, content, send_context.connection, entry);
@@ -91,13 +118,15 @@ impl Sending {
             {
                 handshake.order = None;
             }
-            return (send_context.new_session && publish.dup)
-                .then_some((ProtocolRule::DupUnexpected, None));
+            if send_context.new_session && publish.dup {
+                return Some(Violation::of(ProtocolRule::DupUnexpected));
+            }
+            return None;
         };
         let before = Some(Arc::clone(&handshake.last));
         if handshake.content != content {
             self.begin(id, content, send_context.connection, entry);
-            return Some((ProtocolRule::IdInUse, before));
+            return Some(Violation { rule: ProtocolRule::IdInUse, before });
         }
         let same_connection = handshake.connection == send_context.connection;
         let violated = if handshake.released.is_some() {
@@ -111,8 +140,9 @@ impl Sending {
         } else {
             None
         };
-        (handshake.connection, handshake.last) = (send_context.connection, Arc::clone(entry));
-        violated.map(|rule| (rule, before))
+        handshake.connection = send_context.connection;
+        handshake.last = Arc::clone(entry);
+        violated.map(|rule| Violation { rule, before })
     }
 
     /// Whether a later message of the same topic and QoS was repeated before this one. Messages of
@@ -120,23 +150,17 @@ impl Sending {
     fn is_overtaken(&self, id: PacketId, connection: u64) -> bool {
         let Some(handshake) = self.open.get(&id) else { return false };
         let Some(order) = handshake.order else { return false };
-        let (topic, _, qos) = &handshake.content;
+        let Content { topic, qos, .. } = &handshake.content;
         let mut repeated = self
             .open
             .values()
             .filter(|other| other.connection == connection && other.first_connection != connection);
         repeated.any(|other| {
-            other.order > Some(order) && (&other.content.0, &other.content.2) == (topic, qos)
+            other.order > Some(order) && other.content.topic == *topic && other.content.qos == *qos
         })
     }
 
-    fn begin(
-        &mut self,
-        id: PacketId,
-        content: (Topic, Bytes, QoS),
-        connection: u64,
-        entry: &Arc<Entry>,
-    ) {
+    fn begin(&mut self, id: PacketId, content: Content, connection: u64, entry: &Arc<Entry>) {
         self.next += 1;
         let begun = Handshake {
             content,
@@ -165,10 +189,10 @@ impl Sending {
     ) -> Option<Arc<Entry>> {
         let handshake = self.open.get_mut(&id)?;
         // On an earlier connection, PUBREC may have arrived unseen.
-        let early = !handshake.received && handshake.connection == connection;
-        let early = early.then(|| Arc::clone(&handshake.last));
-        (handshake.released, handshake.last) = (Some(connection), Arc::clone(entry));
-        early
+        let is_early = !handshake.received && handshake.connection == connection;
+        handshake.released = Some(connection);
+        let before = std::mem::replace(&mut handshake.last, Arc::clone(entry));
+        if is_early { Some(before) } else { None }
     }
 
     /// Removes a handshake that is finished, or whose state is not certain any more.
@@ -180,7 +204,7 @@ impl Sending {
     fn unfinished(&self) -> impl Iterator<Item = UnfinishedMessage> {
         self.open.iter().filter_map(|(id, handshake)| {
             let Event::Packet(event) = &handshake.last.event else { return None };
-            let (topic, _, qos) = &handshake.content;
+            let Content { topic, qos, .. } = &handshake.content;
             Some(UnfinishedMessage {
                 cable: event.connection.cable.clone(),
                 sender: event.sender().clone(),

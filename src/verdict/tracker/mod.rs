@@ -1,6 +1,6 @@
-//! Follows connections and their sessions through the packets of a trace: CONNECT and CONNACK, requests and their
-//! answers, subscriptions, and the packet ids of handshakes. The ledger, the protocol checker, `clients` and the trials of
-//! `twinboard test` all read it.
+//! Follows connections and their sessions through the packets of a trace: CONNECT and CONNACK,
+//! requests and their answers, subscriptions, and the packet ids of handshakes. The ledger, the
+//! protocol checker, `clients` and the trials of `twinboard test` all read it.
 //!
 //! ```text
 //!                        .--> Transition: what became of the connection ---> Ledger, Clients, trials
@@ -8,7 +8,8 @@
 //!                        '--> the rules that the packet breaks -------> ProtocolChecker
 //! ```
 //!
-//! It owns no message, and reports nothing. It uses no other folder of `verdict`, and none of a broker's decisions.
+//! It owns no message, and reports nothing. It uses no other folder of `verdict`, and none of a
+//! broker's decisions.
 
 mod connection;
 mod handshakes;
@@ -18,13 +19,14 @@ mod session_key;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub(super) use self::connection::granted;
+pub(super) use self::connection::{FirstConnAck, granted};
 pub(crate) use self::connection::{Subscriptions, TrackedConnection};
 pub use self::handshakes::UnfinishedMessage;
+pub(super) use self::handshakes::Violation;
 pub use self::rule::ProtocolRule;
 pub use self::session_key::{SameBrokers, SessionKey};
 
-use self::handshakes::{Handshakes, Violation};
+use self::handshakes::Handshakes;
 use crate::broker;
 use crate::broker::event::DropReason;
 use crate::cable::Direction;
@@ -47,7 +49,8 @@ pub(crate) struct Tracker {
     known_clients: BTreeMap<Arc<SessionKey>, bool>,
     /// Whether packets are missing in the trace. No rule is certain from then on.
     has_gap: bool,
-    /// The brokers whose two machines have different states. No rule is certain for their connections.
+    /// The brokers whose two machines have different states. No rule is certain for their
+    /// connections.
     unchecked: BTreeSet<Endpoint>,
 }
 
@@ -56,8 +59,8 @@ struct TrackedSession {
     /// The number of its current or last connection.
     connection: u64,
     /// Its handshakes after that connection has ended. Until then, the connection has them.
-    kept: Option<Handshakes>,
-    /// The same for its subscriptions.
+    kept_handshakes: Option<Handshakes>,
+    /// Its subscriptions after that connection has ended.
     subscriptions: Arc<Subscriptions>,
 }
 
@@ -85,7 +88,8 @@ impl Tracker {
         violations: &mut Vec<Violation>,
     ) -> Option<Transition> {
         match &entry.event {
-            // Only packets lost before a balancer have it as target; the others are recorded at its own cable.
+            // Only packets lost before a balancer have it as target; the others are recorded at its
+            // own cable.
             Event::Packet(event) if !matches!(event.connection.target, Endpoint::Balancer(_)) => {
                 return self.packet(entry, event, violations);
             }
@@ -106,7 +110,7 @@ impl Tracker {
             Event::Missed { .. } => {
                 self.has_gap = true;
                 self.connections.values_mut().for_each(TrackedConnection::stop_checking);
-                self.sessions.values_mut().for_each(|session| session.kept = None);
+                self.sessions.values_mut().for_each(|session| session.kept_handshakes = None);
             }
             Event::SameBrokers(same) => self.same_brokers = SameBrokers::new(same),
             Event::Bridges(bridges) => {
@@ -136,10 +140,10 @@ impl Tracker {
         let connections = self
             .connections
             .values_mut()
-            .filter(|connection| connection.brokers().any(|one| one == broker));
+            .filter(|connection| connection.brokers().any(|end| end == broker));
         connections.for_each(TrackedConnection::stop_checking);
         for (_, session) in self.sessions.iter_mut().filter(|(key, _)| key.broker == *broker) {
-            session.kept = None;
+            session.kept_handshakes = None;
         }
     }
 
@@ -166,25 +170,29 @@ impl Tracker {
     pub(super) fn handshakes(&self) -> impl Iterator<Item = &Handshakes> {
         self.sessions.values().filter_map(|session| {
             let open = self.connections.get(&session.connection);
-            open.map_or(&session.kept, |connection| &connection.handshakes).as_ref()
+            open.map_or(&session.kept_handshakes, |connection| &connection.handshakes).as_ref()
         })
     }
 
-    /// Notes that a packet was dropped between a client and a balancer, which forwards its connection.
+    /// Notes that a packet was dropped between a client and a balancer, which forwards its
+    /// connection.
     fn dropped_before_balancer(&mut self, event: &PacketEvent) {
-        let (cable, client) = (&event.connection.cable, &event.connection.client);
-        let mut all = self.connections.values_mut();
-        if let Some(forwarded) =
-            all.find(|own| own.ends.cable == *cable && own.ends.client == *client)
+        let cable = &event.connection.cable;
+        let client = &event.connection.client;
+        let mut connections = self.connections.values_mut();
+        if let Some(forwarded) = connections
+            .find(|tracked| tracked.ends.cable == *cable && tracked.ends.client == *client)
         {
             forwarded.dropped = true;
         }
     }
 
+    /// Where the handshakes of a session are: in its open connection, or else in the session
+    /// itself. The inner option is `None` if they are not known.
     fn handshakes_mut(&mut self, key: &SessionKey) -> Option<&mut Option<Handshakes>> {
         let session = self.sessions.get_mut(key)?;
         let open = self.connections.get_mut(&session.connection);
-        Some(open.map_or(&mut session.kept, |connection| &mut connection.handshakes))
+        Some(open.map_or(&mut session.kept_handshakes, |connection| &mut connection.handshakes))
     }
 
     fn subscriptions_of(&self, key: &SessionKey) -> Arc<Subscriptions> {
@@ -225,10 +233,11 @@ impl Tracker {
 
     fn connect(&mut self, entry: &Entry, event: &PacketEvent, connect: &Connect) -> Transition {
         let key = SessionKey::of(&event.connection, &self.same_brokers);
-        // Packets that the old connection sends late do not count for the handshakes of the new one.
+        // Packets that the old connection sends late do not count for the handshakes of the new
+        // one.
         let earlier = self.handshakes_mut(&key).and_then(Option::take);
         let bridge = self.bridges.get(&event.connection.cable).cloned();
-        let mut new = TrackedConnection::new(entry, event, connect, (key, bridge), earlier);
+        let mut new = TrackedConnection::new(entry, event, connect, key, bridge, earlier);
         new.earlier_subscriptions = self.subscriptions_of(&new.session);
         if self.has_gap || new.brokers().any(|broker| self.unchecked.contains(broker)) {
             new.stop_checking();
@@ -245,7 +254,8 @@ impl Tracker {
         let Some(connection) = self.connections.get_mut(&number) else { return };
         // The broker may have assigned the client id. [MQTT 5.0, section 3.2.2.3.7]
         let key = Arc::new(SessionKey::of(&event.connection, &self.same_brokers));
-        (connection.ends, connection.session) = (Arc::clone(&event.connection), Arc::clone(&key));
+        connection.ends = Arc::clone(&event.connection);
+        connection.session = Arc::clone(&key);
         if answer.reason.is_error() {
             return;
         }
@@ -255,19 +265,24 @@ impl Tracker {
         }
         // Of two CONNECTs, the later one wins, even if its CONNACK has arrived first.
         let began = connection.connect_entry;
-        let present =
+        let current =
             self.sessions.get(&key).and_then(|session| self.connections.get(&session.connection));
-        let old = if present.is_some_and(|other| {
+        let has_newer_rival = current.is_some_and(|other| {
             other.connect_entry > began && other.ends.target == event.connection.target
-        }) {
+        });
+        let loser = if has_newer_rival {
             Some(number)
         } else {
-            let session =
-                TrackedSession { connection: number, kept: None, subscriptions: Arc::default() };
-            self.sessions.insert(key, session).map(|old| old.connection)
+            let session = TrackedSession {
+                connection: number,
+                kept_handshakes: None,
+                subscriptions: Arc::default(),
+            };
+            self.sessions.insert(key, session).map(|loser| loser.connection)
         };
-        if let Some(old) = old.and_then(|old| self.connections.get_mut(&old)) {
-            (old.replaced, old.handshakes) = (true, None);
+        if let Some(loser) = loser.and_then(|loser| self.connections.get_mut(&loser)) {
+            loser.replaced = true;
+            loser.handshakes = None;
         }
     }
 
@@ -275,9 +290,10 @@ impl Tracker {
     fn end(&mut self, number: u64) -> Option<Transition> {
         let mut ended = self.connections.remove(&number)?;
         self.unanswered.remove(&number);
-        let session = self.sessions.get_mut(&ended.session);
-        if let Some(session) = session.filter(|session| session.connection == number) {
-            session.kept = ended.handshakes.take();
+        if let Some(session) = self.sessions.get_mut(&ended.session)
+            && session.connection == number
+        {
+            session.kept_handshakes = ended.handshakes.take();
             session.subscriptions = Arc::clone(&ended.subscriptions);
             if !ended.connect.keeps_session() {
                 self.sessions.remove(&ended.session);

@@ -1,4 +1,5 @@
-//! The rules of the MQTT standard that can be checked from packets alone.
+//! Lists the rules of the MQTT standard that can be checked from packets alone, each with its
+//! clause and with the words for a report. The tracker and `protocol` find the violations.
 
 use crate::mqtt::packet::ProtocolLevel;
 
@@ -28,32 +29,32 @@ pub enum ProtocolRule {
 impl ProtocolRule {
     /// The clause in the standard; none if the standard leaves it to the application.
     pub fn clause(self, level: ProtocolLevel, by_broker: bool) -> Option<&'static str> {
-        let new = level == ProtocolLevel::V5;
+        let is_v5 = level == ProtocolLevel::V5;
         Some(match self {
             Self::ConnectOnce => "MQTT-3.1.0-2",
             Self::ConnackFirst => "MQTT-3.2.0-1",
-            Self::ConnackOnce if new => "MQTT-3.2.0-2",
+            Self::ConnackOnce if is_v5 => "MQTT-3.2.0-2",
             Self::ConnackOnce => "MQTT 3.1.1, section 3.2",
-            Self::FalseSessionPresent if new => "MQTT-3.2.2-2, -6",
+            Self::FalseSessionPresent if is_v5 => "MQTT-3.2.2-2, -6",
             Self::FalseSessionPresent => "MQTT-3.2.2-1, -4",
             Self::DupMissing => "MQTT-3.3.1-1",
             Self::DupUnexpected => "MQTT-3.3.1-3",
-            Self::IdInUse if new && by_broker => "MQTT-2.2.1-4",
-            Self::IdInUse if new => "MQTT-2.2.1-3",
+            Self::IdInUse if is_v5 && by_broker => "MQTT-2.2.1-4",
+            Self::IdInUse if is_v5 => "MQTT-2.2.1-3",
             Self::IdInUse if by_broker => "MQTT-2.3.1-4",
             Self::IdInUse => "MQTT-2.3.1-2",
             Self::ResentOnSameConnection | Self::PubrelNotResent => "MQTT-4.4.0-1",
-            Self::PublishAfterPubrel if new => "MQTT-4.3.3-6",
-            Self::PubrelBeforePubrec if new => "MQTT-4.3.3-3",
+            Self::PublishAfterPubrel if is_v5 => "MQTT-4.3.3-6",
+            Self::PubrelBeforePubrec if is_v5 => "MQTT-4.3.3-3",
             Self::PublishAfterPubrel | Self::PubrelBeforePubrec => "MQTT-4.3.3-1",
             Self::ResendOrder => "MQTT-4.6.0-1",
             Self::ReceiveMaximum if by_broker => "MQTT-3.3.4-9",
             Self::ReceiveMaximum => "MQTT-3.3.4-7",
-            Self::UnexpectedAck if new => "MQTT-2.2.1-5",
+            Self::UnexpectedAck if is_v5 => "MQTT-2.2.1-5",
             Self::UnexpectedAck => "MQTT-2.3.1-6",
-            Self::UnexpectedSuback if new => "MQTT-2.2.1-6",
+            Self::UnexpectedSuback if is_v5 => "MQTT-2.2.1-6",
             Self::UnexpectedSuback => "MQTT-2.3.1-7",
-            Self::WrongReasonCount if new => "MQTT-3.8.4-6",
+            Self::WrongReasonCount if is_v5 => "MQTT-3.8.4-6",
             Self::WrongReasonCount => "MQTT-3.8.4-5",
             Self::GrantedHigherQos => "MQTT 3.1.1 and 5.0, section 3.9.3",
             Self::NotResubscribed => return None,

@@ -1,4 +1,8 @@
-//! Which session a connection has, and which brokers count as one.
+//! Identifies a session by its broker and client id, for all parts of the verdict.
+//!
+//! Several boards can be one broker for their clients, such as a primary and its standby.
+//! [`SameBrokers`] maps them to one name, so that a client keeps its [`SessionKey`] when it fails
+//! over.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +41,7 @@ pub struct SameBrokers(BTreeMap<Endpoint, Endpoint>);
 impl SameBrokers {
     pub fn new(same: &[(HostName, HostName)]) -> Self {
         let board = |name: &HostName| Endpoint::Board(name.clone());
-        Self(same.iter().map(|(one, as_other)| (board(one), board(as_other))).collect())
+        Self(same.iter().map(|(machine, counts_as)| (board(machine), board(counts_as))).collect())
     }
 
     /// The boards that count as this broker, including its own.
@@ -48,8 +52,8 @@ impl SameBrokers {
         let others = self
             .0
             .iter()
-            .filter(move |(one, same)| *same == broker && *one != broker)
-            .map(|(one, _)| one);
+            .filter(move |(machine, counts_as)| *counts_as == broker && *machine != broker)
+            .map(|(machine, _)| machine);
         std::iter::once(broker).chain(others).filter_map(Endpoint::as_board)
     }
 

@@ -1,4 +1,8 @@
-//! Decides whether a message that is sent again is a duplicate. It records nothing.
+//! Decides whether a message that a broker sends to a session again is a forbidden duplicate.
+//!
+//! Often it is not: QoS 1 allows repeats, a broker may send one copy for each matching
+//! subscription, and two messages may have the same topic and payload. For example, two equal
+//! messages and two matching subscriptions explain four arrivals. The caller records the answer.
 
 use std::sync::Arc;
 
@@ -34,28 +38,30 @@ impl RepeatedPublish<'_> {
         let delivery = &message.deliveries[index];
         // With several subscriptions, only the broker knows how many copies are correct, and with
         // which QoS. [MQTT-3.3.5-1] A session from before the trace may have unknown subscriptions.
-        let is_sure = session.seen_from_start || session.rules.is_some();
-        let came = message.accepted_between().0;
-        if !is_exact && (!is_sure || session.count_matching_since(&delivery.topic, came) > 1) {
+        let knows_subscriptions = session.seen_from_start || session.rules.is_some();
+        let (came, _) = message.accepted_between();
+        if !is_exact
+            && (!knows_subscriptions || session.count_matching_since(&delivery.topic, came) > 1)
+        {
             return Repeat::Copy;
         }
-        let repeats = count_publishes(&delivery.packets);
-        let mut per_message = session.count_matching(&delivery.topic);
-        let mut arrived = repeats;
+        let earlier_arrivals = count_publishes(&delivery.packets);
+        let mut copies_per_message = session.count_matching(&delivery.topic);
+        let mut arrived = earlier_arrivals;
         let mut messages = message.passed_on.max(1);
         if !is_exact && let Some(copies) = session.copies.get(&message.sent_content(index)) {
             // It may be any message with the same content.
-            per_message = per_message.max(copies.max_per_message);
+            copies_per_message = copies_per_message.max(copies.max_per_message);
             arrived = copies.arrivals;
             messages = broker.publish_counts.get(&message.content()).copied().unwrap_or_default();
         }
-        if arrived < messages * per_message {
+        if arrived < messages * copies_per_message {
             return Repeat::Copy;
         }
         // A broker does not store QoS 0 deliveries. After a loss of power, it may send one again
         // when the publisher repeats the message.
         let is_unstored =
-            qos == QoS::AtMostOnce && count_publishes(&message.incoming_packets) > repeats;
+            qos == QoS::AtMostOnce && count_publishes(&message.incoming_packets) > earlier_arrivals;
         if is_unstored || [delivery.qos, qos].contains(&QoS::AtLeastOnce) {
             return Repeat::Allowed;
         }

@@ -1,4 +1,10 @@
-//! Finds for each PUBLISH that a broker sends the delivery that it belongs to.
+//! Records in the ledger each PUBLISH that a broker sends, and finds the *delivery* (one message to
+//! one session) that it belongs to.
+//!
+//! A packet does not say which published message it carries. A *native* broker, which is
+//! Twinboard's own, reports that in an event, and then the match is *exact*. For other brokers, it
+//! is the oldest pending delivery with the same topic and payload. The match shows whether the
+//! packet is a first delivery, a repeat or a retained copy, and whether it is out of order.
 
 pub(super) mod duplicates;
 pub(super) mod wrong_delivery;
@@ -25,7 +31,7 @@ use crate::verdict::tracker::SessionKey;
 /// The number of deliveries that are searched if the broker may not know the first one.
 const MAX_SEARCHED_DELIVERIES: usize = 100;
 
-/// A PUBLISH that came to a cable.
+/// A PUBLISH as the trace has recorded it.
 #[derive(Clone, Copy)]
 pub(super) struct PublishPacket<'a> {
     pub(super) publish: &'a Publish,
@@ -33,6 +39,7 @@ pub(super) struct PublishPacket<'a> {
     pub(super) topic: &'a Topic,
     pub(super) entry: &'a Arc<Entry>,
     pub(super) connection: u64,
+    /// False if the packet was lost on its way.
     pub(super) arrived: bool,
 }
 
@@ -68,16 +75,7 @@ impl Ledger {
             let message = self.messages.key_by_number(&to.broker, expected.number);
             ReportedPublish { cause: expected.cause, message }
         });
-        // A broker that has lost its state may use an open packet id for an equal message.
-        if let Some(id) = publish.packet_id
-            && let Some(delivery) = self.session(to).outgoing.get(&id).copied()
-            && (publish.dup
-                || report.is_none_or(|report| report.message.is_none_or(|key| key == delivery.0)))
-            && let Some(message) = self.messages.get(delivery.0)
-            && message.deliveries[delivery.1].topic == *topic
-            && message.payload == publish.payload
-            && message.deliveries[delivery.1].progress != DeliveryProgress::Lost
-        {
+        if let Some(delivery) = self.find_resent_delivery(to, sent, report) {
             self.add_delivery_packet(delivery, sent);
             return Some(delivery);
         }
@@ -116,8 +114,9 @@ impl Ledger {
                 Some(delivery)
             }
             PublishMatch::Retained => {
-                let connected = report.is_some_and(|report| report.cause == Cause::BridgeConnected);
-                if connected
+                let is_bridge_connecting =
+                    report.is_some_and(|report| report.cause == Cause::BridgeConnected);
+                if is_bridge_connecting
                     && arrived
                     && let Some(message) = self.needlessly_resent_retained(to, sent)
                 {
@@ -139,7 +138,34 @@ impl Ledger {
         }
     }
 
-    /// A broker sends the message with this number. If that is a restored one, its payload is known from now on.
+    /// The delivery whose unfinished handshake this PUBLISH repeats, with the same packet id.
+    fn find_resent_delivery(
+        &self,
+        to: &SessionKey,
+        sent: &PublishPacket<'_>,
+        report: Option<ReportedPublish>,
+    ) -> Option<DeliveryKey> {
+        let PublishPacket { publish, topic, .. } = *sent;
+        let id = publish.packet_id?;
+        let &(message_key, index) = self.find_session(to)?.outgoing.get(&id)?;
+        // A broker that has lost its state may use an open packet id for an equal message.
+        let reported = report.and_then(|report| report.message);
+        if !publish.dup && reported.is_some_and(|key| key != message_key) {
+            return None;
+        }
+        let message = self.messages.get(message_key)?;
+        let delivery = &message.deliveries[index];
+        if delivery.topic != *topic
+            || message.payload != publish.payload
+            || delivery.progress == DeliveryProgress::Lost
+        {
+            return None;
+        }
+        Some((message_key, index))
+    }
+
+    /// Takes the payload of a restored message from the first PUBLISH that carries it. At its
+    /// start, the broker has reported only a digest.
     fn learn_payload(&mut self, broker: &Endpoint, number: MessageId, sent: &PublishPacket<'_>) {
         let Some(opening) = self.restarts.opening_mut(broker) else { return };
         if !opening.awaits_payloads() {
@@ -163,7 +189,8 @@ impl Ledger {
         Recorder::of(self).follow_restored(key, sent);
     }
 
-    /// A session from before the trace may get a new message by a subscription that the ledger does not know.
+    /// Adds a delivery for a new message that a session from before the trace gets by a
+    /// subscription which the ledger does not know.
     fn match_unknown_subscription(
         &mut self,
         to: &SessionKey,
@@ -234,24 +261,24 @@ impl Ledger {
         if !sent.arrived {
             return;
         }
-        let Some(message) = self.messages.get(key.0) else { return };
+        let (message_key, index) = key;
+        let Some(message) = self.messages.get(message_key) else { return };
         let Some(broker) = self.brokers.get(&to.broker) else { return };
         let Some(session) = broker.sessions.get(&to.client) else { return };
         let qos = sent.publish.qos;
-        let repeat =
-            RepeatedPublish { broker, session, message, index: key.1, qos, is_exact }.judge();
+        let repeat = RepeatedPublish { broker, session, message, index, qos, is_exact }.judge();
         self.count_arrival(to, key);
         match repeat {
             Repeat::Copy => {}
             Repeat::Allowed => self.counts.repeats += 1,
-            Repeat::Duplicate => self.add_duplicate(key.0, to, sent.entry),
+            Repeat::Duplicate => self.add_duplicate(message_key, to, sent.entry),
         }
     }
 
     /// Records that a session got a message more than once.
     fn add_duplicate(&mut self, message: MessageKey, to: &SessionKey, entry: &Arc<Entry>) {
         // An unseen client may have published the same. Only the numbers of a counter are unique.
-        let is_number = |message: &super::Message| CountMessage::parse(&message.payload).is_ok();
+        let is_number = |message: &Message| CountMessage::parse(&message.payload).is_ok();
         let may_be_another = self.clients.lab.is_remote(&to.broker)
             && !self.messages.get(message).is_some_and(is_number);
         if self.saw_all_packets() && !may_be_another {
@@ -261,9 +288,10 @@ impl Ledger {
 
     /// Counts a PUBLISH that arrived and is not a repetition with the same packet id.
     fn count_arrival(&mut self, to: &SessionKey, key: DeliveryKey) {
-        let Some(message) = self.messages.get_mut(key.0) else { return };
-        message.deliveries[key.1].arrivals += 1;
-        let content = message.sent_content(key.1);
+        let (message_key, index) = key;
+        let Some(message) = self.messages.get_mut(message_key) else { return };
+        message.deliveries[index].arrivals += 1;
+        let content = message.sent_content(index);
         if let Some(copies) = self.session(to).copies.get_mut(&content) {
             copies.arrivals += 1;
         }
@@ -301,14 +329,16 @@ impl Ledger {
             let first = self.brokers.get(&to.broker)?.first_number;
             let is_from_before = first.is_none_or(|first| expected.number < first);
             let is_live = expected.cause == Cause::Live && !sent.publish.retain;
-            return (is_from_before && is_live).then_some(PublishMatch::Unknown);
+            return if is_from_before && is_live { Some(PublishMatch::Unknown) } else { None };
         };
         let deliveries = &self.messages.get(message)?.deliveries;
-        let delivery = deliveries
+        let index = deliveries
             .iter()
             .position(|delivery| delivery.to == *to && delivery.topic == *sent.topic);
-        let key = delivery.map(|at| (message, at));
-        let arrived = delivery.is_some_and(|at| deliveries[at].progress.arrived());
+        let key = index.map(|index| (message, index));
+        let delivery = index.map(|index| &deliveries[index]);
+        let progress = delivery.map(|delivery| delivery.progress);
+        let arrived = progress.is_some_and(DeliveryProgress::arrived);
         // If the remote broker lost the session, the delivery is pending again.
         let session = self.find_session(to);
         let is_pending =
@@ -317,14 +347,9 @@ impl Ledger {
         // why.
         let as_retained = sent.publish.retain
             && session.is_some_and(|session| !session.keeps_retain_flag(sent.topic));
-        let refused = delivery
-            .is_some_and(|at| matches!(deliveries[at].progress, DeliveryProgress::Refused(_)));
-        let has_ended = delivery.is_some_and(|at| {
-            matches!(
-                deliveries[at].progress,
-                DeliveryProgress::Lost | DeliveryProgress::SessionEnded
-            )
-        });
+        let refused = matches!(progress, Some(DeliveryProgress::Refused(_)));
+        let has_ended =
+            matches!(progress, Some(DeliveryProgress::Lost | DeliveryProgress::SessionEnded));
         Some(match (key, expected.cause) {
             // What is lost stays lost: the copy for a later subscription is a delivery of its own.
             _ if has_ended && sent.publish.retain && !is_pending => PublishMatch::Retained,
@@ -333,8 +358,9 @@ impl Ledger {
             (Some(key), _) if is_pending || !arrived => PublishMatch::Pending(key),
             (_, Cause::Subscribed | Cause::BridgeConnected) => PublishMatch::Retained,
             _ if as_retained => PublishMatch::Retained,
-            // An earlier packet was taken for this message because of its content: it was an equal one.
-            (Some(_), Cause::Live) if delivery.is_some_and(|at| !deliveries[at].exact) => {
+            // An earlier packet was taken for this message because of its content: it was an equal
+            // one.
+            (Some(_), Cause::Live) if delivery.is_some_and(|delivery| !delivery.exact) => {
                 PublishMatch::Unknown
             }
             (Some(key), Cause::Live) => PublishMatch::Repeated(key),
@@ -349,18 +375,11 @@ impl Ledger {
         let PublishPacket { publish, topic, .. } = *sent;
         let Some(broker) = self.brokers.get(&to.broker) else { return PublishMatch::Unknown };
         let Some(session) = broker.sessions.get(&to.client) else { return PublishMatch::Unknown };
-        let has_topic = |name: &Topic| {
-            name == topic
-                || session
-                    .routes(name, QoS::ExactlyOnce, false)
-                    .iter()
-                    .any(|route| route.0 == *topic)
-        };
-        let retained = || {
-            let mut local = broker.retained.iter();
-            let found = local
-                .any(|(name, retained)| retained.payload == publish.payload && has_topic(name));
-            found && session.rules.is_some()
+        let is_retained_for_bridge = || {
+            session.rules.is_some()
+                && broker.retained.iter().any(|(local_topic, retained)| {
+                    retained.payload == publish.payload && session.is_sent_as(local_topic, topic)
+                })
         };
         let content = (topic.clone(), publish.payload.clone());
         // Without Retain As Published or the bridge bit, only retained messages have the flag.
@@ -378,7 +397,7 @@ impl Ledger {
         if let Some(delivery) = groups.find_map(find_pending) {
             return PublishMatch::Pending(delivery);
         }
-        if publish.retain && retained() {
+        if publish.retain && is_retained_for_bridge() {
             return PublishMatch::Retained;
         }
         // A repeated message has the same QoS. Only the copy for another subscription may differ.
@@ -391,7 +410,7 @@ impl Ledger {
             Some(delivery) if !broker.wills.contains_key(&content) && fits(delivery) => {
                 PublishMatch::Repeated(delivery)
             }
-            None if retained() => PublishMatch::Retained,
+            None if is_retained_for_bridge() => PublishMatch::Retained,
             _ => PublishMatch::Unknown,
         }
     }
@@ -414,15 +433,18 @@ impl Ledger {
             .range(first..next)
             .take(MAX_SEARCHED_DELIVERIES)
             .filter(|delivery| is_sure(delivery));
-        let is_before = between.any(|delivery| {
+        let would_break_order = between.any(|delivery| {
             self.messages.get(delivery.0).is_some_and(|message| doubtful.is_ordered_with(message))
         });
-        Some(if is_before { first } else { next })
+        Some(if would_break_order { first } else { next })
     }
 
     /// Whether a message has no acknowledgement, and its publisher will not repeat it.
     fn is_given_up(&self, message: &Message) -> bool {
-        let Some(id) = message.packet_id.filter(|_| !message.promised) else { return false };
+        if message.promised {
+            return false;
+        }
+        let Some(id) = message.packet_id else { return false };
         let publisher = self.find_session(&message.publisher_key());
         publisher.is_some_and(|session| session.has_given_up(message.key, id))
     }
@@ -436,13 +458,15 @@ impl Ledger {
         exact: bool,
         as_retained: bool,
     ) {
-        let Some(message) = self.messages.get_mut(key.0) else { return };
+        let (message_key, index) = key;
+        let Some(message) = self.messages.get_mut(message_key) else { return };
         let received_at = message.incoming_packets.first().map(|entry| entry.at);
-        let content = message.sent_content(key.1);
-        let delivery = &mut message.deliveries[key.1];
+        let content = message.sent_content(index);
+        let delivery = &mut message.deliveries[index];
         delivery.exact |= exact;
         delivery.as_retained |= as_retained;
-        let (position, owner) = (delivery.queue_position, delivery.to.clone());
+        let position = delivery.queue_position;
+        let owner = delivery.to.clone();
         self.session(&owner).remove_pending(key, &content);
         let session = self.session(to);
         session.copies.entry(content).or_default().last = Some(key);
@@ -481,8 +505,9 @@ impl Ledger {
         sent: &PublishPacket<'_>,
         exact: bool,
     ) {
-        let Some(message) = self.messages.get(key.0) else { return };
-        let delivery = &message.deliveries[key.1];
+        let (message_key, index) = key;
+        let Some(message) = self.messages.get(message_key) else { return };
+        let delivery = &message.deliveries[index];
         if delivery.as_retained
             || message.is_restored()
             || matches!(delivery.progress, DeliveryProgress::Refused(_))
@@ -495,14 +520,16 @@ impl Ledger {
         let order_key = message.order_key(sent.publish.qos);
         let received_at = message.incoming_packets.first().map_or(Duration::ZERO, |entry| entry.at);
         let session = self.session(to);
+        // With a full window, mosquitto 2.0 sends some new messages before waiting ones.
         let excused = !exact && session.queue.was_busy(received_at);
-        let newest = &mut session.newest;
-        let early = newest.get(&order_key).copied().filter(|early| *early > key.0);
-        if early.is_none() && sent.arrived {
-            newest.insert(order_key, key.0);
-        }
-        if let Some(early) = early.filter(|_| self.saw_all_packets() && !excused) {
-            self.anomalies.out_of_order.add((key.0, early), to, sent.entry);
+        if let Some(&newer) = session.newest.get(&order_key)
+            && newer > message_key
+        {
+            if self.saw_all_packets() && !excused {
+                self.anomalies.out_of_order.add((message_key, newer), to, sent.entry);
+            }
+        } else if sent.arrived {
+            session.newest.insert(order_key, message_key);
         }
     }
 }

@@ -3,6 +3,10 @@
 //!
 //! It reports only what is certain. Messages from before the trace, wills, equal messages and
 //! packets that cross on two connections can explain much.
+//!
+//! The ledger calls [`Ledger::check_publish`] for each new PUBLISH of a broker. Some checks need
+//! the report of a *native* broker, Twinboard's own, which says why it sends which message. *Peers*
+//! are brokers that share all messages over bridges between each two of them.
 
 use super::{PublishMatch, PublishPacket};
 use crate::broker::cluster::all_retained;
@@ -53,17 +57,16 @@ impl Ledger {
         found: &PublishMatch,
         report: Option<ReportedPublish>,
     ) -> Option<WrongDeliveryKind> {
-        let PublishPacket { publish, topic, .. } = *sent;
         let session = self.find_session(to)?;
         if self.anomalies.wrong_deliveries.is_full() {
             // A check may search all messages, and no more results are kept.
             return None;
         }
-        if session.peer && !publish.retain {
+        if session.peer && !sent.publish.retain {
             let message = self.messages.get(report?.message?)?;
             let publisher = self.find_session(&message.publisher_key());
             let from_peer = publisher.is_some_and(|session| session.peer);
-            return from_peer.then_some(WrongDeliveryKind::PassedOn);
+            return if from_peer { Some(WrongDeliveryKind::PassedOn) } else { None };
         }
         if session.peer
             && session.history.iter().any(|period| all_retained(&period.filter).is_some())
@@ -83,12 +86,25 @@ impl Ledger {
         if !session.seen_from_start {
             return None;
         }
+        self.check_against_subscriptions(to, session, sent, found, report)
+    }
+
+    /// Checks a PUBLISH to a session of which the trace has all subscriptions.
+    fn check_against_subscriptions(
+        &self,
+        to: &SessionKey,
+        session: &Session,
+        sent: &PublishPacket<'_>,
+        found: &PublishMatch,
+        report: Option<ReportedPublish>,
+    ) -> Option<WrongDeliveryKind> {
+        let PublishPacket { publish, topic, .. } = *sent;
         let periods: Vec<&SubscriptionPeriod> =
             session.history.iter().filter(|period| period.filter.matches(topic)).collect();
         let granted =
             periods.iter().map(|period| period.granted.unwrap_or(period.requested.qos)).max();
         let Some(granted) = granted else {
-            return self.is_complete().then_some(WrongDeliveryKind::NotSubscribed);
+            return if self.is_complete() { Some(WrongDeliveryKind::NotSubscribed) } else { None };
         };
         // mosquitto may send waiting messages with the QoS that was granted before.
         if publish.qos > granted && to.broker.as_board().is_some() {
@@ -124,7 +140,7 @@ impl Ledger {
                     .messages
                     .get(*message)
                     .is_some_and(|message| message.deliveries[*index].owed);
-                owed.then_some(WrongDeliveryKind::RetainSet)
+                if owed { Some(WrongDeliveryKind::RetainSet) } else { None }
             }
             (Cause::Subscribed, _) if !publish.retain => Some(WrongDeliveryKind::RetainMissing),
             _ => None,
@@ -150,23 +166,28 @@ impl Ledger {
             return None;
         }
         let session = self.find_session(to)?;
-        let due = |message: &Message| self.least_due(session, message);
+        let due = |message: &Message| self.lowest_allowed_qos(session, message);
         if publish.qos >= due(self.messages.get(*message)?) {
             return None;
         }
         let due = self.equal_messages(to, sent).map(due).min()?;
         let wills = &self.brokers.get(&to.broker)?.wills;
-        let willed = wills.keys().any(|(_, payload)| *payload == publish.payload);
-        (publish.qos < due && !willed).then_some(WrongDeliveryKind::LowerQos(due))
+        let may_be_will = wills.keys().any(|(_, payload)| *payload == publish.payload);
+        if publish.qos < due && !may_be_will {
+            Some(WrongDeliveryKind::LowerQos(due))
+        } else {
+            None
+        }
     }
 
     /// The lowest QoS with which a message may be sent to a session.
-    fn least_due(&self, session: &Session, message: &Message) -> QoS {
+    fn lowest_allowed_qos(&self, session: &Session, message: &Message) -> QoS {
         let publisher = message.publisher_key();
         let bridge = self.bridges.local(&publisher);
-        let came_in = bridge.into_iter().flat_map(|bridge| bridge.rules.iter());
-        let came_in = came_in.filter(|rule| rule.goes(Direction::In)).map(BridgeRule::qos).min();
-        let caps = if let Some(rules) = &session.rules {
+        let bridge_rules = bridge.into_iter().flat_map(|bridge| bridge.rules.iter());
+        let incoming_limit =
+            bridge_rules.filter(|rule| rule.goes(Direction::In)).map(BridgeRule::qos).min();
+        let outgoing_limit = if let Some(rules) = &session.rules {
             let matching = rules.forward(&message.topic).map(|(matching, _)| matching);
             matching.into_iter().flatten().map(BridgeRule::qos).min()
         } else {
@@ -174,7 +195,12 @@ impl Ledger {
                 session.history.iter().filter(|period| period.filter.matches(&message.topic));
             periods.map(|period| period.granted.unwrap_or(QoS::AtMostOnce)).min()
         };
-        came_in.into_iter().chain(caps).chain([message.qos]).min().unwrap_or_default()
+        incoming_limit
+            .into_iter()
+            .chain(outgoing_limit)
+            .chain([message.qos])
+            .min()
+            .unwrap_or_default()
     }
 
     /// Checks that a client published the message while this session was subscribed.
@@ -187,8 +213,8 @@ impl Ledger {
         // A bridge may publish its own connection state: "0" or "1". [mosquitto.conf manual,
         // `notifications`]
         let payload = &sent.publish.payload;
-        let state = matches!(&payload[..], b"0" | b"1");
-        let is_bridge_state = state && self.bridges.locals.contains(&to.broker);
+        let looks_like_state = matches!(&payload[..], b"0" | b"1");
+        let is_bridge_state = looks_like_state && self.bridges.locals.contains(&to.broker);
         // At a broker outside the system, clients may publish without using the cable.
         let is_outside = to.broker.as_board().is_none() || self.clients.lab.is_remote(&to.broker);
         if !self.is_complete() || is_bridge_state || is_outside {
@@ -218,7 +244,8 @@ impl Ledger {
                 && self.find_session(&message.publisher_key()).is_some_and(|publisher| {
                     publisher.released.values().any(|key| *key == message.key)
                 });
-            // A peer sends its retained message again after an older one, also to newer subscribers.
+            // A peer sends its retained message again after an older one, also to newer
+            // subscribers.
             let is_sent_again = message.retain && message.passed_on > 1;
             let last = if is_open || is_sent_again { None } else { last };
             periods.iter().any(|period| {
@@ -226,7 +253,7 @@ impl Ledger {
                     && last.is_none_or(|last| last >= period.from)
             })
         };
-        (!equal.any(was_subscribed)).then_some(WrongDeliveryKind::NotSubscribed)
+        if equal.any(was_subscribed) { None } else { Some(WrongDeliveryKind::NotSubscribed) }
     }
 
     /// The messages at the broker that this PUBLISH may contain.
@@ -256,10 +283,10 @@ impl Ledger {
         let session = self.find_session(to)?;
         let keeps_session =
             session.rules.is_some() && session.persistent && !session.may_resend_retained;
+        // With DUP, the bridge only repeats a copy whose handshake was cut.
         if !keeps_session
             || !self.tracker().connection(sent.connection)?.may_be_resumed()
             || sent.publish.qos != QoS::ExactlyOnce
-            // It repeats a copy whose handshake was cut.
             || sent.publish.dup
         {
             return None;
@@ -268,6 +295,6 @@ impl Ledger {
         let mut deliveries = newest.deliveries.iter();
         let delivery =
             deliveries.find(|delivery| delivery.to == *to && delivery.topic == *sent.topic)?;
-        delivery.progress.arrived().then_some(newest.key)
+        if delivery.progress.arrived() { Some(newest.key) } else { None }
     }
 }

@@ -1,5 +1,12 @@
-//! The machines of brokers that have a standby: which are frozen or empty, how long both have served clients, and what
-//! that has cost. `pairs/mod.rs` decides from the messages what a machine lacks.
+//! Keeps the history of each *pair*: a broker that runs on two machines, a primary and a standby.
+//! It notes which machine is frozen or has an empty disk, and it describes two failures for the
+//! verdict:
+//!
+//! - In a *split brain*, both machines serve clients at the same time.
+//! - In an *old start*, one machine serves clients without the newest state of the other.
+//!
+//! When the machines meet again, one steps down, and the messages that only it had are *set aside*,
+//! which means lost. `pairs/mod.rs` finds those messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,7 +17,8 @@ use crate::trace::Endpoint;
 use crate::verdict::ledger::Message;
 use crate::verdict::ledger::anomalies::CappedList;
 
-/// A primary that is thawed after a takeover steps down within this time. That is worth no word if it has cost nothing.
+/// A primary that is thawed after a takeover steps down within this time. Such a split is reported
+/// only if it has cost a message.
 const BRIEF_SPLIT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, Default)]
@@ -28,17 +36,20 @@ pub(in crate::verdict::ledger) struct Pair {
     empty: BTreeSet<HostName>,
     /// The number of the entry after which they last had the same state.
     copied_at: u64,
+    /// When the present split brain began.
     split_since: Option<Duration>,
-    /// How long the splits before that have lasted.
+    /// The total time of the split brains that have ended.
     split_for: Option<Duration>,
     /// The acknowledged messages that split brains have cost.
     set_aside: u64,
-    /// The machine that has last begun to serve clients, until the other one has a copy of its state.
+    /// The machine that has last begun to serve clients, until the other one has a copy of its
+    /// state.
     ahead: Option<HostName>,
     old_start: Option<OldStart>,
 }
 
-/// A machine has begun to serve clients with an empty disk, or although the other one had served some since their last copy.
+/// A machine has begun to serve clients with an empty disk, or although the other one had served
+/// some since their last copy.
 #[derive(Debug, Clone)]
 struct OldStart {
     machine: HostName,
@@ -76,8 +87,8 @@ impl PairLog {
 }
 
 impl Pair {
-    /// Notes that a machine begins to serve clients, so it is neither frozen nor empty. Returns whether it does so without
-    /// the newest state of the other machine.
+    /// Notes that a machine begins to serve clients, so it is neither frozen nor empty. Returns
+    /// whether it does so without the newest state of the other machine.
     pub(in crate::verdict::ledger) fn serves(
         &mut self,
         machine: &HostName,
@@ -126,7 +137,8 @@ impl Pair {
         self.empty.len()
     }
 
-    /// Notes that both machines have the same state after this entry, which has cost `set_aside` acknowledged messages.
+    /// Notes that both machines have the same state after this entry, which has cost `set_aside`
+    /// acknowledged messages.
     pub(in crate::verdict::ledger) fn copied(&mut self, entry: u64, set_aside: u64) {
         self.empty.clear();
         self.copied_at = entry;
@@ -154,7 +166,8 @@ impl Pair {
         }
     }
 
-    /// The sentence about a split brain of these machines, if they have had one that is worth telling.
+    /// The sentence about a split brain of these machines, if they have had one that is worth
+    /// telling.
     pub(in crate::verdict::ledger) fn describe_split(
         &self,
         machines: &[HostName],
@@ -172,7 +185,8 @@ impl Pair {
         }
     }
 
-    /// The sentence about a start without the other machine's newest state, if that has done harm or still may.
+    /// The sentence about a start without the other machine's newest state, if that has done harm
+    /// or still may.
     pub(in crate::verdict::ledger) fn describe_old_start(
         &self,
         is_diverged: bool,
@@ -214,15 +228,15 @@ mod tests {
     fn brief_splits_are_told_once_they_add_up() {
         let mut pair = Pair::default();
         assert_eq!(split_between(&mut pair, 1, 2), None);
-        let told = split_between(&mut pair, 10, 12).expect("a sentence");
-        assert!(told.contains("`a` and `b` both served clients for 3.0 s"), "{told}");
+        let sentence = split_between(&mut pair, 10, 12).expect("a sentence");
+        assert!(sentence.contains("`a` and `b` both served clients for 3.0 s"), "{sentence}");
     }
 
     #[test]
     fn a_brief_split_is_told_if_it_has_cost_a_message() {
         let mut pair = Pair::default();
         pair.copied(5, 1);
-        let told = split_between(&mut pair, 1, 2).expect("a sentence");
-        assert!(told.ends_with("has set aside 1 acknowledged message"), "{told}");
+        let sentence = split_between(&mut pair, 1, 2).expect("a sentence");
+        assert!(sentence.ends_with("has set aside 1 acknowledged message"), "{sentence}");
     }
 }

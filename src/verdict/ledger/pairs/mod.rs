@@ -1,13 +1,17 @@
-//! A broker on two machines counts as one. That holds only while both have the same state. If both serve clients (a split
-//! brain), or one takes over with an old state, they have diverged: then nothing is lost or violated for certain, until
-//! one machine has replaced its state with that of the other.
+//! Follows in the ledger a *pair*: a broker that runs on two machines, a primary and a standby.
+//!
+//! The ledger counts a pair as one broker, which is right only while both machines have the same
+//! state. If both serve clients (a split brain), or one takes over with an old state, they have
+//! *diverged*. Then nothing is lost or violated for certain, because the other machine may have it.
+//! When one machine has replaced its state with that of the other, the ledger compares what it
+//! expects with the *inventory*, the broker's own list of its sessions and messages.
 
 pub(super) mod log;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::log::Pair;
-use super::{DeliveryProgress, Ledger, Message};
+use super::{Delivery, DeliveryProgress, Ledger, Message, MessageKey, SessionKey};
 use crate::broker::inventory::{Inventory, PayloadDigest};
 use crate::mqtt::QoS;
 use crate::system::{Action, HostName, NodeName};
@@ -31,7 +35,8 @@ impl Ledger {
         self.tracker().same_brokers.machines(broker).cloned().collect()
     }
 
-    /// A machine begins to serve clients with this state.
+    /// Records that a machine begins to serve clients with this state, and whether the pair
+    /// diverges.
     pub(super) fn machine_serves(&mut self, board: &HostName, inventory: &Inventory) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
         let Some(other) = self.machines(&broker).into_iter().find(|machine| machine != board)
@@ -50,11 +55,14 @@ impl Ledger {
         self.update_split(&broker);
     }
 
+    /// Whether this machine lacks a persistent session, or a queued or retained message that the
+    /// broker has acknowledged.
     fn lacks_something(&self, broker: &Endpoint, board: &HostName, inventory: &Inventory) -> bool {
         let lacks_session = self.differences(broker, inventory).iter().any(|difference| {
-            let mut missing = difference.missing.iter().filter_map(|key| self.messages.get(key.0));
+            let mut missing =
+                difference.missing.iter().filter_map(|(key, _)| self.messages.get(*key));
             let is_expected =
-                self.find_session(&difference.session).is_some_and(|one| one.persistent)
+                self.find_session(&difference.session).is_some_and(|session| session.persistent)
                     && !self.restarts.is_session_lost(&difference.session);
             is_expected && (difference.listed.is_none() || missing.any(|message| message.promised))
         });
@@ -77,7 +85,7 @@ impl Ledger {
         });
         let newest: BTreeMap<_, _> = retained.map(|message| (&message.topic, message)).collect();
         let listed: BTreeMap<_, _> =
-            inventory.retained.items.iter().map(|one| (&one.topic, one)).collect();
+            inventory.retained.items.iter().map(|item| (&item.topic, item)).collect();
         let is_missing = |message: &&Message| match listed.get(&message.topic) {
             // A newer one may be a will message.
             Some(here) => {
@@ -117,13 +125,15 @@ impl Ledger {
         links.map(|link| &*link.ends).collect()
     }
 
-    /// Whether a broker's packets may wait for its standby, because the open connection between them has a fault.
+    /// Whether a broker's packets may wait for its standby, because the open connection between
+    /// them has a fault.
     pub(super) fn awaits_standby(&self, broker: &Endpoint) -> bool {
         self.protocol.has_faults()
             && self.standby_links(broker).into_iter().any(|link| self.protocol.may_be_delayed(link))
     }
 
-    /// A frozen machine serves nobody.
+    /// Records that a machine is frozen or thawed. A frozen machine serves nobody, so this can end
+    /// or begin a split brain.
     pub(super) fn follow_freezing(&mut self, node: &NodeName, action: Action) {
         let board = HostName::new(node.as_str());
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
@@ -176,7 +186,8 @@ impl Ledger {
         self.pairs.get_or_add(&broker).copied(entry.number, cost);
     }
 
-    /// Returns the number of messages that this has cost.
+    /// Ends a divergence: only the state of `board` counts from now on. Returns the number of
+    /// acknowledged messages that this has cost.
     fn reunite(
         &mut self,
         broker: &Endpoint,
@@ -184,48 +195,53 @@ impl Ledger {
         inventory: &Inventory,
         loss: Loss,
     ) -> u64 {
-        let lost_messages = |ledger: &Self| -> BTreeSet<_> {
-            let is_lost = |message: &&Message| {
-                message.promised
-                    && message
-                        .deliveries
-                        .iter()
-                        .any(|one| one.owed && one.progress == DeliveryProgress::Lost)
-            };
-            ledger.unfulfilled().filter(is_lost).map(|message| message.key).collect()
-        };
-        let before = lost_messages(self);
+        let lost_before = self.lost_messages();
         self.set_diverged(broker, false);
         self.restarts.forget_lost_sessions(broker);
         for key in self.brokers.sessions_at(broker) {
             let session = self.session(&key);
-            (session.seen_from_start, session.may_resend_retained) = (false, true);
+            session.seen_from_start = false;
+            session.may_resend_retained = true;
             if !session.is_online() {
                 session.queue.forget_progress();
             }
-            // No inventory has the messages with QoS 0, or those for a clean session.
-            let is_clean = !session.persistent;
-            for delivery in session.pending.clone() {
-                let is_gone = |message: &Message| {
-                    let delivery = &message.deliveries[delivery.1];
-                    (delivery.qos == QoS::AtMostOnce || is_clean && !delivery.owed)
-                        && message.machine() != Some(board)
-                };
-                if self.messages.get(delivery.0).is_some_and(is_gone) {
-                    self.end_delivery(&key, delivery, DeliveryProgress::SessionEnded, loss);
-                }
-            }
+            self.end_unstored_deliveries(&key, board, loss);
         }
         self.reconcile(broker, inventory, loss);
-        let after = lost_messages(self);
+        let lost_after = self.lost_messages();
         let mut retained: Vec<_> =
             self.retained_elsewhere(broker, board, inventory).into_iter().cloned().collect();
-        retained.retain(|message| loss == Loss::SetAside && !after.contains(&message.key));
-        let count = after.difference(&before).count() + retained.len();
+        retained.retain(|message| loss == Loss::SetAside && !lost_after.contains(&message.key));
+        let count = lost_after.difference(&lost_before).count() + retained.len();
         for message in retained {
             self.pairs.set_retained_aside(message);
         }
         self.restarts.erased(broker, self.entries.last_number());
         count as u64
+    }
+
+    /// The acknowledged messages of which an owed delivery is lost.
+    fn lost_messages(&self) -> BTreeSet<MessageKey> {
+        let is_lost =
+            |delivery: &Delivery| delivery.owed && delivery.progress == DeliveryProgress::Lost;
+        self.unfulfilled()
+            .filter(|message| message.promised && message.deliveries.iter().any(is_lost))
+            .map(|message| message.key)
+            .collect()
+    }
+
+    /// Ends the pending deliveries that another machine than `board` had only in memory. No
+    /// inventory has the messages with QoS 0, or those for a clean session.
+    fn end_unstored_deliveries(&mut self, to: &SessionKey, board: &HostName, loss: Loss) {
+        let session = self.session(to);
+        let is_clean = !session.persistent;
+        for (key, index) in session.pending.clone() {
+            let Some(message) = self.messages.get(key) else { continue };
+            let delivery = &message.deliveries[index];
+            let is_unstored = delivery.qos == QoS::AtMostOnce || (is_clean && !delivery.owed);
+            if is_unstored && message.machine() != Some(board) {
+                self.end_delivery(to, (key, index), DeliveryProgress::SessionEnded, loss);
+            }
+        }
     }
 }

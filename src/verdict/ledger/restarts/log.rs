@@ -1,5 +1,9 @@
-//! What the starts and ends of brokers have left: who runs, what each broker had at first, and what it has lost since.
-//! It knows no messages; `restarts/mod.rs` compares those with what a broker has restored.
+//! The ledger's notes on the starts and ends of brokers: which machines run, what each broker had
+//! at its first start (its [`Opening`]), and which sessions or disks it has lost since. The verdict
+//! needs them to explain a loss, and to know what it can still expect of a broker.
+//!
+//! A broker with a standby has two *machines*; most brokers have one. This file knows no messages:
+//! `restarts/mod.rs` compares those with what a broker has restored.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,13 +20,14 @@ pub(in crate::verdict::ledger) struct RestartLog {
     running: BTreeSet<HostName>,
     /// The node that the last command restarts.
     restarting: Option<NodeName>,
-    /// The sessions that a broker has lost, until their clients come back; each with the number of its lost messages.
+    /// The sessions that a broker has lost, until their clients come back; each with the number of
+    /// its lost messages.
     lost_sessions: BTreeMap<SessionKey, usize>,
     /// The number of the last entry before a broker's disk was erased, or its state was replaced.
     erased_after: BTreeMap<Endpoint, u64>,
     /// The number of the entry with which each broker last ended.
     ended_at: BTreeMap<Endpoint, u64>,
-    /// The machines that have lost their whole state, each after the broker that it belongs to.
+    /// Why a machine has lost its whole state, by broker and machine.
     wipes: BTreeMap<(Endpoint, HostName), Wipe>,
 }
 
@@ -50,12 +55,14 @@ impl RestartLog {
         self.openings.insert(broker.clone(), opening);
     }
 
-    /// Whether a client that the ledger does not know as a subscriber at this broker is none.
+    /// Whether the ledger knows every subscription at this broker, including those from before the
+    /// trace.
     pub(in crate::verdict::ledger) fn knows_all_subscriptions(&self, broker: &Endpoint) -> bool {
         self.opening(broker).is_some_and(Opening::is_complete)
     }
 
-    /// Notes that a broker has no state at all, so the ledger knows every subscription that follows.
+    /// Notes that a broker has no state at all, so the ledger knows every subscription that
+    /// follows.
     pub(in crate::verdict::ledger) fn emptied(&mut self, broker: &Endpoint) {
         self.openings.entry(broker.clone()).or_default().set_complete();
     }
@@ -112,7 +119,8 @@ impl RestartLog {
         self.lost_sessions.contains_key(session)
     }
 
-    /// Forgets that a session was lost. If it was, returns the number of messages that were lost with it.
+    /// Forgets that a session was lost. If it was, returns the number of messages that were lost
+    /// with it.
     pub(in crate::verdict::ledger) fn take_lost_session(
         &mut self,
         session: &SessionKey,
@@ -124,12 +132,14 @@ impl RestartLog {
         self.lost_sessions.retain(|session, _| session.broker != *broker);
     }
 
-    /// Notes that a broker's disk was erased, or its state was replaced, after the entry with this number.
+    /// Notes that a broker's disk was erased, or its state was replaced, after the entry with this
+    /// number.
     pub(in crate::verdict::ledger) fn erased(&mut self, broker: &Endpoint, after: u64) {
         self.erased_after.insert(broker.clone(), after);
     }
 
-    /// Notes that a machine has lost its whole state. Without persistence, an erased disk makes no difference.
+    /// Notes that a machine has lost its whole state. Without persistence, an erased disk makes no
+    /// difference.
     pub(in crate::verdict::ledger) fn wiped(
         &mut self,
         broker: &Endpoint,

@@ -1,5 +1,9 @@
-//! The ends and the later starts of brokers. The ledger does not take over what a broker has restored then: it compares that
-//! with what it expects, so that a broker which forgets something is caught at once.
+//! Records in the ledger that a broker ends, starts, or has its disk erased.
+//!
+//! At its start, a broker reports an *inventory*: the sessions, subscriptions and messages that it
+//! has restored. The ledger takes over the first inventory as it is. It compares each later one
+//! with what it expects, so a broker that forgets something is caught at once. For example, an
+//! acknowledged message for an offline subscriber is lost as soon as an inventory lacks it.
 
 pub(super) mod log;
 pub(super) mod opening;
@@ -41,7 +45,7 @@ impl Ledger {
             self.messages.forget_numbers_from(&broker, next);
         }
         if self.restarts.opening(&broker).is_none() {
-            self.open(&broker, inventory, entry);
+            self.adopt_first_inventory(&broker, inventory, entry);
         }
         self.machine_serves(board, inventory);
         if self.is_diverged(&broker) {
@@ -53,7 +57,12 @@ impl Ledger {
     }
 
     /// Takes over what a broker has at its first start.
-    fn open(&mut self, broker: &Endpoint, inventory: &Inventory, entry: &Arc<Entry>) {
+    fn adopt_first_inventory(
+        &mut self,
+        broker: &Endpoint,
+        inventory: &Inventory,
+        entry: &Arc<Entry>,
+    ) {
         for listed in &inventory.sessions.items {
             let key = SessionKey { broker: broker.clone(), client: listed.client.clone() };
             self.adopt_session(&key, listed, entry.number);
@@ -100,7 +109,10 @@ impl Ledger {
             self.rumqttd.broker_ended(&broker);
             self.clients.forget_retained(&broker);
             self.causes.add(Cause::NoDisk, &SessionKey::of_whole_broker(&broker), || {
-                format!("`{board}` lost all its sessions and retained messages when it ended, because rumqttd has no disk")
+                format!(
+                    "`{board}` lost all its sessions and retained messages when it ended, because \
+                     rumqttd has no disk"
+                )
             });
         }
         let is_in_memory = self.is_in_memory(&broker) && self.brokers.reports(&broker);
@@ -134,18 +146,22 @@ impl Ledger {
         let keys = self
             .find_session(session)
             .into_iter()
-            .flat_map(|one| one.pending.iter().chain(one.outgoing.values()));
-        keys.filter_map(|key| {
-            let message = self.messages.get(key.0)?;
-            let delivery = &message.deliveries[key.1];
+            .flat_map(|session| session.pending.iter().chain(session.outgoing.values()));
+        keys.filter_map(|&(key, index)| {
+            let message = self.messages.get(key)?;
+            let delivery = &message.deliveries[index];
             let is_alive = message.expires_at.is_none_or(|at| at > self.now);
             let is_open = delivery.progress.is_open() || self.was_refused_on_arrival(delivery);
-            (is_open && delivery.qos > QoS::AtMostOnce && is_alive).then_some((*key, message))
+            if is_open && delivery.qos > QoS::AtMostOnce && is_alive {
+                Some(((key, index), message))
+            } else {
+                None
+            }
         })
     }
 
-    /// Whether a delivery has crossed its bridge, but the broker there has not accepted it, as with a full disk. Then only
-    /// its sender has it.
+    /// Whether a delivery has crossed its bridge, but the broker there has not accepted it, as with
+    /// a full disk. Then only its sender has it.
     fn was_refused_on_arrival(&self, delivery: &Delivery) -> bool {
         let Some(copy) = delivery.child.and_then(|key| self.messages.get(key)) else {
             return false;
@@ -157,7 +173,8 @@ impl Ledger {
         {
             return false;
         }
-        // With MQTT 3.1.1, a broker can refuse only by closing the connection. A frozen one may still read the message.
+        // With MQTT 3.1.1, a broker can refuse only by closing the connection. A frozen one may
+        // still read the message.
         let has_hung_up = copy.last_publish().is_some_and(|packet| {
             self.tracker().connection(packet.connection.number).is_none()
                 && !self.protocol.is_frozen(packet.receiver().name())
@@ -165,21 +182,22 @@ impl Ledger {
         copy.passed_on == 0 || has_hung_up
     }
 
-    /// One for each session that should outlive a connection, unless the inventory may have left it out.
+    /// Compares the ledger's sessions at a broker with its inventory. An unlisted session is left
+    /// out if it need not outlive its connection, or if the list is incomplete.
     pub(super) fn differences<'a>(
         &self,
         broker: &Endpoint,
         inventory: &'a Inventory,
     ) -> Vec<Difference<'a>> {
         let listed: BTreeMap<_, _> =
-            inventory.sessions.items.iter().map(|one| (&one.client, one)).collect();
+            inventory.sessions.items.iter().map(|item| (&item.client, item)).collect();
         let differences = self.brokers.sessions_at(broker).into_iter().filter_map(|session| {
-            let (known, listed) =
-                (self.find_session(&session)?, listed.get(&session.client).copied());
-            let lasts = known.persistent || known.rules.is_some();
+            let expected = self.find_session(&session)?;
+            let listed = listed.get(&session.client).copied();
+            let outlives_connection = expected.persistent || expected.rules.is_some();
             let missing = match listed {
                 Some(listed) => self.missing_in(&session, listed),
-                None if lasts && inventory.sessions.is_complete() => {
+                None if outlives_connection && inventory.sessions.is_complete() => {
                     self.open_deliveries(&session).map(|(key, _)| key).collect()
                 }
                 None => return None,
@@ -189,6 +207,7 @@ impl Ledger {
         differences.collect()
     }
 
+    /// The open deliveries of a session that its listed queue certainly lacks.
     fn missing_in(&self, session: &SessionKey, listed: &SessionInventory) -> Vec<DeliveryKey> {
         if !listed.queue.is_complete() {
             return Vec::new();
@@ -199,7 +218,7 @@ impl Ledger {
             queue().map(|message| (&message.topic, message.payload)).collect();
         let is_queued = |index: usize, message: &Message| match message.number {
             Some(number) => {
-                message.other_numbers.iter().chain([&number]).any(|one| numbers.contains(one))
+                message.other_numbers.iter().chain([&number]).any(|number| numbers.contains(number))
             }
             // A broker like mosquitto numbers a QoS 2 message only after its handshake.
             None => {
@@ -211,12 +230,13 @@ impl Ledger {
             }
         };
         self.open_deliveries(session)
-            .filter(|(key, message)| !is_queued(key.1, message))
+            .filter(|((_, index), message)| !is_queued(*index, message))
             .map(|(key, _)| key)
             .collect()
     }
 
-    /// The broker has only this state from now on. `loss` says why it lacks the rest.
+    /// Brings the ledger in line with a broker that has only this inventory from now on. `loss`
+    /// says why it lacks the rest.
     pub(super) fn reconcile(&mut self, broker: &Endpoint, inventory: &Inventory, loss: Loss) {
         for Difference { session: key, listed, missing } in self.differences(broker, inventory) {
             let open: Vec<_> = self.open_deliveries(&key).map(|(delivery, _)| delivery).collect();
@@ -256,7 +276,8 @@ impl Ledger {
         }
     }
 
-    /// Takes over a session and those of its subscriptions that no SUBACK has shown, from the entry `since` on.
+    /// Takes over a session and those of its subscriptions that no SUBACK has shown, from the entry
+    /// `since` on.
     fn adopt_session(&mut self, key: &SessionKey, listed: &SessionInventory, since: u64) {
         let now = self.now;
         let is_connecting = self.tracker().connecting().any(|connecting| **connecting == *key);
@@ -264,13 +285,15 @@ impl Ledger {
         if !session.persistent {
             // The CONNACK that calls this session new may still be in its cable.
             session.may_be_forgotten |= is_connecting;
-            (session.persistent, session.expires_s) = (true, listed.expires_in_s);
-            session.away_since = session.connection.is_none().then_some(now);
+            session.persistent = true;
+            session.expires_s = listed.expires_in_s;
+            session.away_since = if session.connection.is_none() { Some(now) } else { None };
         }
         session.peer |= listed.is_peer;
         for subscription in &listed.subscriptions.items {
-            let (session, filter) = (self.session(key), &subscription.filter);
-            if session.subscriptions.get(filter).is_none_or(|known| known.since.is_none()) {
+            let session = self.session(key);
+            let filter = &subscription.filter;
+            if session.subscriptions.get(filter).is_none_or(|existing| existing.since.is_none()) {
                 let options = SubscribeOptions {
                     no_local: subscription.no_local,
                     retain_as_published: subscription.retain_as_published,
@@ -286,42 +309,47 @@ impl Ledger {
         }
     }
 
-    /// A machine takes over with a session that has ended only on the other one.
+    /// Makes ended deliveries pending again, because a machine takes over with a session that has
+    /// ended only on the other machine. They may arrive, but are not owed.
     fn reopen_deliveries(&mut self, broker: &Endpoint, inventory: &Inventory) {
         for listed in &inventory.sessions.items {
             let to = SessionKey { broker: broker.clone(), client: listed.client.clone() };
             for (queued, _) in &listed.queue.items {
                 let key = self.messages.key_by_number(broker, queued.number);
-                let Some(message) = key
-                    .and_then(|key| self.messages.get_mut(key))
-                    .filter(|message| !message.retain)
-                else {
+                let Some(message) = key.and_then(|key| self.messages.get_mut(key)) else {
                     continue;
                 };
+                if message.retain {
+                    continue;
+                }
                 let Some(index) = message.deliveries.iter().position(|delivery| {
                     delivery.to == to && delivery.progress == DeliveryProgress::SessionEnded
                 }) else {
                     continue;
                 };
                 let delivery = &mut message.deliveries[index];
-                (delivery.progress, delivery.owed) = (DeliveryProgress::NotSent, false);
-                let (key, content) = ((message.key, index), message.sent_content(index));
+                delivery.progress = DeliveryProgress::NotSent;
+                delivery.owed = false;
+                let key = (message.key, index);
+                let content = message.sent_content(index);
                 self.session(&to).add_pending(key, content);
             }
         }
     }
 
-    /// Ends the deliveries that the broker has promised and no longer has, unless they are still in a cable.
+    /// Ends the deliveries that the broker has promised and no longer has, unless they are still in
+    /// a cable.
     pub(super) fn lose_unsaved(&mut self, key: &SessionKey) {
         if !self.doubts.has_unsaved() {
             return;
         }
         let Some(session) = self.find_session(key) else { return };
         let in_cable: BTreeSet<_> = session.expected.iter().map(|sent| sent.number).collect();
-        let gone = self.open_deliveries(key).filter_map(|(delivery, message)| {
-            let loss = self.doubts.reason_of_loss(delivery)?;
-            let is_forwarded =
-                message.number.is_some() || message.deliveries[delivery.1].due.is_some();
+        let mut gone = Vec::new();
+        for (delivery, message) in self.open_deliveries(key) {
+            let Some(loss) = self.doubts.reason_of_loss(delivery) else { continue };
+            let (_, index) = delivery;
+            let is_forwarded = message.number.is_some() || message.deliveries[index].due.is_some();
             let may_arrive = session.connection.is_some()
                 && message
                     .number
@@ -329,9 +357,10 @@ impl Ledger {
                     .chain(&message.other_numbers)
                     .any(|number| in_cable.contains(number));
             let is_final = message.promised || message.packet_id.is_none();
-            (is_final && is_forwarded && !may_arrive).then_some((delivery, loss))
-        });
-        let gone: Vec<_> = gone.collect();
+            if is_final && is_forwarded && !may_arrive {
+                gone.push((delivery, loss));
+            }
+        }
         let is_excused =
             session.may_be_forgotten || !session.persistent || session.has_expired(self.now);
         let end = if is_excused { DeliveryProgress::SessionEnded } else { DeliveryProgress::Lost };
@@ -340,7 +369,7 @@ impl Ledger {
         }
     }
 
-    /// An open delivery will not arrive. Its journey gives `loss` as the reason.
+    /// Ends an open delivery that will not arrive. Its journey gives `loss` as the reason.
     pub(super) fn end_delivery(
         &mut self,
         to: &SessionKey,
@@ -349,9 +378,10 @@ impl Ledger {
         loss: Loss,
     ) {
         self.close_delivery(to, key);
-        if let Some(message) = self.messages.get_mut(key.0) {
-            message.deliveries[key.1].progress = end;
+        let (message_key, index) = key;
+        if let Some(message) = self.messages.get_mut(message_key) {
+            message.deliveries[index].progress = end;
         }
-        self.journeys.note_hop(key.0, &to.client, HopState::Lost(loss));
+        self.journeys.note_hop(message_key, &to.client, HopState::Lost(loss));
     }
 }

@@ -1,5 +1,9 @@
-//! The opening balance: what a broker had before the trace began. The ledger takes it from the inventory of the broker's
-//! first start, and from then on expects it of the broker.
+//! The ledger's opening balance: what a broker had on its disk before the trace began. Without it,
+//! a message from an earlier run would look as if the broker had invented it.
+//!
+//! The source is the *inventory*, the list of restored sessions and messages that the broker
+//! reports at its first start. That list has only a digest of each payload, so a queued message
+//! gets its payload when the broker sends it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -32,7 +36,9 @@ impl Opening {
         let mut contents = BTreeSet::new();
         contents.extend(retained.iter().map(|message| (message.topic.clone(), message.payload)));
         for session in sessions {
-            contents.extend(session.will.iter().map(|will| (will.topic.clone(), will.payload)));
+            if let Some(will) = &session.will {
+                contents.insert((will.topic.clone(), will.payload));
+            }
         }
         Self {
             is_complete: inventory.sessions.is_complete()
@@ -75,7 +81,8 @@ impl Opening {
         !self.digests.is_empty()
     }
 
-    /// Whether this is the awaited payload of a queued message. That is asked only once for each message.
+    /// Whether this is the awaited payload of a queued message. That is asked only once for each
+    /// message.
     pub(in crate::verdict::ledger) fn confirm_payload(
         &mut self,
         message: MessageKey,
@@ -85,7 +92,8 @@ impl Opening {
     }
 }
 
-/// The messages in the queues of an inventory, oldest first: each as it is listed, and as a message without a payload.
+/// The messages in the queues of an inventory, oldest first: each as it is listed, and as a message
+/// without a payload.
 pub(in crate::verdict::ledger) fn queued_messages<'a>(
     broker: &Endpoint,
     inventory: &'a Inventory,
@@ -99,7 +107,7 @@ pub(in crate::verdict::ledger) fn queued_messages<'a>(
                 continue;
             }
             let (_, deliveries) = queued.entry(message.number).or_insert((message, Vec::new()));
-            // A second one is the retained copy for a later subscription.
+            // A second item for the same session is the retained copy for a later subscription.
             if deliveries.last().is_none_or(|last| last.to != key) {
                 deliveries.push(Delivery {
                     owed: *qos > QoS::AtMostOnce,

@@ -1,5 +1,8 @@
-//! Estimates how far the subscribers of a rumqttd are behind. The ledger's own messages cannot say that: it forgets them
-//! sooner than rumqttd does.
+//! Estimates by how many bytes each subscriber of a rumqttd is behind.
+//!
+//! The broker rumqttd keeps the messages for each filter in a log of limited size, and silently
+//! drops the oldest. With this estimate, the verdict can name that limit as the cause of a loss.
+//! The ledger's own messages cannot show it: the ledger forgets them sooner than rumqttd does.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +14,14 @@ use crate::verdict::tracker::SessionKey;
 /// rumqttd keeps at least so many bytes for a filter. Its newest segment may be almost empty.
 const KEPT_BYTES: usize = (SEGMENTS - 1) * SEGMENT_BYTES;
 
-/// The bytes that each session has not been sent, by its filters. The rules of a relay count as one, without a filter.
+/// The bytes that each session has not been sent, by its filters. The rules of a bridge share one
+/// count, under `None`.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Backlogs(BTreeMap<SessionKey, BTreeMap<Option<Filter>, usize>>);
 
 impl Backlogs {
-    /// Returns whether rumqttd may have dropped a message by now. The count then begins again.
+    /// Counts a new message for a session. Returns whether rumqttd may have dropped a message by
+    /// now. The count then begins again.
     pub(super) fn add(
         &mut self,
         session: &SessionKey,

@@ -1,4 +1,8 @@
-//! Names the limits of rumqttd when a run meets them. It finds only causes, and changes no count and no breach.
+//! Explains what goes wrong when a board runs the broker rumqttd, which has known limits: it
+//! refuses some packets, drops a long backlog, and deviates from MQTT in a few ways.
+//!
+//! When a run meets such a limit, this module adds a [`Cause`], which becomes a note of the verdict
+//! with a fix. It changes no count, and excuses no broken promise.
 
 mod backlog;
 mod keep_alive;
@@ -20,14 +24,14 @@ use crate::trace::{Endpoint, Event, PacketEvent};
 use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
 use crate::verdict::protocol::ProtocolRule;
 
-/// So many retained topics are followed.
+/// At most this many retained topics are followed.
 const MAX_RETAINED_TOPICS: usize = 100_000;
 
 /// What is followed only at the brokers that are rumqttd.
 #[derive(Debug, Clone, Default)]
 pub(super) struct RumqttdLog {
     backlogs: Backlogs,
-    /// Only of the connected clients that have a will.
+    /// The keep-alive timers of the connected clients that have a will.
     timers: BTreeMap<SessionKey, KeepAliveTimer>,
     retained: BTreeSet<(Endpoint, Topic)>,
 }
@@ -49,7 +53,8 @@ impl RumqttdLog {
 }
 
 impl Ledger {
-    /// Follows a packet, if a client has sent it to a rumqttd. The rest of the ledger has not seen it yet.
+    /// Follows a packet, if a client has sent it to a rumqttd. The rest of the ledger has not seen
+    /// it yet.
     pub(super) fn follow_rumqttd_client(&mut self, event: &PacketEvent, packet: &Packet) {
         let Some(connection) = self.protocol.tracker.connection(event.connection.number) else {
             return;
@@ -75,8 +80,8 @@ impl Ledger {
         if is_takeover && connect.clean_start {
             self.causes.add(Cause::Rumqttd(RumqttdLimit::TakeoverWill), session, || {
                 format!(
-                    "`{client}` replaced its own connection at `{broker}` with a clean session, and rumqttd then publishes the \
-                     will of the new connection"
+                    "`{client}` replaced its own connection at `{broker}` with a clean session, \
+                     and rumqttd then publishes the will of the new connection"
                 )
             });
         }
@@ -87,10 +92,16 @@ impl Ledger {
     /// Follows a new message, if its broker is a rumqttd.
     pub(super) fn follow_rumqttd_message(&mut self, key: MessageKey) {
         let Some(message) = self.messages.get(key) else { return };
-        let Message { broker, topic, .. } = message;
-        if !self.is_rumqttd(broker) {
-            return;
+        if self.is_rumqttd(&message.broker) {
+            self.follow_rumqttd_retained(key);
+            self.follow_rumqttd_subscribers(key);
         }
+    }
+
+    /// Follows which topics a rumqttd retains, to notice when it deletes one without being asked.
+    fn follow_rumqttd_retained(&mut self, key: MessageKey) {
+        let Some(message) = self.messages.get(key) else { return };
+        let Message { broker, topic, .. } = message;
         let place = (broker.clone(), topic.clone());
         if !message.payload.is_empty() {
             if message.retain && self.rumqttd.retained.len() < MAX_RETAINED_TOPICS {
@@ -100,11 +111,17 @@ impl Ledger {
             let whole_broker = SessionKey::of_whole_broker(broker);
             self.causes.add(Cause::Rumqttd(RumqttdLimit::EmptyMessage), &whole_broker, || {
                 format!(
-                    "`{broker}` deleted the retained message on {topic}, because rumqttd does so at each empty message, \
-                     even without the retain flag"
+                    "`{broker}` deleted the retained message on {topic}, because rumqttd does so \
+                     at each empty message, even without the retain flag"
                 )
             });
         }
+    }
+
+    /// Follows what a new message does to the backlog and the keep-alive timer of each subscriber.
+    fn follow_rumqttd_subscribers(&mut self, key: MessageKey) {
+        let Some(message) = self.messages.get(key) else { return };
+        let Message { broker, topic, .. } = message;
         let is_frozen = self.protocol.is_frozen(broker.name());
         for delivery in &message.deliveries {
             let receiver = &delivery.to;
@@ -121,8 +138,8 @@ impl Ledger {
             if self.rumqttd.backlogs.add(receiver, filter_for(session, topic), size) {
                 self.causes.add(Cause::Rumqttd(RumqttdLimit::Backlog), receiver, || {
                     format!(
-                        "`{broker}` may have dropped the oldest messages for `{client}`, because rumqttd queues only about \
-                         2 MiB for each filter"
+                        "`{broker}` may have dropped the oldest messages for `{client}`, because \
+                         rumqttd queues only about 2 MiB for each filter"
                     )
                 });
             }
@@ -134,8 +151,9 @@ impl Ledger {
                 self.rumqttd.timers.remove(receiver);
                 self.causes.add(Cause::Rumqttd(RumqttdLimit::KeepAlive), receiver, || {
                     format!(
-                        "`{client}` sent nothing for longer than its keep-alive of {seconds} s, but `{broker}` held back its \
-                         will, because rumqttd restarts that timer with each message to the client"
+                        "`{client}` sent nothing for longer than its keep-alive of {seconds} s, \
+                         but `{broker}` held back its will, because rumqttd restarts that timer \
+                         with each message to the client"
                     )
                 });
             }
@@ -166,13 +184,14 @@ impl Ledger {
             match rule {
                 ProtocolRule::IdInUse | ProtocolRule::PublishAfterPubrel => {
                     let what = format!(
-                        "used a packet id again too early, because rumqttd counts from 1 to {MAX_INFLIGHT} on each \
-                         connection, and does not wait for PUBCOMP"
+                        "used a packet id again too early, because rumqttd counts from 1 to \
+                         {MAX_INFLIGHT} on each connection, and does not wait for PUBCOMP"
                     );
                     add(packet.sender(), RumqttdLimit::PacketId, &what);
                 }
                 ProtocolRule::DupMissing | ProtocolRule::DupUnexpected => {
-                    let what = "sent a wrong DUP flag, because rumqttd passes on the publisher's flag, and sets none itself";
+                    let what = "sent a wrong DUP flag, because rumqttd passes on the publisher's flag, \
+                         and sets none itself";
                     add(packet.sender(), RumqttdLimit::DupFlag, what);
                 }
                 _ => {}
@@ -183,7 +202,8 @@ impl Ledger {
                 wrong.what,
                 WrongDeliveryKind::HigherQos(_) | WrongDeliveryKind::LowerQos(_)
             ) {
-                let what = "sent a message with the wrong QoS, because rumqttd keeps the first QoS of a subscription";
+                let what = "sent a message with the wrong QoS, because rumqttd keeps the first QoS of a \
+                     subscription";
                 add(&wrong.session.broker, RumqttdLimit::FirstQos, what);
             }
         }
@@ -205,7 +225,8 @@ fn check_packet(packet: &Packet, connect: &Connect) -> Result<(), Refusal> {
     }
 }
 
-/// The first filter of a session that matches a topic; none for the session of a relay at its own broker.
+/// The first filter of a session that matches a topic; none for the session of a bridge at its own
+/// broker.
 fn filter_for(session: &Session, topic: &Topic) -> Option<Filter> {
     session.subscriptions.keys().find(|filter| filter.matches(topic)).cloned()
 }
