@@ -1,20 +1,22 @@
-//! Line charts with logarithmic axes, as SVG. Does not depend on brokers.
+//! Draws line charts with two logarithmic axes as SVG, for `twinboard bench growth --svg`. It knows
+//! nothing about brokers: `curve` supplies the points and the labels.
 
 use super::results::to_f64;
 use super::table::thousands;
 
+// The size of a panel without its legend, and the margins around its grid, in SVG units.
 const WIDTH: f64 = 640.0;
 const HEIGHT: f64 = 420.0;
 const LEFT: f64 = 72.0;
 const RIGHT: f64 = 40.0;
 const TOP: f64 = 48.0;
 const BOTTOM: f64 = 56.0;
-/// In SVG units, as all sizes here.
 const LEGEND_LINE_HEIGHT: f64 = 18.0;
 /// Colours that people with colour blindness can tell apart (Okabe and Ito, 2008), without yellow.
 const COLOURS: [&str; 7] =
     ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#56b4e9", "#e69f00", "#000000"];
 
+/// One chart, with its own axes and legend.
 pub(crate) struct Panel {
     pub title: String,
     pub x_label: String,
@@ -56,19 +58,32 @@ struct Axis {
 }
 
 impl Axis {
+    #[expect(clippy::cast_possible_truncation, reason = "a logarithm of what can be counted")]
     fn covering(values: impl Iterator<Item = f64>) -> Self {
-        let (mut least, mut most) = (f64::INFINITY, f64::NEG_INFINITY);
+        let mut least = f64::INFINITY;
+        let mut most = f64::NEG_INFINITY;
         for value in values {
-            (least, most) = (least.min(value.log10()), most.max(value.log10()));
+            least = least.min(value.log10());
+            most = most.max(value.log10());
         }
-        #[expect(clippy::cast_possible_truncation, reason = "a logarithm of what can be counted")]
-        let (from, to) = (least.floor() as i32, most.ceil() as i32);
+        let from = least.floor() as i32;
+        let to = most.ceil() as i32;
         Self { from, to: to.max(from + 1) }
     }
 
     /// Where a value is on the axis, from 0 to 1.
     fn position(self, value: f64) -> f64 {
         (value.log10() - f64::from(self.from)) / f64::from(self.to - self.from)
+    }
+
+    /// The SVG coordinate of a value, if this is the horizontal axis.
+    fn svg_x(self, value: f64) -> f64 {
+        LEFT + self.position(value) * (WIDTH - LEFT - RIGHT)
+    }
+
+    /// The SVG coordinate of a value, if this is the vertical axis.
+    fn svg_y(self, value: f64) -> f64 {
+        HEIGHT - BOTTOM - self.position(value) * (HEIGHT - TOP - BOTTOM)
     }
 
     fn ticks(self) -> impl Iterator<Item = f64> {
@@ -83,31 +98,36 @@ impl Panel {
     }
 
     fn draw(&self, svg: &mut Vec<String>) {
-        let (x, y) = (
-            Axis::covering(self.values().map(|point| point.0)),
-            Axis::covering(self.values().map(|point| point.1)),
-        );
-        let across = |value| LEFT + x.position(value) * (WIDTH - LEFT - RIGHT);
-        let up = |value| HEIGHT - BOTTOM - y.position(value) * (HEIGHT - TOP - BOTTOM);
+        let x_axis = Axis::covering(self.values().map(|(x, _)| x));
+        let y_axis = Axis::covering(self.values().map(|(_, y)| y));
+        self.draw_grid_and_labels(svg, x_axis, y_axis);
+        self.draw_lines_and_legend(svg, x_axis, y_axis);
+    }
+
+    fn draw_grid_and_labels(&self, svg: &mut Vec<String>, x_axis: Axis, y_axis: Axis) {
         let middle = LEFT.midpoint(WIDTH - RIGHT);
         svg.push(text(middle, 26.0, "middle", "font-size=\"16\"", &self.title));
-        for tick in x.ticks() {
-            let at = across(tick);
+        for tick in x_axis.ticks() {
+            let at = x_axis.svg_x(tick);
             svg.push(grid_line((at, TOP), (at, HEIGHT - BOTTOM)));
-            svg.push(text(at, HEIGHT - BOTTOM + 18.0, "middle", "", &number(tick)));
+            svg.push(text(at, HEIGHT - BOTTOM + 18.0, "middle", "", &tick_label(tick)));
         }
-        for tick in y.ticks() {
-            let at = up(tick);
+        for tick in y_axis.ticks() {
+            let at = y_axis.svg_y(tick);
             svg.push(grid_line((LEFT, at), (WIDTH - RIGHT, at)));
-            svg.push(text(LEFT - 8.0, at + 4.0, "end", "", &number(tick)));
+            svg.push(text(LEFT - 8.0, at + 4.0, "end", "", &tick_label(tick)));
         }
         svg.push(text(middle, HEIGHT - BOTTOM + 40.0, "middle", "", &self.x_label));
         let turned = format!("transform=\"rotate(-90 18 {})\"", TOP.midpoint(HEIGHT - BOTTOM));
         svg.push(text(18.0, TOP.midpoint(HEIGHT - BOTTOM), "middle", &turned, &self.y_label));
+    }
+
+    fn draw_lines_and_legend(&self, svg: &mut Vec<String>, x_axis: Axis, y_axis: Axis) {
         for (index, line) in self.lines.iter().enumerate() {
             let colour = COLOURS[index % COLOURS.len()];
             let points = line.points.iter().filter(|(x, y)| *x > 0.0 && *y > 0.0);
-            let points: Vec<_> = points.map(|(x, y)| (across(*x), up(*y))).collect();
+            let points: Vec<_> =
+                points.map(|(x, y)| (x_axis.svg_x(*x), y_axis.svg_y(*y))).collect();
             let path: Vec<_> = points.iter().map(|(x, y)| format!("{x:.1},{y:.1}")).collect();
             svg.push(format!(
                 "<polyline fill=\"none\" stroke=\"{colour}\" stroke-width=\"2\" points=\"{}\"/>",
@@ -143,7 +163,7 @@ fn text(x: f64, y: f64, anchor: &str, attributes: &str, content: &str) -> String
     )
 }
 
-fn number(value: f64) -> String {
+fn tick_label(value: f64) -> String {
     if value >= 1.0 { thousands(value) } else { format!("{value}") }
 }
 
@@ -183,7 +203,8 @@ mod tests {
         for expected in ["Title", "x in s", "a &lt; b", ">10</text>", "width=\"640\""] {
             assert!(svg.contains(expected), "{expected} in {svg}");
         }
-        let (open, closed) = (svg.matches("<text").count(), svg.matches("</text>").count());
+        let open = svg.matches("<text").count();
+        let closed = svg.matches("</text>").count();
         assert_eq!(open, closed);
     }
 

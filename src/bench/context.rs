@@ -1,4 +1,6 @@
-//! What a load needs: addresses, the brokers' processes, and functions that connect clients.
+//! Gives each *load*, one kind of traffic in `twinboard bench`, what it needs to run: the started
+//! brokers, the options and the stop flag. Its methods connect and subscribe clients before a
+//! measurement, and read what the brokers' processes use.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +16,7 @@ use crate::bench::process_usage;
 
 /// How long a broker may send nothing before a run fails.
 pub(crate) const SILENCE_TIMEOUT: Duration = Duration::from_secs(10 * SLOWDOWN);
-/// Without optimization the load and the broker are so many times slower, and silence means less.
+/// The factor for all timeouts: without optimization, clients and brokers are much slower.
 pub(super) const SLOWDOWN: u64 = if crate::IS_OPTIMIZED { 1 } else { 10 };
 /// How often the stop flag is checked.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -57,8 +59,15 @@ impl LoadContext<'_> {
         publisher: u16,
     ) -> PublishOptions<'t> {
         let Options { protocol, payload_bytes, .. } = *self.options;
-        let (retain, numbered) = (false, false);
-        PublishOptions { protocol, topic, qos, retain, numbered, payload_bytes, publisher }
+        PublishOptions {
+            protocol,
+            topic,
+            qos,
+            retain: false,
+            numbered: false,
+            payload_bytes,
+            publisher,
+        }
     }
 
     /// Connects a subscriber and waits for SUBACK.
@@ -100,10 +109,12 @@ impl LoadContext<'_> {
         if self.stop.load(Ordering::Relaxed) { Err(LoadError::Stopped) } else { Ok(()) }
     }
 
+    /// The processor time of all brokers so far.
     pub fn cpu(&self) -> Option<Duration> {
         self.target.sum(process_usage::cpu)
     }
 
+    /// The physical memory of all brokers, in bytes.
     pub fn memory(&self) -> Option<u64> {
         self.target.sum(process_usage::memory)
     }
@@ -117,16 +128,17 @@ impl LoadContext<'_> {
         kind: PacketKind,
         what: &'static str,
     ) -> Result<u16, LoadError> {
-        let (started, is_v5) = (Instant::now(), self.options.protocol == Protocol::V5);
+        let started = Instant::now();
+        let is_v5 = self.options.protocol == Protocol::V5;
         let mut maximum = None;
         while maximum.is_none() {
             self.check_stop()?;
             check_timeout(started, what)?;
             net.poll_packets(POLL_INTERVAL, |connection, received, _| match received {
                 Received::Packet(frame) if connection == expected && frame.kind() == kind => {
-                    let limited = is_v5 && kind == PacketKind::ConnAck;
+                    let has_maximum = is_v5 && kind == PacketKind::ConnAck;
                     check_accepted(&frame)?;
-                    maximum = Some(if limited { frame.receive_maximum()? } else { u16::MAX });
+                    maximum = Some(if has_maximum { frame.receive_maximum()? } else { u16::MAX });
                     Ok(())
                 }
                 Received::Closed if connection == expected => Err(LoadError::Closed),

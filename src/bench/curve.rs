@@ -1,4 +1,7 @@
-//! The results of `bench growth`, as a table, as JSON and as SVG.
+//! Holds the results of `twinboard bench growth`, and shows them as a table, as JSON and as SVG.
+//!
+//! A [`Curve`] belongs to one broker (the *target*) and one [`Measure`]. For example, its points
+//! are the processor time per message with 1, 10, 100 … retained topics.
 
 use serde::Serialize;
 
@@ -6,7 +9,7 @@ use super::chart;
 use super::options::Options;
 use super::table::{Style, Table, thousands};
 use super::target::Target;
-use crate::bench::results::Spread;
+use crate::bench::results::{Spread, to_f64};
 
 /// What grows, and what is measured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -67,14 +70,14 @@ impl Measure {
 }
 
 impl Growth {
-    /// One row for each curve, one column for each step.
+    /// Draws a table with one row for each curve, one column for each step.
     pub fn table(&self, style: Style) -> String {
         let mut counts: Vec<_> =
             self.curves.iter().flat_map(|curve| &curve.points).map(|point| point.count).collect();
         counts.sort_unstable();
         counts.dedup();
         let mut head = vec!["growth".to_owned(), "target".to_owned()];
-        head.extend(counts.iter().map(|count| thousands(crate::bench::results::to_f64(*count))));
+        head.extend(counts.iter().map(|count| thousands(to_f64(*count))));
         head.push("bytes each".to_owned());
         let mut rows = vec![head];
         for curve in &self.curves {
@@ -92,7 +95,7 @@ impl Growth {
         Table { rows }.draw(style) + &errors.collect::<String>()
     }
 
-    /// As SVG: on the left the cost of a message, on the right the restarts.
+    /// Draws two charts: on the left the cost of a message, on the right the restarts.
     pub fn svg(&self) -> String {
         let items = |measure| match measure {
             Measure::Connections => "connections",
@@ -104,7 +107,7 @@ impl Growth {
             points: curve
                 .points
                 .iter()
-                .map(|point| (crate::bench::results::to_f64(point.count), point.value.median))
+                .map(|point| (to_f64(point.count), point.value.median))
                 .collect(),
         };
         let lines = |restart: bool| {
@@ -131,7 +134,7 @@ impl Growth {
     }
 }
 
-/// With at least three significant digits.
+/// Formats a value with more decimals the smaller it is.
 fn format_value(value: f64) -> String {
     if value.is_nan() {
         "n/a".to_owned()

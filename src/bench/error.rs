@@ -1,4 +1,5 @@
-//! Why a run fails. The texts say what to do.
+//! The errors that end one run of `twinboard bench`, in which one broker is put under one load.
+//! Their texts are shown to the user, so they say what to do where that is known.
 
 use std::io;
 
@@ -9,6 +10,7 @@ use super::frame::MalformedPacket;
 pub enum LoadError {
     #[error("stopped early")]
     Stopped,
+    /// What could not be done, and the error of the operating system.
     #[error("{0}: {1}")]
     Io(&'static str, #[source] io::Error),
     #[error(
@@ -27,8 +29,10 @@ pub enum LoadError {
     SubscriptionRefused(u8),
     #[error(transparent)]
     MalformedPacket(#[from] MalformedPacket),
+    /// The seconds of silence, and what the load was doing.
     #[error("the broker sent nothing for {0} s while {1}")]
     Timeout(u64, &'static str),
+    /// Why the broker could not be started.
     #[error("{0}")]
     Start(String),
 }

@@ -1,5 +1,6 @@
-//! Reads MQTT packets for the load generator, without copies or allocations. Knows no socket, and
-//! does not use the broker's own codec: a defect there must not be repeated here.
+//! Decodes the MQTT packets that the clients of `twinboard bench` receive, without copies or
+//! allocations. It knows no socket, and does not use the broker's own codec: a defect there must
+//! not be repeated here. `packet` encodes the other direction.
 
 use super::options::Protocol;
 use super::packet::STAMP_BYTES;
@@ -79,8 +80,10 @@ impl<'a> Frame<'a> {
     pub fn receive_maximum(&self) -> Result<u16, MalformedPacket> {
         let (bytes, length) = varint(self.body.get(2..).ok_or(MalformedPacket)?)?;
         let mut rest = self.body.get(2 + bytes..2 + bytes + length).ok_or(MalformedPacket)?;
-        while let Some((name, value)) = rest.split_first() {
-            let length = match name {
+        while let Some((property, value)) = rest.split_first() {
+            // 0x21 is Receive Maximum. Other properties are skipped by the size of their type: an
+            // integer, a pair of strings (User Property), or one string.
+            let length = match property {
                 0x21 => {
                     let bytes = value.first_chunk().ok_or(MalformedPacket)?;
                     return Ok(u16::from_be_bytes(*bytes));

@@ -1,4 +1,5 @@
-//! Times small writes with fsync. No durable broker can acknowledge a single message faster.
+//! Times small writes with fsync, as a baseline for `twinboard bench`: a broker that stores each
+//! message before it acknowledges it cannot answer a single message faster.
 
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -8,7 +9,7 @@ use std::time::{Duration, Instant};
 use super::results::nanoseconds;
 
 const WRITES: u32 = 100;
-/// About a message and its metadata in a log.
+/// The size of a write: about that of a message and its metadata in a log.
 const BYTES: usize = 128;
 /// After this time, fewer writes are enough.
 const MAX_DURATION: Duration = Duration::from_secs(2);

@@ -1,8 +1,8 @@
-//! How a broker changes when it has more to keep: the cost of a message with more connections,
-//! retained topics and subscriptions, the memory that each of them takes, and the time of a
-//! restart.
+//! `twinboard bench growth`: measures whether a broker gets slower when it has more to keep.
 //!
-//! Each measure fills one broker step by step. Only the restart measure starts new processes.
+//! One broker is filled in steps of 1, 10, 100 … connections, retained topics or subscriptions.
+//! Each step gives a point of a curve: the processor time of a message, and the memory per item.
+//! A fourth curve has the time of a restart; only for that are new processes started.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -92,6 +92,7 @@ impl GrowthBench {
         growth
     }
 
+    /// Measures one curve, and passes each point to `push`.
     fn grow(
         &self,
         measure: Measure,
@@ -102,19 +103,22 @@ impl GrowthBench {
         if measure == Measure::Restart {
             return self.restarts(target, stop, push);
         }
-        let system = target.start(&self.options, false, stop)?;
-        let context = &LoadContext { target: &system, options: &self.options, stop };
-        let (mut net, mut memory, mut reached) = (Net::new()?, MemoryGrowth::default(), 0);
+        let running = target.start(&self.options, false, stop)?;
+        let context = &LoadContext { target: &running, options: &self.options, stop };
+        let mut net = Net::new()?;
+        let mut memory = MemoryGrowth::default();
+        let mut reached = 0;
         // With several subscribers, the number of messages per write would differ between the
         // steps.
         let subscriber = match measure {
             Measure::Subscriptions => {
-                Some(context.connect(&mut net, &system.subscribe_at, "subscribes")?.0)
+                Some(context.connect(&mut net, &running.subscribe_at, "subscribes")?.0)
             }
             _ => None,
         };
         for count in steps(self.max_count(measure)) {
-            let numbers = std::mem::replace(&mut reached, count)..count;
+            let numbers = reached..count;
+            reached = count;
             match subscriber {
                 Some(subscriber) => subscribe(context, &mut net, subscriber, numbers)?,
                 None if measure == Measure::Retained => fill(context, numbers)?,
@@ -143,8 +147,9 @@ impl GrowthBench {
     ) -> Result<(), LoadError> {
         let folder = target::folder(&self.options)?;
         let config = ProcessConfig::new(folder.path(), "one");
-        let start = || target.process(&config, &self.options, stop);
-        let (mut process, mut reached) = (start()?, 0);
+        let start = || target.start_process(&config, &self.options, stop);
+        let mut process = start()?;
+        let mut reached = 0;
         for count in steps(self.topics) {
             let mut running = RunningTarget::new(vec![process.address], vec![process], None);
             running.persistent_sessions = true;
@@ -174,6 +179,7 @@ impl GrowthBench {
     }
 }
 
+/// Makes the points of a curve, and compares the memory at each with that at the first.
 #[derive(Default)]
 struct MemoryGrowth {
     /// Count and bytes at the first step.

@@ -1,6 +1,9 @@
 //! Records which numbered messages arrived, and counts those that are lost, duplicated or out of
 //! order, for each publisher and subscriber. The counts are exact for any order of arrival;
 //! messages in order are the fast case.
+//!
+//! Each publisher of a benchmark numbers its messages from 0. If it has sent 4, and a subscriber
+//! receives 0, 2, 2, 1, then one is duplicated (2), one is out of order (1), and one is lost (3).
 
 use std::collections::BTreeMap;
 
@@ -93,7 +96,7 @@ impl Ledger {
 }
 
 impl Stream {
-    /// True if the message had not arrived before.
+    /// Records a number other than `next`. Returns true if the message had not arrived before.
     #[cold]
     fn record_out_of_order(&mut self, number: u64) -> bool {
         if number > self.next {
@@ -118,7 +121,7 @@ impl Stream {
     }
 }
 
-/// Records which numbers from a range arrived, in any order: retained messages have none.
+/// Records which numbers from a range arrived, in any order: retained messages are unordered.
 #[derive(Debug, Clone)]
 pub(crate) struct ReceivedSet {
     seen: Vec<bool>,
@@ -154,7 +157,7 @@ impl ReceivedSet {
 mod tests {
     use super::*;
 
-    /// One publisher has sent `sent` messages, and its only subscriber has received `came`.
+    /// One publisher has sent `sent` messages, and its only subscriber has received these numbers.
     fn check(sent: u64, received: &[u64], expected: Counts) {
         let mut ledger = Ledger::new(1, 1);
         for number in received {

@@ -1,4 +1,6 @@
-//! The list of loads, and how to run each.
+//! Lists the *loads* of `twinboard bench`: the kinds of traffic under which brokers are measured.
+//! It knows the unit of each load's result, and which losses violate MQTT. The clients that make
+//! the traffic are in `loads`.
 
 use serde::Serialize;
 
@@ -19,6 +21,7 @@ pub struct Load {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
+    /// Publishers send for a fixed time, as fast as the slowest subscriber receives.
     Stream(Shape),
     /// Each publisher sends this number of messages and does not wait for subscribers.
     Burst(Shape, u64),
@@ -29,8 +32,11 @@ pub enum Kind {
     Bridge(Shape),
     /// One message at a time, at this QoS.
     Latency(u8),
+    /// Clients connect, and disconnect at once.
     Storm,
+    /// One new subscriber receives many retained messages.
     Flood,
+    /// Many clients stay connected, and send nothing.
     Idle,
 }
 
@@ -152,11 +158,17 @@ impl Load {
             Kind::Flood => 1,
             Kind::Storm | Kind::Idle => 0,
         };
-        let lost = (qos > 0 && result.lost > 0).then(|| format!("{} lost", result.lost));
-        let duplicated = (qos == 2 && result.duplicated > 0)
-            .then(|| format!("{} duplicated", result.duplicated));
-        let both: Vec<_> = lost.into_iter().chain(duplicated).collect();
-        (!both.is_empty()).then(|| format!("at QoS {qos}: {}", both.join(", ")))
+        let mut violations = Vec::new();
+        if qos > 0 && result.lost > 0 {
+            violations.push(format!("{} lost", result.lost));
+        }
+        if qos == 2 && result.duplicated > 0 {
+            violations.push(format!("{} duplicated", result.duplicated));
+        }
+        if violations.is_empty() {
+            return None;
+        }
+        Some(format!("at QoS {qos}: {}", violations.join(", ")))
     }
 }
 

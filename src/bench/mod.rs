@@ -1,5 +1,8 @@
 //! `twinboard bench`: measures brokers under load, side by side. It talks to them over sockets only
-//! and uses no other module of this crate, because each broker is a separate process.
+//! and has its own MQTT codec, so that all brokers are treated alike.
+//!
+//! A *target* is a broker with its settings, and a *load* is one kind of traffic. The report has a
+//! *cell* for each load and target, with the results of all rounds.
 //!
 //! # How it measures
 //!
@@ -82,6 +85,7 @@ pub struct Bench {
     pub targets: Vec<Target>,
 }
 
+/// What [`Bench::run`] tells its caller while it works.
 pub enum Progress<'a> {
     /// A run starts: the load, the round (from 1) and the target.
     Started(&'a Load, u32, &'a Target),
@@ -90,6 +94,7 @@ pub enum Progress<'a> {
 }
 
 impl Bench {
+    /// The number of runs, including those that will be skipped.
     pub fn runs(&self) -> u64 {
         let rounds = u64::from(self.options.rounds);
         self.loads.len() as u64 * self.targets.len() as u64 * rounds
@@ -97,35 +102,39 @@ impl Bench {
 
     /// Runs all loads, or those before the stop flag is set. `on_progress` is called for each run.
     pub fn run(&self, stop: &AtomicBool, mut on_progress: impl FnMut(Progress<'_>)) -> Report {
+        let is_stopped = || stop.load(Ordering::Relaxed);
         let mut report = self.empty_report();
         let mut fsyncs = Vec::new();
         let durable = self.targets.contains(&Target::Durable);
         for (number, load) in self.loads.iter().enumerate() {
             let row = number * self.targets.len();
             for round in 1..=self.options.rounds {
-                if durable && !stop.load(Ordering::Relaxed) {
+                if durable && !is_stopped() {
                     fsyncs.extend(self.fsyncs().unwrap_or_default());
                 }
                 for (column, target) in self.targets.iter().enumerate() {
                     let cell = &mut report.cells[row + column];
-                    if cell.absent.is_none() && !stop.load(Ordering::Relaxed) {
-                        on_progress(Progress::Started(load, round, target));
-                        let outcome = self.run_once(load, target, cell, stop);
-                        if let Err(why) = &outcome
-                            && !stop.load(Ordering::Relaxed)
-                            && (target.is_ours() || cell.absent.as_deref() == Some(FAILED))
-                        {
-                            report.errors.push(format!("{} on {target}: {why}", load.name));
-                        }
-                        on_progress(Progress::Finished(load, round, target, outcome));
+                    if cell.absent.is_some() || is_stopped() {
+                        continue;
                     }
+                    on_progress(Progress::Started(load, round, target));
+                    let outcome = self.run_once(load, target, cell, stop);
+                    // If another broker loses messages or stalls, that is a result, not an error.
+                    if let Err(why) = &outcome
+                        && !is_stopped()
+                        && (target.is_ours() || cell.absent.as_deref() == Some(FAILED))
+                    {
+                        report.errors.push(format!("{} on {target}: {why}", load.name));
+                    }
+                    on_progress(Progress::Finished(load, round, target, outcome));
                 }
             }
         }
         fsyncs.sort_unstable();
         let us = |share| percentile(&fsyncs, share).map(|nanoseconds| to_f64(nanoseconds) / 1e3);
-        (report.machine.fsync_p50_us, report.machine.fsync_p99_us) = (us(0.5), us(0.99));
-        report.ended_early = stop.load(Ordering::Relaxed);
+        report.machine.fsync_p50_us = us(0.5);
+        report.machine.fsync_p99_us = us(0.99);
+        report.ended_early = is_stopped();
         report
     }
 
@@ -141,7 +150,8 @@ impl Bench {
         let run = |target| load.run(&LoadContext { target: &target, options: &self.options, stop });
         match started.and_then(run) {
             Ok(result) => {
-                let (value, breach) = (result.value, load.breach(&result));
+                let value = result.value;
+                let breach = load.breach(&result);
                 cell.push(result);
                 breach.map_or(Ok(value), Err)
             }
@@ -163,6 +173,7 @@ impl Bench {
         fsync::times(folder.path()).ok()
     }
 
+    /// A report without results. Each cell that cannot be measured already says why.
     fn empty_report(&self) -> Report {
         let missing: Vec<_> =
             self.targets.iter().map(|target| (target, target.missing())).collect();

@@ -1,5 +1,5 @@
-//! The connections of a load: one thread and one poll for thousands of sockets. It splits the bytes
-//! into packets and does not know what they mean.
+//! Runs the TCP connections of the clients of `twinboard bench`, with one thread and one poll for
+//! thousands of sockets. It splits the bytes into MQTT packets, and does not know what they mean.
 //!
 //! ```text
 //! dial --> Connection --> poll_packets: read, split, on_event(packet), write the answers
@@ -33,7 +33,9 @@ pub struct Net {
     poll: Poll,
     events: Events,
     connections: Vec<Option<Connection>>,
+    /// The empty slots of `connections`.
     free: Vec<ConnectionId>,
+    /// The read buffer, which all connections share.
     buffer: Box<[u8]>,
 }
 
@@ -121,8 +123,10 @@ impl Net {
             let id = event.token().0;
             let Some(connection) = &mut self.connections[id] else { continue };
             // On Windows, only this tells a refused connection from one that the broker has closed.
-            let error = event.is_error().then(|| connection.stream.take_error().ok()?).flatten();
-            if let Some(error) = error.filter(|error| !is_disconnect(error)) {
+            if event.is_error()
+                && let Ok(Some(error)) = connection.stream.take_error()
+                && !is_disconnect(&error)
+            {
                 return Err(LoadError::Io("cannot connect to the broker", error));
             }
             if event.is_writable() {

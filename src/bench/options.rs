@@ -1,4 +1,5 @@
-//! The options of a bench.
+//! Defines the command-line options that `twinboard bench` and `bench growth` share. The JSON
+//! report repeats them. A *load* is one kind of traffic, and a *target* is a measured broker.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -56,13 +57,14 @@ impl Options {
         // The load and its broker each need some files beside their connections.
         let maximum = files.saturating_sub(100);
         let requested = self.connections;
-        (requested > maximum).then(|| {
-            self.connections = maximum;
-            format!(
-                "{maximum} idle connections instead of {requested}: the system allows {files} open \
-                 files; raise that (`ulimit -Hn`)"
-            )
-        })
+        if requested <= maximum {
+            return None;
+        }
+        self.connections = maximum;
+        Some(format!(
+            "{maximum} idle connections instead of {requested}: the system allows {files} open \
+             files; raise that (`ulimit -Hn`)"
+        ))
     }
 
     pub fn duration(&self) -> Duration {

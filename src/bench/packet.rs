@@ -1,5 +1,6 @@
-//! Writes MQTT packets for the load generator, directly into a buffer. A PUBLISH is copied from a
-//! template. Knows no socket.
+//! Encodes the MQTT packets that the clients of `twinboard bench` send, directly into a buffer.
+//! `frame` decodes the answers. The clients must be faster than the brokers that they measure, so a
+//! PUBLISH is encoded once, as a [`Template`], and then only copied and numbered.
 
 use super::frame::PacketKind;
 use super::options::Protocol;
@@ -29,9 +30,11 @@ pub(crate) fn connect(out: &mut Vec<u8>, options: &ConnectOptions<'_>) {
     let ConnectOptions { protocol, client_id, keep_alive_s, persistent_session } = *options;
     let is_v5 = protocol == Protocol::V5;
     let mut body = vec![0, 4, b'M', b'Q', b'T', b'T', if is_v5 { 5 } else { 4 }];
+    // The only flag that is used is Clean Session.
     body.push(if persistent_session { 0 } else { 2 });
     body.extend_from_slice(&keep_alive_s.to_be_bytes());
     if is_v5 && persistent_session {
+        // Five bytes of properties: the Session Expiry Interval.
         body.extend_from_slice(&[5, 0x11]);
         body.extend_from_slice(&NEVER_EXPIRES.to_be_bytes());
     } else if is_v5 {
@@ -42,6 +45,7 @@ pub(crate) fn connect(out: &mut Vec<u8>, options: &ConnectOptions<'_>) {
 }
 
 pub(crate) fn subscribe(out: &mut Vec<u8>, protocol: Protocol, filters: &[&str], qos: u8) {
+    // The packet id is always 1. MQTT 5 adds an empty list of properties.
     let mut body = vec![0, 1];
     if protocol == Protocol::V5 {
         body.push(0);
@@ -78,8 +82,11 @@ pub(crate) fn acknowledge(out: &mut Vec<u8>, kind: PacketKind, id: u16) {
 #[derive(Debug, Clone)]
 pub(crate) struct Template {
     bytes: Vec<u8>,
+    /// The offset of the packet id, at QoS 1 and 2.
     id_at: Option<usize>,
+    /// The offset of the digits at the end of a numbered topic.
     digits_at: Option<usize>,
+    /// The offset of the message's number in the payload.
     number_at: usize,
 }
 
@@ -99,11 +106,16 @@ pub struct PublishOptions<'a> {
 impl Template {
     pub(crate) fn new(options: &PublishOptions<'_>) -> Self {
         let mut body = Vec::new();
-        let first_topic = options.numbered.then(|| numbered_topic(options.topic, 0));
-        push_text(&mut body, first_topic.as_deref().unwrap_or(options.topic));
-        let digits_at = first_topic.map(|_| body.len() - DIGITS);
-        let id_at = (options.qos > 0).then_some(body.len());
+        let mut digits_at = None;
+        if options.numbered {
+            push_text(&mut body, &numbered_topic(options.topic, 0));
+            digits_at = Some(body.len() - DIGITS);
+        } else {
+            push_text(&mut body, options.topic);
+        }
+        let mut id_at = None;
         if options.qos > 0 {
+            id_at = Some(body.len());
             body.extend_from_slice(&[0, 0]);
         }
         if options.protocol == Protocol::V5 {
@@ -149,6 +161,7 @@ fn push_text(out: &mut Vec<u8>, text: &str) {
     out.extend_from_slice(text.as_bytes());
 }
 
+/// Writes the first byte, the remaining length as a variable byte integer, and the body.
 fn push_packet(out: &mut Vec<u8>, first: u8, body: &[u8]) {
     out.push(first);
     let mut rest = body.len();

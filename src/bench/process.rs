@@ -1,4 +1,5 @@
-//! A broker that runs as a separate process. It is killed when the [`Process`] is dropped.
+//! Starts a broker for `twinboard bench` as a child process, and waits until it answers a CONNECT.
+//! The broker is killed when the [`Process`] is dropped. `target` knows each broker's command line.
 
 use std::io::Read;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
@@ -26,6 +27,7 @@ pub struct Process {
     pub address: SocketAddr,
 }
 
+/// How a broker is started, and where it will listen.
 pub struct ProcessSpec<'a> {
     pub program: PathBuf,
     pub arguments: Vec<String>,
@@ -59,13 +61,16 @@ impl Process {
     pub fn start(spec: &ProcessSpec<'_>, stop: &AtomicBool) -> Result<Self, LoadError> {
         let mut process = Self::launch(spec)?;
         let started = Instant::now();
-        while !answers(spec.address, spec.protocol).unwrap_or(false) {
+        while !answers_connect(spec.address, spec.protocol).unwrap_or(false) {
             if stop.load(Ordering::Relaxed) {
                 return Err(LoadError::Stopped);
             }
-            let is_late = started.elapsed() > START_TIMEOUT;
-            let late = is_late.then(|| process.broker.failure("does not answer"));
-            if let Some(why) = process.broker.exit_error().or(late) {
+            let timeout_error = if started.elapsed() > START_TIMEOUT {
+                Some(process.broker.failure("does not answer"))
+            } else {
+                None
+            };
+            if let Some(why) = process.broker.exit_error().or(timeout_error) {
                 return Err(LoadError::Start(format!(
                     "{} did not start: {why}",
                     spec.program.display()
@@ -86,7 +91,7 @@ impl Process {
 }
 
 /// Connects a test client. True if the broker answers with CONNACK.
-fn answers(address: SocketAddr, protocol: Protocol) -> std::io::Result<bool> {
+fn answers_connect(address: SocketAddr, protocol: Protocol) -> std::io::Result<bool> {
     use std::io::Write;
     let mut stream = TcpStream::connect(address)?;
     stream.set_read_timeout(Some(CONNACK_TIMEOUT))?;

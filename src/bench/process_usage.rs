@@ -1,4 +1,6 @@
-//! Processor time and memory of a process, where the system reports them; the limit of open files.
+//! Reads the processor time and memory of a process from `/proc`, and raises the limit of open
+//! files. The benchmarks measure brokers with it, and simulations watch their own memory. Without
+//! `/proc`, time and memory are `None`.
 
 use std::time::Duration;
 
@@ -19,22 +21,22 @@ pub fn cpu(_id: u32) -> Option<Duration> {
 
 /// The physical memory of a process in bytes.
 pub fn memory(id: u32) -> Option<u64> {
-    status(id, "VmRSS:")
+    read_status_bytes(id, "VmRSS:")
 }
 
 /// The highest physical memory of a process so far, in bytes.
 pub fn peak_memory(id: u32) -> Option<u64> {
-    status(id, "VmHWM:")
+    read_status_bytes(id, "VmHWM:")
 }
 
-/// Raises this process's limit of open files as far as the system allows; child processes inherit it. Returns the
-/// limit, or `None` if there is none.
+/// Raises this process's limit of open files as far as the system allows; child processes inherit
+/// it. Returns the limit, or `None` if there is none.
 pub fn open_files() -> Option<u64> {
     rlimit::increase_nofile_limit(u64::MAX).ok().filter(|limit| *limit < u64::MAX)
 }
 
-fn status(id: u32, name: &str) -> Option<u64> {
-    kilobytes(&std::fs::read_to_string(format!("/proc/{id}/status")).ok()?, name)
+fn read_status_bytes(id: u32, name: &str) -> Option<u64> {
+    field_in_bytes(&std::fs::read_to_string(format!("/proc/{id}/status")).ok()?, name)
 }
 
 /// The sum of utime and stime, fields 14 and 15. The name in field 2 may contain spaces and
@@ -47,7 +49,8 @@ fn ticks(stat: &str) -> Option<u64> {
     Some(next()? + next()?)
 }
 
-fn kilobytes(status: &str, name: &str) -> Option<u64> {
+/// The value of a line such as `VmRSS:  8 kB`, in bytes.
+fn field_in_bytes(status: &str, name: &str) -> Option<u64> {
     let line = status.lines().find_map(|line| line.strip_prefix(name))?;
     line.trim().strip_suffix(" kB")?.parse::<u64>().ok().map(|kilobytes| kilobytes * 1024)
 }
@@ -62,8 +65,8 @@ mod tests {
         assert_eq!(ticks(stat), Some(154));
         assert_eq!(ticks("7 (a"), None);
         let status = "Name:\ta\nVmHWM:\t   12 kB\nVmRSS:\t    8 kB\n";
-        assert_eq!(kilobytes(status, "VmHWM:"), Some(12 * 1024));
-        assert_eq!(kilobytes(status, "VmPeak:"), None);
+        assert_eq!(field_in_bytes(status, "VmHWM:"), Some(12 * 1024));
+        assert_eq!(field_in_bytes(status, "VmPeak:"), None);
     }
 
     #[test]

@@ -1,5 +1,8 @@
-//! The result of one run, statistics over several runs, and the report of a bench, also as JSON.
-//! The tables are in `table`.
+//! Holds the results of `twinboard bench`, and computes their statistics.
+//!
+//! A [`LoadResult`] is one run of one kind of traffic (a *load*) on one broker (a *target*). A
+//! [`Cell`] has all rounds of that pair, and the [`Report`] has all cells. Their fields are the
+//! keys of `--format json`; `table` draws them for people.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -23,7 +26,7 @@ pub struct LoadResult {
     pub due: u64,
     /// Expected messages that did not arrive.
     pub lost: u64,
-    /// In the whole run.
+    /// Messages that arrived again, in the whole run.
     pub duplicated: u64,
     /// Messages that arrived after a later one of the same publisher, in the whole run.
     pub reordered: u64,
@@ -31,7 +34,7 @@ pub struct LoadResult {
     pub latency: Option<Latency>,
     /// The broker's user and system time during the measurement.
     pub cpu_seconds: Option<f64>,
-    /// The same per delivered message.
+    /// The broker's processor time per delivered message, in microseconds.
     pub cpu_us_per_message: Option<f64>,
     /// The highest physical memory of the broker since it started.
     pub peak_memory_bytes: Option<u64>,
@@ -55,7 +58,7 @@ impl LoadResult {
             reordered: counts.reordered,
             latency: None,
             cpu_seconds: cpu.map(|time| time.as_secs_f64()),
-            cpu_us_per_message: cpu.filter(|_| delivered > 0).map(per_message),
+            cpu_us_per_message: if delivered > 0 { cpu.map(per_message) } else { None },
             peak_memory_bytes: None,
             more: BTreeMap::new(),
         }
@@ -143,7 +146,8 @@ impl Spread {
     pub fn of(values: impl IntoIterator<Item = f64>) -> Option<Self> {
         let mut values: Vec<_> = values.into_iter().collect();
         values.sort_unstable_by(f64::total_cmp);
-        let (min, max) = (*values.first()?, *values.last()?);
+        let min = *values.first()?;
+        let max = *values.last()?;
         let middle = values.len() / 2;
         let median = if values.len() % 2 == 1 {
             values[middle]
@@ -182,6 +186,7 @@ pub struct Cell {
     pub what: &'static str,
     pub target: String,
     pub unit: Unit,
+    /// Why the cell is not measured, or no further, for example "not installed".
     #[serde(skip_serializing_if = "Option::is_none")]
     pub absent: Option<String>,
     /// The value over all rounds. `None` before the first one.
@@ -190,11 +195,18 @@ pub struct Cell {
 }
 
 impl Cell {
-    /// Without results.
+    /// A cell that has no results yet.
     pub fn new(load: &Load, target: String) -> Self {
         let Load { name, what, .. } = *load;
-        let (absent, value, rounds) = (None, None, Vec::new());
-        Self { load: name, what, target, unit: load.unit(), absent, value, rounds }
+        Self {
+            load: name,
+            what,
+            target,
+            unit: load.unit(),
+            absent: None,
+            value: None,
+            rounds: Vec::new(),
+        }
     }
 
     pub fn push(&mut self, result: LoadResult) {

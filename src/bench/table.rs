@@ -1,5 +1,6 @@
-//! Draws a report as tables, as text or as Markdown: one with the value of each load and target,
-//! and one with latency, processor time, memory and losses.
+//! Draws the report of `twinboard bench` as text or Markdown. The first table has the main value
+//! for each kind of traffic (*load*) and each broker (*target*). The second has the details:
+//! latency, processor time, memory and losses.
 
 use indicatif::HumanFloatCount;
 
@@ -13,7 +14,7 @@ pub enum Style {
     Markdown,
 }
 
-/// The first row is the header.
+/// A table of texts, whose first row is the header.
 pub struct Table {
     pub rows: Vec<Vec<String>>,
 }
@@ -58,7 +59,8 @@ fn values_table(report: &Report, targets: &[&str]) -> Table {
 
 /// The share of messages that a target lost; empty if it lost none.
 fn lost_share(cell: &Cell) -> String {
-    let (lost, due) = (cell.sum(|result| result.lost), cell.sum(|result| result.due));
+    let lost = cell.sum(|result| result.lost);
+    let due = cell.sum(|result| result.due);
     let percent = 100.0 * to_f64(lost) / to_f64(due);
     match lost {
         0 => String::new(),
@@ -180,13 +182,13 @@ fn format_value(unit: Unit, value: f64) -> String {
     }
 }
 
-/// 1234567.8 as 1,234,568.
+/// Formats 1234567.8 as 1,234,568.
 pub fn thousands(value: f64) -> String {
     format!("{:.0}", HumanFloatCount(value))
 }
 
 impl Table {
-    /// Leaves out columns that are empty below the header.
+    /// Draws the table, without the columns that are empty below the header.
     pub fn draw(&self, style: Style) -> String {
         let Some(header) = self.rows.first() else { return String::new() };
         let cell = |row: &'_ Vec<String>, at: usize| row.get(at).cloned().unwrap_or_default();

@@ -1,4 +1,8 @@
-//! The brokers that can be measured, and how each one is started.
+//! Defines the *targets* of `twinboard bench`, the brokers that can be measured, and starts them.
+//!
+//! For each run, a target gets a temporary folder, generated config files, and new processes on
+//! free ports. Some targets measure what a feature of Twinboard costs: a *standby* is a second
+//! broker with a copy of the state, and a *cable* is the proxy that the lab puts into connections.
 
 use std::fmt;
 use std::io;
@@ -18,7 +22,7 @@ use crate::bench::error::LoadError;
 
 /// The nodes of [`Target::Cluster`].
 const NODES: [&str; 3] = ["node1", "node2", "node3"];
-/// How long they may need to find each other.
+/// How long the nodes may need to find each other.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,16 +65,24 @@ pub struct RunningTarget {
 }
 
 impl RunningTarget {
-    /// Publishers and subscribers connect to the same nodes, and their sessions end with the connections.
+    /// Publishers and subscribers connect to the same nodes, and their sessions end with the
+    /// connections.
     pub fn new(nodes: Vec<SocketAddr>, processes: Vec<Process>, folder: Option<TempDir>) -> Self {
-        let (publish_to, persistent_sessions) = (nodes.clone(), false);
-        Self { publish_to, subscribe_at: nodes, processes, persistent_sessions, folder }
+        Self {
+            publish_to: nodes.clone(),
+            subscribe_at: nodes,
+            processes,
+            persistent_sessions: false,
+            folder,
+        }
     }
 
     /// The sum of a value over all processes; none if one is not known, or there are no processes.
     pub fn sum<T: std::iter::Sum>(&self, of: fn(u32) -> Option<T>) -> Option<T> {
-        let known = !self.processes.is_empty();
-        known.then(|| self.processes.iter().map(|process| of(process.id())).sum()).flatten()
+        if self.processes.is_empty() {
+            return None;
+        }
+        self.processes.iter().map(|process| of(process.id())).sum()
     }
 }
 
@@ -84,7 +96,7 @@ impl Target {
         };
         let help =
             Command::new(program).arg("-h").stdout(Stdio::null()).stderr(Stdio::null()).status();
-        help.is_err().then_some("not installed")
+        if help.is_err() { Some("not installed") } else { None }
     }
 
     /// Whether the target is this program's broker. Its losses are errors.
@@ -120,22 +132,24 @@ impl Target {
         if *self == Self::Cluster {
             return self.start_cluster(folder, options, stop);
         }
-        let standby = (*self == Self::Standby).then(free_address).transpose()?;
+        let standby = if *self == Self::Standby { Some(free_address()?) } else { None };
         let start = |name, bridge_to: Option<SocketAddr>| {
             let config =
                 ProcessConfig { bridge_to, standby, ..ProcessConfig::new(folder.path(), name) };
-            self.process(&config, options, stop)
+            self.start_process(&config, options, stop)
         };
+        // Subscribers connect to `remote`. With a bridge, publishers connect to a second broker.
         let remote = start("remote", None)?;
-        let subscribe_at = remote.address;
+        let mut subscribe_at = remote.address;
+        let mut publish_to = remote.address;
         let mut processes = vec![remote];
         if with_bridge {
-            processes.push(start("local", Some(subscribe_at))?);
+            let local = start("local", Some(subscribe_at))?;
+            publish_to = local.address;
+            processes.push(local);
         }
-        let mut publish_to = processes.last().map_or(subscribe_at, |process| process.address);
-        let mut subscribe_at = subscribe_at;
         if *self == Self::BehindCableProcess {
-            let cable = |to| Process::start(&cable(to, folder.path(), options)?, stop);
+            let cable = |to| Process::start(&cable_spec(to, folder.path(), options)?, stop);
             let mut cables = vec![cable(publish_to)?];
             if subscribe_at != publish_to {
                 cables.push(cable(subscribe_at)?);
@@ -168,12 +182,12 @@ impl Target {
         let seed = free_address()?;
         let mut processes = Vec::new();
         for name in NODES {
-            let own = if processes.is_empty() { seed } else { free_address()? };
+            let listener = if processes.is_empty() { seed } else { free_address()? };
             let config = ProcessConfig {
-                cluster: Some((own, seed)),
+                cluster: Some((listener, seed)),
                 ..ProcessConfig::new(folder.path(), name)
             };
-            processes.push(self.process(&config, options, stop)?);
+            processes.push(self.start_process(&config, options, stop)?);
         }
         let started = Instant::now();
         while processes.iter().any(|node| node.bridges_up() < NODES.len() - 1) {
@@ -190,7 +204,7 @@ impl Target {
     }
 
     /// Starts one process of the target. It continues with the state that it finds in its folder.
-    pub(super) fn process(
+    pub(super) fn start_process(
         &self,
         config: &ProcessConfig<'_>,
         options: &Options,
@@ -207,7 +221,7 @@ impl Target {
         options: &Options,
     ) -> Result<ProcessSpec<'a>, LoadError> {
         let ProcessConfig { folder, name, .. } = *config;
-        let conf = || {
+        let write_conf = || {
             let path = folder.join(format!("{name}.conf"));
             let text = self.conf(address, config);
             let written = std::fs::write(&path, text).map(|()| path.display().to_string());
@@ -218,25 +232,30 @@ impl Target {
                 let is_v5 = options.protocol == Protocol::V5;
                 let port = address.port().to_string();
                 let mut arguments = vec!["rumqttd".to_owned(), "--port".to_owned(), port];
-                arguments.extend(is_v5.then(|| "--v5".to_owned()));
+                if is_v5 {
+                    arguments.push("--v5".to_owned());
+                }
                 (own_program()?, arguments)
             }
-            Self::Mosquitto => (mosquitto(), vec!["-c".to_owned(), conf()?]),
-            Self::Nats => (NATS.into(), vec!["-c".to_owned(), conf()?]),
+            Self::Mosquitto => (mosquitto(), vec!["-c".to_owned(), write_conf()?]),
+            Self::Nats => (NATS.into(), vec!["-c".to_owned(), write_conf()?]),
             Self::BehindCable { observed } => {
                 let port = address.port().to_string();
                 let mut arguments: Vec<_> =
                     ["cable", "--port", &port, "-c"].map(str::to_owned).into();
-                arguments.push(conf()?);
-                arguments.extend(observed.then(|| "--seen".to_owned()));
+                arguments.push(write_conf()?);
+                if *observed {
+                    arguments.push("--seen".to_owned());
+                }
                 (own_program()?, arguments)
             }
-            _ => (own_program()?, vec!["broker".to_owned(), "-c".to_owned(), conf()?]),
+            _ => (own_program()?, vec!["broker".to_owned(), "-c".to_owned(), write_conf()?]),
         };
         let protocol = options.protocol;
         Ok(ProcessSpec { program, arguments, address, folder, name, protocol })
     }
 
+    /// The text of a process's config file.
     fn conf(&self, address: SocketAddr, config: &ProcessConfig<'_>) -> String {
         let ProcessConfig { folder, name, bridge_to, standby, standby_of, cluster } = config;
         if *self == Self::Nats {
@@ -254,11 +273,11 @@ impl Target {
         lines.push("allow_anonymous true".to_owned());
         lines.push(match cluster {
             // The log says when the nodes are connected.
-            Some((own, seed)) => format!(
+            Some((listener, seed)) => format!(
                 "connection_messages false\ncluster_node {name}\ncluster_secret bench\n\
                  cluster_listener {} {}\ncluster_seeds {seed}",
-                own.port(),
-                own.ip()
+                listener.port(),
+                listener.ip()
             ),
             None => "log_type none".to_owned(),
         });
@@ -268,14 +287,18 @@ impl Target {
             lines.push(format!("persistence_file {name}.db"));
         }
         lines.push(match self {
-            // Without this option an answer may be delayed by 40 ms (Nagle's algorithm). And by default, mosquitto
-            // drops what exceeds 1,000 queued messages for a client.
+            // Without this option an answer may be delayed by 40 ms (Nagle's algorithm). And by
+            // default, mosquitto drops what exceeds 1,000 queued messages for a client.
             Self::Mosquitto => "set_tcp_nodelay true\nmax_queued_messages 0".to_owned(),
             // `bench growth` needs more subscriptions than the default allows.
             _ => "max_subscriptions_per_client 0".to_owned(),
         });
-        lines.extend(standby.map(|standby| format!("standby {standby}")));
-        lines.extend(standby_of.map(|primary| format!("standby_of {primary}")));
+        if let Some(standby) = standby {
+            lines.push(format!("standby {standby}"));
+        }
+        if let Some(primary) = standby_of {
+            lines.push(format!("standby_of {primary}"));
+        }
         if let Some(to) = bridge_to {
             lines.push(format!("connection bench\naddress {to}\nremote_clientid bench"));
             lines.push("restart_timeout 1 2\ntopic load/# out 2".to_owned());
@@ -293,7 +316,8 @@ pub struct ProcessConfig<'a> {
     pub standby: Option<SocketAddr>,
     /// The broker whose standby it is.
     pub standby_of: Option<SocketAddr>,
-    /// Where it finds the other nodes of its cluster: its own UDP address, and that of the first node.
+    /// Where it finds the other nodes of its cluster: its own UDP address, and that of the first
+    /// node.
     pub cluster: Option<(SocketAddr, SocketAddr)>,
 }
 
@@ -319,13 +343,17 @@ impl FromStr for Target {
             Self::BehindCable { observed: true },
             Self::BehindCableProcess,
         ];
-        let found = with_name.into_iter().find(|target| target.to_string() == text);
-        let port = text.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
-        found.or(port.map(|_| Self::Address(text.to_owned()))).ok_or_else(|| {
-            "the targets are native, durable, standby, cluster, rumqttd, mosquitto, nats, cabled, cabled-seen, \
-             cabled-apart or HOST:PORT"
-                .to_owned()
-        })
+        if let Some(target) = with_name.into_iter().find(|target| target.to_string() == text) {
+            return Ok(target);
+        }
+        if let Some((_, port)) = text.rsplit_once(':')
+            && port.parse::<u16>().is_ok()
+        {
+            return Ok(Self::Address(text.to_owned()));
+        }
+        let help = "the targets are native, durable, standby, cluster, rumqttd, mosquitto, nats, \
+                    cabled, cabled-seen, cabled-apart or HOST:PORT";
+        Err(help.to_owned())
     }
 }
 
@@ -353,14 +381,15 @@ fn own_program() -> Result<PathBuf, LoadError> {
 }
 
 /// How to start a cable to this address as a separate process.
-fn cable<'a>(
+fn cable_spec<'a>(
     to: SocketAddr,
     folder: &'a Path,
     options: &Options,
 ) -> Result<ProcessSpec<'a>, LoadError> {
     let program = own_program()?;
     let address = free_address()?;
-    let (port, to) = (address.port().to_string(), to.to_string());
+    let port = address.port().to_string();
+    let to = to.to_string();
     let arguments = ["cable", "--port", &port, "--to", &to].map(str::to_owned).into();
     let protocol = options.protocol;
     Ok(ProcessSpec { program, arguments, address, folder, name: "cable", protocol })
@@ -382,8 +411,8 @@ const NATS: &str = "nats-server";
 
 /// Debian installs mosquitto in /usr/sbin, which is not in a user's PATH.
 fn mosquitto() -> PathBuf {
-    let known = Path::new("/usr/sbin/mosquitto");
-    if known.exists() { known.to_owned() } else { "mosquitto".into() }
+    let debian_path = Path::new("/usr/sbin/mosquitto");
+    if debian_path.exists() { debian_path.to_owned() } else { "mosquitto".into() }
 }
 
 fn resolve(address: &str) -> Result<SocketAddr, LoadError> {

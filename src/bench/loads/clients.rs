@@ -1,5 +1,9 @@
-//! A publisher that sends as fast as window and lag allow, and a subscriber that acknowledges. No
-//! I/O: packets in, bytes out.
+//! The MQTT logic of the publishers and subscribers of `twinboard bench`. It does no I/O: it takes
+//! packets, and writes bytes into a buffer.
+//!
+//! A subscriber only acknowledges. A publisher sends as fast as two limits allow: the *window* is
+//! how many of its messages may be unacknowledged, and the *lag* is how many messages it may be
+//! ahead of the slowest subscriber.
 
 use crate::bench::error::LoadError;
 use crate::bench::frame::{Frame, PacketKind, ReceivedPublish};
@@ -21,8 +25,8 @@ pub(crate) struct Publisher {
     pub sent: u64,
     /// Up to this number, lost messages are not waited for.
     skipped: u64,
-    /// How many numbered topics are used in turn, not in ascending order. `None`: each message has its own
-    /// topic.
+    /// How many numbered topics are used in turn, not in ascending order. `None`: each message has
+    /// its own topic.
     pub topic_count: Option<u64>,
 }
 

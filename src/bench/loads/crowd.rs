@@ -1,5 +1,8 @@
-//! Thousands of clients. The publishers take turns, with one message each: at a fixed rate, or as
-//! fast as the subscribers receive. With a single publisher and subscriber, one message at a time.
+//! The loads of `twinboard bench` in which publishers take turns, with one message each.
+//!
+//! [`run`] has thousands of clients. It measures the latency at a fixed rate, or the throughput
+//! when messages are sent as fast as the subscribers receive. [`one_at_a_time`] measures the
+//! latency between one publisher and one subscriber. Both use the clients of `stream`.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +13,7 @@ use crate::bench::frame::ReceivedPublish;
 use crate::bench::results::{Latency, LoadResult, Measurement, nanoseconds};
 
 /// Without a rate, so many messages may be on their way to all subscribers together. With 100
-/// subscribers that are 500 for each. By default, brokers keep 1,000 for each, and drop the rest.
+/// subscribers that is 500 for each. By default, brokers keep 1,000 for each, and drop the rest.
 const MAX_ON_THE_WAY: u64 = 50_000;
 /// How many messages are sent one at a time before the measurement.
 const WARM_UP: u64 = 100;
@@ -47,7 +50,9 @@ pub(crate) fn run(
     crowd.started = Instant::now();
     crowd.publish(context.options.warm_up())?;
     let received_before = crowd.load.clients.ledger.received;
-    crowd.load.clients.timing = rate.map(|_| Timing::new(shape.publishers, crowd.sent));
+    if rate.is_some() {
+        crowd.load.clients.timing = Some(Timing::new(shape.publishers, crowd.sent));
+    }
     let measurement = Measurement::begin(context);
     crowd.publish(context.options.duration())?;
     let (elapsed, cpu) = measurement.end(context);
@@ -56,8 +61,8 @@ pub(crate) fn run(
     Ok(crowd.result(delivered, elapsed, cpu))
 }
 
-/// Runs this load with one publisher and one subscriber. The next message starts when both handshakes of
-/// the last one are complete. The value is the median latency.
+/// Runs this load with one publisher and one subscriber. The next message starts when both
+/// handshakes of the last one are complete. The value is the median latency.
 pub(crate) fn one_at_a_time(context: &LoadContext<'_>, qos: u8) -> Result<LoadResult, LoadError> {
     let mut crowd = Crowd::connect(context, Shape { publishers: 1, subscribers: 1, qos }, None)?;
     while crowd.sent < WARM_UP {
@@ -154,12 +159,13 @@ pub(crate) struct Timing {
 
 impl Timing {
     fn new(publishers: u16, first: u64) -> Self {
-        let (sent_at, latencies_ns) =
-            (Vec::with_capacity(MAX_SAMPLES), Vec::with_capacity(MAX_SAMPLES));
+        let sent_at = Vec::with_capacity(MAX_SAMPLES);
+        let latencies_ns = Vec::with_capacity(MAX_SAMPLES);
         Self { publishers: publishers.into(), first, sent_at, latencies_ns }
     }
 
-    /// A message has arrived.
+    /// Records the latency of a message that has arrived. Because publishers take turns, its place
+    /// among all messages follows from its own number and that of its publisher.
     pub(crate) fn record(&mut self, message: &ReceivedPublish) {
         let number = message.number * self.publishers + u64::from(message.publisher);
         let index = number.checked_sub(self.first).and_then(|index| usize::try_from(index).ok());

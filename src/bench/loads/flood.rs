@@ -1,4 +1,5 @@
-//! Retained messages, each with its own topic: all are published, then one subscriber gets them.
+//! The load `retained-flood` of `twinboard bench`: publishes many retained messages, each on its
+//! own topic, and then measures how fast one new subscriber receives them all.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +11,7 @@ use crate::bench::net::{ConnectionId, Net, Received};
 use crate::bench::packet::{PublishOptions, subscribe};
 use crate::bench::results::{LoadResult, Measurement, to_f64};
 
-/// Of the messages and of the subscription.
+/// The QoS of the messages and of the subscription.
 const QOS: u8 = 1;
 const TOPIC: &str = "load/retained/";
 
@@ -60,6 +61,7 @@ pub(crate) fn publish_retained(
     Ok(elapsed)
 }
 
+/// Subscribes, and receives until `count` different messages have arrived or the broker is silent.
 fn receive_retained(
     context: &LoadContext<'_>,
     net: &mut Net,

@@ -1,4 +1,5 @@
-//! Idle connections: the memory that each one takes at the broker, and the processor time of all.
+//! The load `idle` of `twinboard bench`: connects thousands of clients that then send nothing.
+//! Its value is the broker's memory per connection. It also reports the broker's processor use.
 
 use std::time::Instant;
 
@@ -12,7 +13,7 @@ use crate::bench::results::{LoadResult, Measurement, to_f64};
 
 /// Connection attempts at a time. A listener's backlog is limited.
 const MAX_CONNECTING: u64 = 64;
-/// Connected before memory is measured, because the first connections cost more.
+/// Clients that connect before memory is measured, because the first connections cost more.
 const WARM_UP_CONNECTIONS: u64 = 10;
 
 pub(crate) fn run(context: &LoadContext<'_>) -> Result<LoadResult, LoadError> {
@@ -43,7 +44,8 @@ pub(crate) fn connect(
     net: &mut Net,
     numbers: std::ops::Range<u64>,
 ) -> Result<(), LoadError> {
-    let (mut started, mut connected) = (numbers.start, numbers.start);
+    let mut started = numbers.start;
+    let mut connected = numbers.start;
     let mut last_packet_at = Instant::now();
     while connected < numbers.end {
         context.check_stop()?;

@@ -1,4 +1,5 @@
-//! The clients of each kind of load. They own their sockets, and start no broker.
+//! Makes the traffic of `twinboard bench`, with a file for each kind; `clients` has what they
+//! share. Each load opens its own sockets to brokers that are already running.
 
 pub(super) mod clients;
 pub(super) mod crowd;

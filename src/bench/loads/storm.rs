@@ -1,5 +1,6 @@
-//! Clients that connect and leave: each one receives CONNACK, sends DISCONNECT and waits until the
-//! broker closes the connection. A limited number is active at a time.
+//! The load `connect-storm` of `twinboard bench`: measures how many connections a broker accepts
+//! per second. Each client receives CONNACK, sends DISCONNECT, and waits until the broker closes
+//! the connection. [`MAX_CONNECTING`] clients are active at a time.
 
 use std::time::Instant;
 
@@ -19,14 +20,17 @@ const MAX_CLIENTS: u64 = 20_000;
 struct StormClients {
     /// When each client started to connect, by connection. `None` after its CONNACK.
     connect_started: Vec<Option<Instant>>,
+    /// How long each client has waited for its CONNACK.
     samples_ns: Vec<u64>,
     finished: u64,
     started: u64,
 }
 
 pub(crate) fn run(context: &LoadContext<'_>) -> Result<LoadResult, LoadError> {
-    let (mut net, mut clients) = (Net::new()?, StormClients::default());
-    let (measurement, mut last_finished) = (Measurement::begin(context), (Instant::now(), 0));
+    let mut net = Net::new()?;
+    let mut clients = StormClients::default();
+    let measurement = Measurement::begin(context);
+    let mut last_finished_at = Instant::now();
     // A short round on a slow machine lasts until it has a result.
     while clients.finished == 0
         || measurement.elapsed() < context.options.duration() && clients.finished < MAX_CLIENTS
@@ -35,13 +39,14 @@ pub(crate) fn run(context: &LoadContext<'_>) -> Result<LoadResult, LoadError> {
         while clients.started - clients.finished < MAX_CONNECTING as u64 {
             clients.dial(context, &mut net)?;
         }
+        let finished_before = clients.finished;
         net.poll_packets(POLL_INTERVAL, |connection, received, out| {
             clients.handle_packet(connection, &received, out)
         })?;
-        if clients.finished != last_finished.1 {
-            last_finished = (Instant::now(), clients.finished);
+        if clients.finished != finished_before {
+            last_finished_at = Instant::now();
         }
-        check_timeout(last_finished.0, "clients connected and disconnected")?;
+        check_timeout(last_finished_at, "clients connected and disconnected")?;
     }
     let (elapsed, cpu) = measurement.end(context);
     let mut result = LoadResult::of(clients.finished, elapsed, Counts::default(), cpu);

@@ -1,4 +1,8 @@
-//! Publishers and subscribers that send as fast as the broker allows. All losses are counted.
+//! The throughput loads of `twinboard bench`: publishers send numbered messages as fast as the
+//! broker allows, and every subscriber should receive all of them.
+//!
+//! [`run`] sends for a fixed time, and waits for slow subscribers. [`burst`] sends a fixed number
+//! of messages, and does not. The [`Ledger`] counts what is lost, duplicated or out of order.
 
 use std::time::{Duration, Instant};
 
@@ -30,8 +34,8 @@ pub struct Shape {
 pub(crate) fn run(context: &LoadContext<'_>, shape: Shape) -> Result<LoadResult, LoadError> {
     let mut load = StreamLoad::connect(context, shape)?;
     load.publish(context.options.warm_up())?;
-    let (received_before, measurement) =
-        (load.clients.ledger.received, Measurement::begin(context));
+    let received_before = load.clients.ledger.received;
+    let measurement = Measurement::begin(context);
     load.publish(context.options.duration())?;
     let (elapsed, cpu) = measurement.end(context);
     let delivered = load.clients.ledger.received - received_before;
@@ -39,7 +43,7 @@ pub(crate) fn run(context: &LoadContext<'_>, shape: Shape) -> Result<LoadResult,
     Ok(LoadResult::of(delivered, elapsed, load.counts(), cpu))
 }
 
-/// The same without a limit for slow subscribers. Each publisher sends `each` messages.
+/// Lets every publisher send `each` messages without waiting for slow subscribers.
 pub(crate) fn burst(
     context: &LoadContext<'_>,
     shape: Shape,
@@ -56,24 +60,27 @@ pub(crate) fn burst(
     let counts = load.counts();
     Ok(LoadResult::of(
         load.clients.ledger.received,
-        load.last_received.0 - measurement.begun,
+        load.last_received_at - measurement.begun,
         counts,
         cpu,
     ))
 }
 
+/// Connected publishers and subscribers, with their sockets.
 pub(super) struct StreamLoad<'a> {
     context: &'a LoadContext<'a>,
     net: Net,
     pub clients: StreamClients,
     /// In the order of `clients.publishers`.
     publisher_connections: Vec<ConnectionId>,
-    /// When the last message arrived, and how many had arrived then.
-    last_received: (Instant, u64),
+    last_received_at: Instant,
+    /// How many messages had arrived at `last_received_at`.
+    last_received_count: u64,
 }
 
+/// The state of the clients, which is separate so that it can change while [`Net`] is borrowed.
 pub(super) struct StreamClients {
-    /// By connection.
+    /// Which client each connection belongs to, indexed by [`ConnectionId`].
     roles: Vec<Role>,
     pub publishers: Vec<Publisher>,
     pub ledger: Ledger,
@@ -98,7 +105,8 @@ impl<'a> StreamLoad<'a> {
             context.subscribe(&mut net, &format!("sub{number}"), FILTER, shape.qos)?;
             roles.push(Role::Subscriber(number.into()));
         }
-        let (mut publishers, mut publisher_connections) = (Vec::new(), Vec::new());
+        let mut publishers = Vec::new();
+        let mut publisher_connections = Vec::new();
         for number in 0..shape.publishers {
             let (connection, window) = context.publisher(&mut net, &format!("pub{number}"))?;
             publisher_connections.push(connection);
@@ -116,18 +124,21 @@ impl<'a> StreamLoad<'a> {
             net,
             clients,
             publisher_connections,
-            last_received: (Instant::now(), 0),
+            last_received_at: Instant::now(),
+            last_received_count: 0,
         };
         load.wait_until_open()?;
-        load.last_received = (Instant::now(), 0);
+        load.last_received_at = Instant::now();
         Ok(load)
     }
 
     /// Sends probes until one arrives, because a bridge may still be connecting.
     fn wait_until_open(&mut self) -> Result<(), LoadError> {
         let probe = self.context.publish_options("load/probe", 0, PROBE_PUBLISHER);
-        let (probe, started) = (Template::new(&probe), Instant::now());
-        let (connection, mut open) = (self.publisher_connections[0], false);
+        let probe = Template::new(&probe);
+        let started = Instant::now();
+        let connection = self.publisher_connections[0];
+        let mut open = false;
         while !open {
             self.context.check_stop()?;
             check_timeout(started, "waiting for the first message to arrive")?;
@@ -154,11 +165,12 @@ impl<'a> StreamLoad<'a> {
         Ok(())
     }
 
+    /// Waits until the messages that were sent have arrived, or count as lost.
     pub(crate) fn drain(&mut self) -> Result<(), LoadError> {
         while !self.is_complete() {
             self.poll(POLL_INTERVAL)?;
             let all_acknowledged = self.clients.publishers.iter().all(Publisher::all_acknowledged);
-            if all_acknowledged && self.last_received.0.elapsed() > LOST_AFTER {
+            if all_acknowledged && self.last_received_at.elapsed() > LOST_AFTER {
                 break;
             }
         }
@@ -193,6 +205,8 @@ impl<'a> StreamLoad<'a> {
         Ok(more)
     }
 
+    /// Handles incoming packets. After [`LOST_AFTER`] without a message, the missing ones no longer
+    /// hold the publishers back.
     pub(crate) fn poll(&mut self, wait: Duration) -> Result<(), LoadError> {
         self.context.check_stop()?;
         let clients = &mut self.clients;
@@ -200,17 +214,18 @@ impl<'a> StreamLoad<'a> {
             clients.handle_packet(connection, &received, out).map(|_| ())
         })?;
         let received = self.clients.ledger.received;
-        if received != self.last_received.1 {
-            self.last_received = (Instant::now(), received);
+        if received != self.last_received_count {
+            self.last_received_at = Instant::now();
+            self.last_received_count = received;
             return Ok(());
         }
-        if self.last_received.0.elapsed() > LOST_AFTER {
+        if self.last_received_at.elapsed() > LOST_AFTER {
             self.clients.publishers.iter_mut().for_each(Publisher::skip_lost);
             self.clients
                 .ledger
                 .skip_lost(self.clients.publishers.iter().map(|publisher| publisher.sent).sum());
         }
-        check_timeout(self.last_received.0, "messages were in flight")
+        check_timeout(self.last_received_at, "messages were in flight")
     }
 
     pub(crate) fn counts(&self) -> Counts {
@@ -218,6 +233,7 @@ impl<'a> StreamLoad<'a> {
         self.clients.ledger.counts(&sent)
     }
 
+    /// Whether all messages are acknowledged, and each subscriber has each publisher's last one.
     pub(crate) fn is_complete(&self) -> bool {
         let all_acknowledged = self.clients.publishers.iter().all(Publisher::all_acknowledged);
         let mut publishers = self.clients.publishers.iter().enumerate();

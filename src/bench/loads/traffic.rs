@@ -1,4 +1,6 @@
-//! One publisher that uses many topics in turn, with one subscriber or none.
+//! Makes the traffic for `twinboard bench growth`: one publisher sends to many numbered topics in
+//! turn. That shows what a message costs when the broker has a retained message or a subscription
+//! for each of them. The subscriptions belong to one subscriber; retained messages need none.
 
 use std::time::Instant;
 
@@ -45,7 +47,8 @@ pub(crate) fn run(
     while started.elapsed() < context.options.warm_up() {
         traffic.publish(context, net)?;
     }
-    let (delivered_before, measurement) = (traffic.delivered_count(), Measurement::begin(context));
+    let delivered_before = traffic.delivered_count();
+    let measurement = Measurement::begin(context);
     while measurement.elapsed() < context.options.duration() {
         traffic.publish(context, net)?;
     }
