@@ -1,4 +1,7 @@
-//! `twinboard balancer`: runs one balancer in front of brokers that run already.
+//! `twinboard balancer`: runs a load balancer in front of brokers that are already running.
+//!
+//! The balancer, which is in `net`, checks the brokers' health and routes each client to a healthy
+//! broker. This file reads its TOML file (see [`EXAMPLE`]), starts it, and waits for a signal.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -53,7 +56,9 @@ Example of a FILE:
 /// The default of `check_every`, in seconds.
 const CHECK_EVERY_S: f64 = 10.0;
 
-fn own_address<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<SocketAddr>, D::Error> {
+fn listen_address<'de, D: serde::Deserializer<'de>>(
+    from: D,
+) -> Result<Option<SocketAddr>, D::Error> {
     super::open::socket_address(&String::deserialize(from)?)
         .map(Some)
         .map_err(serde::de::Error::custom)
@@ -62,9 +67,9 @@ fn own_address<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<Socke
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Config {
-    #[serde(default, deserialize_with = "own_address")]
+    #[serde(default, deserialize_with = "listen_address")]
     listen: Option<SocketAddr>,
-    #[serde(default, deserialize_with = "own_address")]
+    #[serde(default, deserialize_with = "listen_address")]
     http: Option<SocketAddr>,
     #[serde(default)]
     round_robin: bool,
@@ -118,24 +123,28 @@ fn read(path: &Path) -> anyhow::Result<Config> {
     Ok(config)
 }
 
+/// How the balancer reaches a broker. It always connects through a cable, the lab's proxy, which
+/// here has no faults and no observer.
+fn balanced_broker(broker: Broker) -> anyhow::Result<BalancedBroker> {
+    let name = broker.name;
+    let address = address(&broker.address).map_err(|why| anyhow!("broker {name}: {why}"))?;
+    let target = watch::Sender::new(Target::Host(address)).subscribe();
+    let connector =
+        CableConnector { cable: SharedCable::default(), target, observer: Observer::disabled() };
+    let tls = broker.cafile.map(|file| {
+        let authorities = Authorities { file: Some(file), folder: None, system: false };
+        Arc::new(BridgeTls::new(authorities))
+    });
+    Ok(BalancedBroker { name, connector, tls })
+}
+
 /// The time between two checks whether the tasks of the balancer still run.
 const CHECK_END_EVERY: Duration = Duration::from_secs(1);
 
 async fn serve(config: Config) -> anyhow::Result<()> {
     // Before it listens: a process that sees the open port may send a signal at once.
-    let mut signals = Requests::take()?;
-    let mut brokers = Vec::new();
-    for Broker { name, address: text, cafile } in config.broker {
-        let address = address(&text).map_err(|why| anyhow::anyhow!("broker {name}: {why}"))?;
-        let target = watch::Sender::new(Target::Host(address)).subscribe();
-        let (cable, observer) = (SharedCable::default(), Observer::disabled());
-        let connector = CableConnector { cable, target, observer };
-        let tls = cafile.map(|file| {
-            let authorities = Authorities { file: Some(file), folder: None, system: false };
-            Arc::new(BridgeTls::new(authorities))
-        });
-        brokers.push(BalancedBroker { name, connector, tls });
-    }
+    let mut signals = Requests::install()?;
+    let brokers = config.broker.into_iter().map(balanced_broker).collect::<anyhow::Result<_>>()?;
     let transport = match (config.certfile, config.keyfile) {
         (Some(chain), Some(key)) => {
             Transport { tls: Some(ListenerTls::new(chain, key)), ..Transport::default() }
@@ -148,7 +157,8 @@ async fn serve(config: Config) -> anyhow::Result<()> {
     let translators =
         Translator::for_listeners(&[(listen.port(), &transport)], &Settings::default());
     let translator = translators.map_err(|error| anyhow!(error))?.pop().flatten();
-    let (listener, http) = (net::bind(listen)?, net::bind(http)?);
+    let listener = net::bind(listen)?;
+    let http = net::bind(http)?;
     outln!("listening on {}, HTTP on {}", listener.local_addr()?, http.local_addr()?);
     let options = BalancerOptions {
         brokers,

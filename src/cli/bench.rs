@@ -1,4 +1,7 @@
 //! `twinboard bench`: measures brokers under load, side by side.
+//!
+//! The measuring is done in `crate::bench`, where a *target* is a broker, and a *load* is one kind
+//! of traffic. This file reads the options, shows the progress, and writes the results.
 
 mod growth;
 mod sim;
@@ -25,7 +28,7 @@ use crate::text::visible;
 use crate::{IS_OPTIMIZED, report};
 
 /// The targets without `--engine`.
-const TARGETS: [Target; 6] = [
+const DEFAULT_TARGETS: [Target; 6] = [
     Target::Native,
     Target::Durable,
     Target::Standby,
@@ -41,7 +44,7 @@ pub(crate) struct BenchArgs {
     #[command(subcommand)]
     command: Option<BenchCommand>,
     /// The loads to run (default: all)
-    #[arg(long, value_name = "NAME", num_args = 1.., value_parser = load)]
+    #[arg(long, value_name = "NAME", num_args = 1.., value_parser = parse_load)]
     load: Vec<Load>,
     /// List the loads
     #[arg(long)]
@@ -103,7 +106,8 @@ pub(crate) fn run(args: &BenchArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     let loads = if args.load.is_empty() { LOADS.to_vec() } else { args.load.clone() };
-    let targets = if args.target.is_empty() { TARGETS.to_vec() } else { args.target.clone() };
+    let targets =
+        if args.target.is_empty() { DEFAULT_TARGETS.to_vec() } else { args.target.clone() };
     check_build(&targets)?;
     let bench = Bench { options: checked_options(&args.options)?, loads, targets };
     for target in &bench.targets {
@@ -135,7 +139,9 @@ fn check_build(targets: &[Target]) -> anyhow::Result<()> {
 /// Checks the folder, and lowers the number of connections if the system does not allow so many.
 fn checked_options(options: &Options) -> anyhow::Result<Options> {
     let mut options = options.clone();
-    if let Some(folder) = options.folder.as_ref().filter(|folder| !folder.is_dir()) {
+    if let Some(folder) = &options.folder
+        && !folder.is_dir()
+    {
         bail!("{} is not a folder; create it first", visible(folder.display()));
     }
     if let Some(note) = options.limit_connections() {
@@ -187,7 +193,7 @@ fn measure(bench: &Bench, stop: &AtomicBool) -> Report {
     report
 }
 
-fn load(name: &str) -> Result<Load, String> {
+fn parse_load(name: &str) -> Result<Load, String> {
     Load::named(name).ok_or_else(|| {
         let names: Vec<_> = LOADS.iter().map(|load| load.name).collect();
         format!("the loads are {}", names.join(", "))

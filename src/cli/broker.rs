@@ -1,4 +1,11 @@
 //! `twinboard broker`: runs one broker as a daemon, with mosquitto's options and signals.
+//!
+//! This file reads the configuration, opens the ports and the store, and starts the broker of
+//! `net`. Then it only handles signals, of which SIGHUP reloads the configuration.
+//!
+//! A *translator* is what a listener needs for TLS, WebSocket, HTTP or lines of text. A *standby*
+//! is a second broker that takes over from its primary; until then, a [`TextHold`] can keep its
+//! text clients waiting.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::path::PathBuf;
@@ -20,8 +27,8 @@ use crate::broker::{Access, StoredState};
 use crate::conf::environment;
 use crate::conf::mosquitto::log::LogType;
 use crate::conf::mosquitto::{Config, Listener};
-use crate::net::TextHold;
 use crate::net::{self, BrokerHandle, Clock, KnownNodes, Membership, StartOptions, Translator};
+use crate::net::{OpenStore, TextHold};
 use crate::store::{NewestTime, Store};
 use crate::system::{all_listen_addresses, listen_address};
 use crate::world::live::seed;
@@ -49,19 +56,9 @@ pub(crate) struct Broker {
 /// Runs the broker. SIGINT and SIGTERM stop it cleanly; SIGHUP makes it read FILE again and reopen
 /// its log.
 pub(crate) fn broker(args: &Broker, offset: UtcOffset) -> anyhow::Result<ExitCode> {
-    let mut conf = if let Some(file) = &args.config_file {
-        Config::load(file, &open::host_name())?
-    } else {
-        // A variable that is not valid UTF-8 must not count as missing.
-        let variables = std::env::vars_os().map(|(name, value)| {
-            (name.to_string_lossy().into_owned(), value.to_string_lossy().into_owned())
-        });
-        let found = environment::read(&variables.collect(), &open::host_name());
-        let (conf, notes) = found.transpose()?.unwrap_or_default();
-        for note in notes {
-            errln!("warning: {note}");
-        }
-        conf
+    let mut conf = match &args.config_file {
+        Some(file) => Config::load(file, &open::host_name())?,
+        None => conf_from_environment()?,
     };
     conf.notes.iter().for_each(output::mistake);
     // On standard error, because the log may go to a file or nowhere.
@@ -77,35 +74,60 @@ pub(crate) fn broker(args: &Broker, offset: UtcOffset) -> anyhow::Result<ExitCod
     Ok(ExitCode::SUCCESS)
 }
 
+/// The configuration that environment variables describe, or else the default one.
+fn conf_from_environment() -> anyhow::Result<Config> {
+    // A variable that is not valid UTF-8 must not count as missing.
+    let variables = std::env::vars_os().map(|(name, value)| {
+        (name.to_string_lossy().into_owned(), value.to_string_lossy().into_owned())
+    });
+    let found = environment::read(&variables.collect(), &open::host_name());
+    let (conf, notes) = found.transpose()?.unwrap_or_default();
+    for note in notes {
+        errln!("warning: {note}");
+    }
+    Ok(conf)
+}
+
+/// What the broker has on the disk. The default stands for a broker without persistence.
+#[derive(Default)]
+struct Persistence {
+    stored_state: StoredState,
+    store: Option<OpenStore>,
+    /// The latest time that the broker has seen, in case the system's clock is set back.
+    newest_time: Option<NewestTime>,
+}
+
+fn open_store(conf: &Config, log: &mut Log) -> anyhow::Result<Persistence> {
+    if !conf.settings.persistence {
+        log.line(LogType::Notice, "persistence is false: the state is lost when this process ends");
+        return Ok(Persistence::default());
+    }
+    let path = store_path(conf);
+    let (mut store, mut stored_state) = Store::open_with_reserve(&path)?;
+    net::adopt_copy(&conf.settings, &mut store, &mut stored_state)
+        .with_context(|| path.display().to_string())?;
+    log.line(LogType::Notice, &format!("the state is kept in {}", path.display()));
+    let newest_time = Some(store.newest_time()?);
+    Ok(Persistence { stored_state, store: Some(net::sqlite_store(store, "broker")), newest_time })
+}
+
 async fn serve(args: &Broker, conf: Config, mut log: Log) -> anyhow::Result<()> {
     // Before it listens: a process that sees the open port may send a signal at once.
-    let signals = Requests::take()?;
-    let text_hold = TextHold::new(&conf.settings).filter(|_| conf.origins.holds_text_clients);
+    let signals = Requests::install()?;
+    let text_hold =
+        if conf.origins.holds_text_clients { TextHold::new(&conf.settings) } else { None };
     let (listeners, translators): (Vec<_>, Vec<_>) =
-        listeners(args, &conf, text_hold.as_ref())?.into_iter().unzip();
-    let mut note = |text: &str| log.line(LogType::Notice, text);
+        open_listeners(args, &conf, text_hold.as_ref())?.into_iter().unzip();
     if args.port.is_some() && !conf.listeners.is_empty() {
-        note("-p is not used, because the file has a listener");
+        log.line(LogType::Notice, "-p is not used, because the file has a listener");
     }
-    let (mut stored_state, mut store_handle, mut newest_time) =
-        (StoredState::default(), None, None);
-    if conf.settings.persistence {
-        let path = store_path(&conf);
-        let (mut store, mut found_state) = Store::open_with_reserve(&path)?;
-        net::adopt_copy(&conf.settings, &mut store, &mut found_state)
-            .with_context(|| path.display().to_string())?;
-        note(&format!("the state is kept in {}", path.display()));
-        newest_time = Some(store.newest_time()?);
-        (stored_state, store_handle) = (found_state, Some(net::sqlite_store(store, "broker")));
-    } else {
-        note("persistence is false: the state is lost when this process ends");
-    }
+    let Persistence { stored_state, store, newest_time } = open_store(&conf, &mut log)?;
     let clock = Clock::start_after(newest_time.as_ref().map_or(Duration::ZERO, NewestTime::found));
     for (listener, translator) in listeners.iter().zip(&translators) {
         let is_always_open = conf.settings.standby.is_none()
-            || translator.as_ref().is_some_and(|own| own.holds_clients());
+            || translator.as_ref().is_some_and(|translator| translator.holds_clients());
         let listens = if is_always_open { "listening" } else { "as the primary it listens" };
-        note(&format!("{listens} on {}", listener.local_addr()?));
+        log.line(LogType::Notice, &format!("{listens} on {}", listener.local_addr()?));
     }
     let first_port = listeners[0].local_addr()?.port();
     log_admission(&mut log, &conf, first_port);
@@ -118,7 +140,7 @@ async fn serve(args: &Broker, conf: Config, mut log: Log) -> anyhow::Result<()> 
         name: "broker".to_owned(),
         settings: conf.settings.clone(),
         stored_state,
-        store: store_handle,
+        store,
         listeners,
         translators: translators.clone(),
         seed: seed(),
@@ -143,9 +165,12 @@ async fn serve(args: &Broker, conf: Config, mut log: Log) -> anyhow::Result<()> 
             log.line(LogType::Error, &format!("SIGHUP: the old certificate is used: {error}"));
         }
     };
-    if !handle_signals(&log, signals, reload, save_time, || handle.has_ended()).await {
+    let was_asked_to_stop =
+        handle_signals(&log, signals, reload, save_time, || handle.has_ended()).await;
+    if !was_asked_to_stop {
         log.lock().line(LogType::Error, "the broker has ended because of a bug in Twinboard");
-        // Other threads may wait for the broker, so nothing is cleaned up. The store is always complete.
+        // Other threads may wait for the broker, so nothing is cleaned up. The store is always
+        // complete.
         std::process::exit(1);
     }
     let stopped = handle.stop().await;
@@ -165,21 +190,24 @@ async fn join_cluster(
     let listen = listen_address(&discovery.listener).map_err(|error| anyhow!(error))?;
     let node_log = log.clone();
     let node_log = Arc::new(move |text: &str| node_log.lock().line(LogType::Notice, text));
-    let file = conf.settings.persistence.then(|| {
+    let nodes_file = if conf.settings.persistence {
         let mut file = store_path(conf).into_os_string();
         file.push(".nodes");
-        file.into()
-    });
-    let (seeds, known) = (&discovery.seeds, KnownNodes::read(file));
-    let joined = net::join_cluster(cluster, listen, seeds, known, handle, node_log).await;
+        Some(file.into())
+    } else {
+        None
+    };
+    let known_nodes = KnownNodes::read(nodes_file);
+    let joined =
+        net::join_cluster(cluster, listen, &discovery.seeds, known_nodes, handle, node_log).await;
     let joined = joined.with_context(|| format!("cannot listen on {listen} (UDP)"))?;
     let text = format!("the node {} listens for other nodes on {listen} (UDP)", cluster.node);
     log.lock().line(LogType::Notice, &text);
     Ok(Some(joined))
 }
 
-/// Carries out the requests of signals until one asks the broker to stop. Returns false if the broker has
-/// ended by itself.
+/// Carries out the requests of signals until one asks the broker to stop. Returns false if the
+/// broker has ended by itself.
 async fn handle_signals(
     log: &SharedLog,
     mut signals: Requests,
@@ -231,86 +259,107 @@ fn reload(args: &Broker, started: &Config, first_port: u16, handle: &BrokerHandl
         Some(Err(error)) => {
             log.line(LogType::Error, &format!("SIGHUP: the settings stay as they are\n{error}"));
         }
-        Some(Ok(mut conf)) => {
-            let is_on_network = started.reach().iter().any(|port| port.from_network);
-            if let Some(why) = conf.unenforced_security().filter(|_| is_on_network) {
-                let text = format!(
-                    "SIGHUP: the settings stay as they are, because a port is open to the network\n{why}"
-                );
-                return log.line(LogType::Error, &text);
-            }
-            conf.fail_closed();
-            for option in needs_restart(started, &conf) {
-                let text = format!("SIGHUP: the change of `{option}` needs a restart");
-                log.line(LogType::Warning, &text);
-            }
-            conf.settings.trace = log.is_enabled(LogType::Debug);
-            keep_listeners(started, &mut conf);
-            log_admission(log, &conf, first_port);
-            handle.reload(conf.settings);
-            log.line(LogType::Notice, "SIGHUP: the configuration was read again");
-        }
+        Some(Ok(conf)) => apply_conf(started, conf, first_port, handle, log),
     }
 }
 
-/// Puts the listeners of the start into a new configuration, because they stay open until a restart. A port for which the
-/// new file has no rules refuses every client: the rules of another listener could open it.
-fn keep_listeners(started: &Config, now: &mut Config) {
-    let has_common_rules = !now.listeners.is_empty() && now.settings.access.by_port.is_empty();
-    let rules = Arc::make_mut(&mut now.settings.access);
-    for listener in started.listeners.iter().filter(|_| !has_common_rules) {
-        let closed = Access { allow_anonymous: false, ..Access::default() };
-        rules.by_port.entry(listener.port).or_insert(closed);
+/// Gives the running broker a reloaded configuration, unless it has security options that this
+/// broker cannot enforce while a port is open to the network.
+fn apply_conf(
+    started: &Config,
+    mut conf: Config,
+    first_port: u16,
+    handle: &BrokerHandle,
+    log: &mut Log,
+) {
+    let is_on_network = started.reach().iter().any(|port| port.from_network);
+    if let Some(why) = conf.unenforced_security()
+        && is_on_network
+    {
+        let text = format!(
+            "SIGHUP: the settings stay as they are, because a port is open to the network\n{why}"
+        );
+        return log.line(LogType::Error, &text);
     }
-    now.listeners.clone_from(&started.listeners);
-    now.origins.text_listeners.clone_from(&started.origins.text_listeners);
+    conf.fail_closed();
+    for option in needs_restart(started, &conf) {
+        let text = format!("SIGHUP: the change of `{option}` needs a restart");
+        log.line(LogType::Warning, &text);
+    }
+    conf.settings.trace = log.is_enabled(LogType::Debug);
+    keep_listeners(started, &mut conf);
+    log_admission(log, &conf, first_port);
+    handle.reload(conf.settings);
+    log.line(LogType::Notice, "SIGHUP: the configuration was read again");
+}
+
+/// Puts the listeners of the start into a new configuration, because they stay open until a
+/// restart. A port for which the new file has no rules refuses every client: the rules of another
+/// listener could open it.
+fn keep_listeners(started: &Config, reloaded: &mut Config) {
+    let has_common_rules =
+        !reloaded.listeners.is_empty() && reloaded.settings.access.by_port.is_empty();
+    let rules = Arc::make_mut(&mut reloaded.settings.access);
+    if !has_common_rules {
+        for listener in &started.listeners {
+            let closed = Access { allow_anonymous: false, ..Access::default() };
+            rules.by_port.entry(listener.port).or_insert(closed);
+        }
+    }
+    reloaded.listeners.clone_from(&started.listeners);
+    reloaded.origins.text_listeners.clone_from(&started.origins.text_listeners);
 }
 
 /// The changed options that only a restart applies.
-fn needs_restart(started: &Config, now: &Config) -> Vec<&'static str> {
+fn needs_restart(started: &Config, reloaded: &Config) -> Vec<&'static str> {
     let ports = |conf: &Config| -> Vec<_> {
         let listeners = conf.listeners.iter().cloned();
         listeners.map(|listener| Listener { line: 0, ..listener }).collect()
     };
-    let (old, new) = (&started.settings, &now.settings);
+    let old = &started.settings;
+    let new = &reloaded.settings;
     let differs = [
-        ("listener", ports(started) != ports(now)),
-        ("protocol", started.origins.text_listeners != now.origins.text_listeners),
-        ("hold_text_clients", started.origins.holds_text_clients != now.origins.holds_text_clients),
-        ("cluster", old.cluster != new.cluster || started.discovery != now.discovery),
+        ("listener", ports(started) != ports(reloaded)),
+        ("protocol", started.origins.text_listeners != reloaded.origins.text_listeners),
+        (
+            "hold_text_clients",
+            started.origins.holds_text_clients != reloaded.origins.holds_text_clients,
+        ),
+        ("cluster", old.cluster != new.cluster || started.discovery != reloaded.discovery),
         ("connection", old.bridges != new.bridges),
         ("persistence", old.persistence != new.persistence),
-        ("persistence_location", store_path(started) != store_path(now)),
+        ("persistence_location", store_path(started) != store_path(reloaded)),
         ("sys_interval", old.sys_interval != new.sys_interval),
     ];
     differs.into_iter().filter(|(_, differs)| *differs).map(|(option, _)| option).collect()
 }
 
 /// Opens the listeners, and reads the certificates of those with TLS.
-fn listeners(
+fn open_listeners(
     args: &Broker,
     conf: &Config,
     text_hold: Option<&Arc<TextHold>>,
 ) -> anyhow::Result<Vec<(TcpListener, Option<Arc<Translator>>)>> {
-    let all: Vec<_> = conf.listeners.iter().map(|own| (own.port, &own.transport)).collect();
+    let transports: Vec<_> =
+        conf.listeners.iter().map(|listener| (listener.port, &listener.transport)).collect();
     let translators = Translator::with_text_listeners(
-        &all,
+        &transports,
         (&conf.origins.text_listeners, text_hold),
         &conf.settings,
     );
     let translators = translators.map_err(|error| anyhow!("{}: {error}", conf.file))?;
     let listeners = conf.listeners.iter().zip(translators);
-    let mut all: Vec<(Vec<SocketAddr>, Option<Arc<Translator>>)> = listeners
+    let mut wanted: Vec<(Vec<SocketAddr>, Option<Arc<Translator>>)> = listeners
         .map(|(listener, translator)| Ok((all_listen_addresses(listener)?, translator)))
         .collect::<Result<_, String>>()
         .map_err(|error| anyhow!(error))?;
-    if all.is_empty() {
+    if wanted.is_empty() {
         let port = args.port.unwrap_or(DEFAULT_PORT);
         let addresses = [(Ipv4Addr::LOCALHOST, port).into(), (Ipv6Addr::LOCALHOST, port).into()];
-        all.push((addresses.to_vec(), None));
+        wanted.push((addresses.to_vec(), None));
     }
     let mut bound = Vec::new();
-    for (addresses, translator) in all {
+    for (addresses, translator) in wanted {
         for (index, address) in addresses.into_iter().enumerate() {
             match net::bind(address) {
                 Ok(listener) => bound.push((listener, translator.clone())),
@@ -329,7 +378,7 @@ fn listeners(
 fn store_path(conf: &Config) -> PathBuf {
     let folder = conf.persistence_location.clone().unwrap_or_default();
     let path = folder.join(&conf.persistence_file);
-    // A copy that was set aside: see `standby`.
+    // A store that `standby` has set aside is in Twinboard's format, so it keeps its name.
     let is_copy = path.extension().is_some_and(|end| end.to_string_lossy().starts_with("aside"));
     if is_copy { path } else { path.with_extension("sqlite3") }
 }

@@ -1,5 +1,8 @@
-//! `twinboard cable` (internal): a cable without faults, for benchmarks. It leads to a native
-//! broker in the same process, or to another process, as in a running scenario.
+//! `twinboard cable` (internal): lets `twinboard bench` measure what a cable costs.
+//!
+//! A *cable* is the proxy that the lab puts into each connection, to report packets to an observer
+//! and to cause faults. This one has no faults. It leads to Twinboard's broker in the same process,
+//! or to another process, as in a running scenario.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -48,11 +51,12 @@ pub(crate) fn run(args: &Cable) -> anyhow::Result<ExitCode> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let observer = if args.seen { draining_observer()? } else { Observer::disabled() };
     runtime.block_on(async {
-        let broker = args.config_file.as_deref().map(broker).transpose()?;
-        let target = broker.as_ref().map_or_else(
-            || args.to.map_or(Target::Nowhere, Target::Addr),
-            |broker| Target::Local(broker.local_connector()),
-        );
+        let broker = args.config_file.as_deref().map(start_broker).transpose()?;
+        let target = match (&broker, args.to) {
+            (Some(broker), _) => Target::Local(broker.local_connector()),
+            (None, Some(address)) => Target::Addr(address),
+            (None, None) => Target::Nowhere,
+        };
         let cable = CableListener::listen(listener, None, SharedCable::default(), target, observer);
         let cable = cable.context("the cable cannot listen")?;
         std::future::pending::<()>().await;
@@ -62,7 +66,7 @@ pub(crate) fn run(args: &Cable) -> anyhow::Result<ExitCode> {
     })
 }
 
-fn broker(file: &Path) -> anyhow::Result<BrokerHandle> {
+fn start_broker(file: &Path) -> anyhow::Result<BrokerHandle> {
     let conf = Config::load(file, &open::host_name())?;
     let start = StartOptions::in_memory("broker", conf.settings, Vec::new());
     BrokerHandle::start(start).context("the broker cannot be started")

@@ -1,10 +1,12 @@
-//! The lists of steps and faults in the answers to `help`. They come from the tables in which steps and faults are defined.
+//! Formats the answer to `help`, which a user can type into `twinboard watch` and
+//! `twinboard run --by-hand`. The lists come from the tables that define the steps of a script and
+//! the network faults. Each row of these tables, a *form*, is an example and its meaning.
 
 /// The width of an example. Its meaning follows after at least four blanks.
 const WIDTH: usize = 60;
 
 /// A line for each form. Its example stands between `before` and `after`.
-pub(super) fn lines(forms: &[(&str, &str)], (before, after): (&str, &str)) -> String {
+pub(super) fn lines(forms: &[(&str, &str)], before: &str, after: &str) -> String {
     let line = |(example, meaning): &(&str, &str)| {
         format!("  {:WIDTH$}    {meaning}\n", format!("{before}{example}{after}"))
     };

@@ -1,4 +1,8 @@
 //! `twinboard lesson`: opens a lesson, or checks what lessons claim.
+//!
+//! A lesson is a scenario with a `lesson.md`, whose parts ask the learner to predict what happens.
+//! `--check` is for authors: it plays a lesson and its translations, and reports each claim that
+//! does not come true.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -35,48 +39,69 @@ pub(crate) struct LessonArgs {
 }
 
 pub(crate) fn run(args: &LessonArgs, offset: UtcOffset) -> anyhow::Result<ExitCode> {
-    if !args.check {
-        let done = open::scenarios(None).lessons_done;
-        let all = builtin::LESSONS.iter().map(|(name, _)| (*name).to_owned());
-        let next = all.clone().find(|name| !done.contains(name)).or(all.into_iter().next());
-        let name = args.lessons.first().cloned().or(next).unwrap_or_default();
-        let language =
-            ["LC_ALL", "LC_MESSAGES", "LANG"].iter().find_map(|name| std::env::var(name).ok());
-        return windows::show_lesson(folder(&name)?.in_language(&language.unwrap_or_default()));
-    }
-    let builtin = builtin::LESSONS.iter().map(|(name, _)| (*name).to_owned());
-    let names = if args.lessons.is_empty() { builtin.collect() } else { args.lessons.clone() };
-    let mut is_true = true;
+    if args.check { check_lessons(args, offset) } else { open_lesson(args) }
+}
+
+fn builtin_names() -> impl Iterator<Item = &'static str> {
+    builtin::LESSONS.iter().map(|(name, _)| *name)
+}
+
+/// Opens the named lesson, or else the first that the user has not finished, or else the first.
+fn open_lesson(args: &LessonArgs) -> anyhow::Result<ExitCode> {
+    let finished = open::scenarios(None).lessons_done;
+    let next = builtin_names().find(|name| !finished.iter().any(|done| done == name));
+    let named = args.lessons.first().map(String::as_str);
+    let name = named.or(next).or(builtin_names().next()).unwrap_or_default();
+    let language =
+        ["LC_ALL", "LC_MESSAGES", "LANG"].iter().find_map(|name| std::env::var(name).ok());
+    windows::show_lesson(folder(name)?.in_language(&language.unwrap_or_default()))
+}
+
+fn check_lessons(args: &LessonArgs, offset: UtcOffset) -> anyhow::Result<ExitCode> {
+    let names = if args.lessons.is_empty() {
+        builtin_names().map(str::to_owned).collect()
+    } else {
+        args.lessons.clone()
+    };
+    let mut are_all_true = true;
     for name in names {
         let folder = folder(&name)?;
         let original = folder.clone().in_language("");
         let mut mistakes = check(&original, offset)?;
-        let parts = |folder: &Folder| lesson::read(folder).map(|lesson| lesson.parts.len());
         for language in folder.languages() {
             let translation = folder.clone().in_language(&language);
-            mistakes.extend(check(&translation, offset)?);
-            if parts(&translation) != parts(&original) {
-                let file = translation.shown_name(LESSON_FILE);
-                let what = format!(
-                    "this translation does not have the same number of parts as {LESSON_FILE}"
-                );
-                mistakes.push(Mistake { file, ..Mistake::new(what) });
-            }
+            mistakes.extend(check_translation(&translation, &original, offset)?);
         }
         outln!("{name}: {}", if mistakes.is_empty() { "true" } else { "NOT TRUE" });
         for mistake in &mistakes {
             output::out_lines(format_args!("{mistake}\n"));
         }
         if mistakes.is_empty() && !args.lessons.is_empty() {
-            print_possibilities(&original).map_err(|why| anyhow!(why))?;
+            print_what_ifs(&original).map_err(|why| anyhow!(why))?;
         }
-        is_true &= mistakes.is_empty();
+        are_all_true &= mistakes.is_empty();
     }
-    Ok(if is_true { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if are_all_true { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Tells the author how each other possibility ends.
-fn print_possibilities(folder: &Folder) -> Result<(), String> {
+fn check_translation(
+    translation: &Folder,
+    original: &Folder,
+    offset: UtcOffset,
+) -> anyhow::Result<Vec<Mistake>> {
+    let mut mistakes = check(translation, offset)?;
+    let parts = |folder: &Folder| lesson::read(folder).map(|lesson| lesson.parts.len());
+    if parts(translation) != parts(original) {
+        let file = translation.shown_name(LESSON_FILE);
+        let what =
+            format!("this translation does not have the same number of parts as {LESSON_FILE}");
+        mistakes.push(Mistake { file, ..Mistake::new(what) });
+    }
+    Ok(mistakes)
+}
+
+/// Tells the author the result of each "What if…?" variant (`otherwise`) in the lesson.
+fn print_what_ifs(folder: &Folder) -> Result<(), String> {
     let course = lesson::course(folder)?;
     for (part, extras) in course.extras.iter().enumerate() {
         let Some(otherwise) = &extras.otherwise else { continue };
@@ -88,12 +113,12 @@ fn print_possibilities(folder: &Folder) -> Result<(), String> {
 /// A built-in lesson by its name, or a folder by its path.
 fn folder(name: &str) -> anyhow::Result<Folder> {
     let path = Path::new(name);
-    let path = path.parent().filter(|_| path.ends_with(LESSON_FILE)).unwrap_or(path);
+    let path = if path.ends_with(LESSON_FILE) { path.parent().unwrap_or(path) } else { path };
     // The parent of `lesson.md` alone has no name.
     let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
     match Folder::builtin_lesson(name) {
         Some(folder) => {
-            open::say_which("lesson", name);
+            open::note_hidden_folder("lesson", name);
             Ok(folder)
         }
         None if path.is_dir() => {
@@ -101,21 +126,22 @@ fn folder(name: &str) -> anyhow::Result<Folder> {
             Ok(Folder::read(path)?)
         }
         None => {
-            let known: Vec<_> = builtin::LESSONS.iter().map(|(name, _)| *name).collect();
+            let names: Vec<_> = builtin_names().collect();
             bail!(
                 "`{}` is neither a built-in lesson nor a folder; {}",
                 visible(name),
-                suggestion(name, &known)
+                suggestion(name, &names)
             )
         }
     }
 }
 
-/// What is not true in a lesson, in simulated time and with the engines that it speaks of.
+/// Finds the untrue claims of a lesson: in simulated time, and then in real time with each real
+/// broker (engine) that the lesson makes claims about.
 fn check(folder: &Folder, offset: UtcOffset) -> anyhow::Result<Vec<Mistake>> {
     let mut mistakes = lesson::check(folder).map_err(|why| anyhow!(why))?;
-    let read = lesson::read(folder).map_err(|why| anyhow!(why))?;
-    for engine in lesson::engines(&read) {
+    let parsed = lesson::read(folder).map_err(|why| anyhow!(why))?;
+    for engine in lesson::engines(&parsed) {
         let engines = [EngineOverride { board: None, engine: engine.clone() }];
         let opened = folder.open_with(&open::host_name(), &engines)?;
         let system = System::new(&folder.name, opened).map_err(|why| anyhow!(why))?;
@@ -126,14 +152,15 @@ fn check(folder: &Folder, offset: UtcOffset) -> anyhow::Result<Vec<Mistake>> {
         }
         let state = tempfile::tempdir()?;
         let data = Data::new(Some(state.path()), &system.name).map_err(|why| anyhow!(why))?;
-        let (program_path, changed) = (open::program_path()?, Box::new(|| {}));
+        let program_path = open::program_path()?;
+        let changed = Box::new(|| {});
         let options =
             Options { data, auto_ports: true, offset, program_path, changed, entries: None };
         let (stop, stopped) = bounded(1);
         signals::on_stop(move || drop(stop))?;
         let live = live::start(system, options)?;
         let mut target = LiveTarget { live: &live, stopped, started: Instant::now() };
-        let found = lesson::check_engine(folder, &read, &engine, &mut target);
+        let found = lesson::check_engine(folder, &parsed, &engine, &mut target);
         live.end();
         mistakes.extend(found?);
     }

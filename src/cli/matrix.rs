@@ -1,4 +1,8 @@
-//! `twinboard matrix`: runs the same trials on every engine.
+//! `twinboard matrix`: compares brokers by what they do to messages when something fails.
+//!
+//! A *trial* is a small scenario from `run::matrix`, and an *engine* is a broker implementation,
+//! such as mosquitto. This file runs each trial on each engine, in real time and several at once.
+//! It prints a table with a row for each trial and a column for each engine.
 
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -106,12 +110,13 @@ fn run_trials(
 ) -> anyhow::Result<Vec<Outcome>> {
     let template = "{bar:30} {pos}/{len} {elapsed}, {eta} left: {msg}";
     let bar = progress_bar(jobs.len() as u64, template);
-    let (next, done) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
+    let next_job = AtomicUsize::new(0);
+    let done = Mutex::new(Vec::new());
     thread::scope(|scope| {
         for _ in 0..PARALLEL_TRIALS.min(jobs.len()) {
             scope.spawn(|| {
                 loop {
-                    let index = next.fetch_add(1, Ordering::Relaxed);
+                    let index = next_job.fetch_add(1, Ordering::Relaxed);
                     let Some((trial, engine)) = jobs.get(index) else { return };
                     bar.set_message(format!("{}, {engine}", trial.name));
                     let outcome = run_trial(trial, engine, stopped, offset);
@@ -148,21 +153,23 @@ fn run_trial(
         Ok(system) => system,
         Err(why) => return cannot(why),
     };
-    // The result would be that of Twinboard's relay.
+    // Twinboard's own clients stand in for rumqttd's bridges, so the trial would measure them.
     if system.has_relay() {
         return cannot("rumqttd has no bridge that keeps a session or QoS 2".to_owned());
     }
     let root = tempfile::tempdir().context("no temporary folder can be made for a trial")?;
     let data = Data::new(Some(root.path()), "trial").map_err(|error| anyhow!(error))?;
     let steps = system.steps.clone();
-    let (program_path, changed) = (open::program_path()?, Box::new(|| {}));
+    let program_path = open::program_path()?;
+    let changed = Box::new(|| {});
     let live = live::start_with(
         live::LabOptions { rumqttd: Purpose::Measurement, ..live::LabOptions::default() },
         system,
         Options { data, auto_ports: true, offset, program_path, changed, entries: None },
     )
     .context("the trial's system cannot be started")?;
-    let (stopped, started) = (stopped.clone(), Instant::now());
+    let stopped = stopped.clone();
+    let started = Instant::now();
     let mut target = LiveTarget { live: &live, stopped, started };
     let played = play_trial(&mut target, trial.name.clone(), steps);
     let ended_early = target.end_reason();
@@ -170,16 +177,20 @@ fn run_trial(
     if let Some(why) = ended_early {
         return cannot(why);
     }
-    let report = match played? {
-        Ok(report) => report,
-        Err(why) => return cannot(why),
-    };
+    match played? {
+        Ok(report) => Ok(outcome_of(report)),
+        Err(why) => cannot(why),
+    }
+}
+
+/// The outcome of a trial that was played. It is stuck if a part has crashed or a step has failed.
+fn outcome_of(report: Report) -> Outcome {
     let failed = report.steps.iter().find_map(|step| {
         step.failed.as_ref().map(|why| format!("step {}, {}: {why}", step.number, step.what))
     });
     // The only expectation of a trial is that its parts keep running.
     let crash = report.expectations.into_iter().find_map(|expectation| expectation.why);
-    Ok(Outcome::Ran { verdict: Box::new(report.verdict), stuck: crash.or(failed) })
+    Outcome::Ran { verdict: Box::new(report.verdict), stuck: crash.or(failed) }
 }
 
 /// Plays the script. The inner error says why the engine cannot run this trial.
@@ -193,5 +204,5 @@ fn play_trial(
         return Ok(Err(why));
     }
     script_run.play(steps)?;
-    Ok(Ok(script_run.report(name, (&[], &[]), SETTLE_TIME)?))
+    Ok(Ok(script_run.report(name, &[], &[], SETTLE_TIME)?))
 }

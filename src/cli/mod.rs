@@ -1,5 +1,10 @@
 //! The command line, one file for each command. Commands read arguments and print results; the work
 //! is done in other modules.
+//!
+//! This file defines the commands, sets up the log, and calls the chosen command. Without a
+//! command, `windows` opens a *scenario*: a folder that describes brokers, clients and a script.
+//! The commands share `open` (finds a scenario), `script` (plays it) and `process` (output and
+//! signals).
 
 mod balancer;
 mod bench;
@@ -76,18 +81,18 @@ The log goes to standard error; RUST_LOG=twinboard=debug shows more.";
 /// So many commands come first in the help, because most people need no others.
 const COMMON_COMMANDS: usize = 5;
 
-/// With this environment variable, an error at the start appears in a window, too: who starts the program
-/// from an icon sees no terminal.
+/// With this environment variable, an error at the start also appears in a window, because a user
+/// who starts the program from an icon sees no terminal.
 const ERROR_WINDOW: &str = "TWINBOARD_ERROR_WINDOW";
 
-/// The defaults of `--data`, `--ports` and `--one-window`. So these options are kept when a window opens another
-/// scenario, also after a lesson.
+/// The environment variables with the defaults of `--data`, `--ports` and `--one-window`. They pass
+/// these options on when a window opens another scenario, also after a lesson.
 const DATA: &str = "TWINBOARD_DATA";
 const PORTS: &str = "TWINBOARD_PORTS";
 const ONE_WINDOW: &str = "TWINBOARD_ONE_WINDOW";
 
-/// Leaves out warnings that do not concern users. On Wayland, for example, each window warns that one of two ways to
-/// the clipboard is missing.
+/// Leaves out warnings that do not concern users. On Wayland, for example, each window warns that
+/// one of two ways to the clipboard is missing.
 const DEFAULT_LOG_FILTER: &str = "warn,winit=error,chitchat=off,xkbcommon_dl=off,sctk_adwaita=off,\
                                   arboard=error,egui_winit::clipboard=error,\
                                   egui_system_font_provider=error,rfd=off";
@@ -199,6 +204,19 @@ enum Ports {
 pub fn run() -> ExitCode {
     // First of all: the offset can be read safely only while the process has a single thread.
     let offset = UtcOffset::current_local_offset().unwrap_or(UtcOffset::UTC);
+    start_log();
+    // A terminal of macOS allows 256 open files, which is too few for 20 brokers.
+    if let Err(error) = rlimit::increase_nofile_limit(u64::MAX) {
+        tracing::debug!(%error, "the limit of open files stays as it is");
+    }
+    let cli = parse_or_exit();
+    dispatch(cli, offset).unwrap_or_else(|error| {
+        report_error(&error);
+        ExitCode::FAILURE
+    })
+}
+
+fn start_log() {
     let filter =
         EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(DEFAULT_LOG_FILTER));
     let log = tracing_subscriber::fmt()
@@ -207,18 +225,27 @@ pub fn run() -> ExitCode {
         .with_writer(std::io::stderr);
     // The older console of Windows prints the codes of colours as text.
     let has_colours = output::stderr().0.is_terminal() && !cfg!(windows);
-    if has_colours { log } else { log.with_ansi(false) }.init();
-    // A terminal of macOS allows 256 open files, which is too few for 20 brokers.
-    if let Err(error) = rlimit::increase_nofile_limit(u64::MAX) {
-        tracing::debug!(%error, "the limit of open files stays as it is");
+    let log = if has_colours { log } else { log.with_ansi(false) };
+    log.init();
+}
+
+/// Parses the command line. Ends the process after a mistake in it, `--help` or `--version`.
+fn parse_or_exit() -> Cli {
+    match command().try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches)) {
+        Ok(cli) => cli,
+        Err(error) if error.use_stderr() => output::exit_with(&mistyped_command().unwrap_or(error)),
+        Err(help_or_version) => output::exit_with(&help_or_version),
     }
-    let cli = command().try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches));
-    let cli = cli.unwrap_or_else(|error| {
-        output::exit_with(&mistyped_command().filter(|_| error.use_stderr()).unwrap_or(error))
-    });
-    let is_plain = std::env::args_os().len() == 1;
-    let result = match cli.command {
-        None if is_plain => first_start(&cli.windows, offset),
+}
+
+fn has_no_arguments() -> bool {
+    std::env::args_os().len() == 1
+}
+
+/// Runs the chosen command. `offset` is that of local time.
+fn dispatch(cli: Cli, offset: UtcOffset) -> anyhow::Result<ExitCode> {
+    match cli.command {
+        None if has_no_arguments() => windows_or_demo(&cli.windows, offset),
         None => windows::windows(&cli.windows, offset),
         Some(Command::Test(args)) => test::test(&args, offset),
         Some(Command::Run(run)) => run::run(&run, offset),
@@ -244,26 +271,29 @@ pub fn run() -> ExitCode {
         Some(Command::Supervise { lab, command }) => supervise(lab, &command),
         Some(Command::ShellFiles { folder }) => shell_files::write(&Cli::command(), &folder),
         Some(Command::Cable(cable)) => cable::run(&cable),
-    };
-    result.unwrap_or_else(|error| {
-        output::error(&error);
-        // After a double click, Windows closes the terminal with the program.
-        if (std::env::var_os(ERROR_WINDOW).is_some() || cfg!(windows) && is_plain)
-            && let Err(error) = gui::show_error(&format!("{error:#}"))
-        {
-            tracing::debug!(%error, "the error is only in the terminal");
-        }
-        ExitCode::FAILURE
-    })
+    }
+}
+
+fn report_error(error: &anyhow::Error) {
+    output::error(error);
+    // After a double click, Windows closes the terminal with the program.
+    let may_be_double_click = cfg!(windows) && has_no_arguments();
+    if (std::env::var_os(ERROR_WINDOW).is_some() || may_be_double_click)
+        && let Err(error) = gui::show_error(&format!("{error:#}"))
+    {
+        tracing::debug!(%error, "the error is only in the terminal");
+    }
 }
 
 /// The command line, with a help that has its commands in two groups.
 fn command() -> clap::Command {
     let cli = Cli::command();
-    let (header, name) = (cli.get_styles().get_header(), cli.get_styles().get_literal());
+    let header = cli.get_styles().get_header();
+    let literal = cli.get_styles().get_literal();
     let shown = cli.get_subcommands().filter(|command| !command.is_hide_set());
-    let lines = shown.map(|own| {
-        format!("  {name}{:9}{name:#} {}\n", own.get_name(), own.get_about().unwrap_or_default())
+    let lines = shown.map(|command| {
+        let about = command.get_about().unwrap_or_default();
+        format!("  {literal}{:9}{literal:#} {about}\n", command.get_name())
     });
     let lines: Vec<_> = lines.collect();
     let (common, others) = lines.split_at(COMMON_COMMANDS);
@@ -277,20 +307,26 @@ fn command() -> clap::Command {
     cli.help_template(template)
 }
 
-/// The error for a first argument that is nearly a command. The parser takes it for a scenario, and blames the next one.
+/// The error for a first argument that is nearly a command. The parser takes it for a scenario, and
+/// blames the next one.
 fn mistyped_command() -> Option<clap::Error> {
-    let (first, mut cli) = (std::env::args_os().nth(1)?.into_string().ok()?, Cli::command());
+    let first = std::env::args_os().nth(1)?.into_string().ok()?;
+    let mut cli = Cli::command();
     let shown = cli.get_subcommands().filter(|command| !command.is_hide_set());
     let near = nearest(&first, shown.map(clap::Command::get_name))?.to_owned();
     let is_known = cli.find_subcommand(&first).is_some()
         || Folder::builtin(&first).is_some()
         || std::path::Path::new(&first).exists();
+    if is_known || first.starts_with('-') {
+        return None;
+    }
     let message = format!("`{}` is not a command; did you mean `{near}`?", visible(&first));
-    (!is_known && !first.starts_with('-')).then(|| cli.error(ErrorKind::InvalidSubcommand, message))
+    Some(cli.error(ErrorKind::InvalidSubcommand, message))
 }
 
-/// `twinboard` without arguments: the windows of the dual board, or its demo if there is no display.
-fn first_start(args: &windows::Windows, offset: UtcOffset) -> anyhow::Result<ExitCode> {
+/// `twinboard` without arguments: the windows of the dual board, or its demo if there is no
+/// display.
+fn windows_or_demo(args: &windows::Windows, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     let result = windows::windows(args, offset);
     let why = match result.as_ref().map_err(anyhow::Error::downcast_ref) {
         Err(Some(gui::DisplayError::NoDisplay)) => "There is no display".to_owned(),
@@ -311,7 +347,8 @@ fn first_start(args: &windows::Windows, offset: UtcOffset) -> anyhow::Result<Exi
 #[cfg(unix)]
 fn supervise(lab: i32, command: &[OsString]) -> anyhow::Result<ExitCode> {
     let (program, arguments) = command.split_first().context("no program is given")?;
-    // It must outlive its program, also if a signal is sent to its group or to all processes of this name.
+    // The supervisor must outlive its program, also if a signal is sent to its group or to all
+    // processes of this name.
     let is_stopping = process::signals::stop_flag()?;
     let status =
         crate::engine::process_tree::supervise(lab, program, arguments, &is_stopping, || {
@@ -379,12 +416,12 @@ mod tests {
                 parsed(&format!("twinboard {shown}"))
             );
         }
-        for own in command().get_subcommands_mut() {
-            let help = own.render_long_help().to_string();
+        for subcommand in command().get_subcommands_mut() {
+            let help = subcommand.render_long_help().to_string();
             let old = ["--report ", "--out ", "--engines ", "--target "]
                 .into_iter()
                 .find(|old| help.contains(old));
-            assert_eq!(old, None, "{}", own.get_name());
+            assert_eq!(old, None, "{}", subcommand.get_name());
         }
     }
 }

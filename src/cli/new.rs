@@ -1,4 +1,5 @@
-//! `twinboard new`: writes the files of a scenario, for the user to change.
+//! `twinboard new`: copies a built-in scenario (`scenario.toml` and the config files of its
+//! brokers) into a new folder, for the user to change.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -15,7 +16,7 @@ use crate::text::visible;
 
 /// Write a small scenario with comments to a folder, for you to change.
 #[derive(Debug, Args)]
-#[command(after_help = kinds())]
+#[command(after_help = program_kinds_help())]
 pub(crate) struct New {
     /// The new folder
     folder: PathBuf,
@@ -26,11 +27,11 @@ pub(crate) struct New {
 
 pub(crate) fn new(args: &New) -> anyhow::Result<ExitCode> {
     let Some(folder) = Folder::builtin(&args.like) else {
-        let known = [builtin::NAMES, &[builtin::OWN_PROGRAM]].concat();
+        let names = [builtin::NAMES, &[builtin::OWN_PROGRAM]].concat();
         bail!(
             "there is no built-in scenario `{}`; {}",
             visible(&args.like),
-            suggestion(&args.like, &known)
+            suggestion(&args.like, &names)
         );
     };
     folder.save_as(&args.folder).map_err(|error| anyhow!(visible(error)))?;
@@ -40,8 +41,8 @@ pub(crate) fn new(args: &New) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The kinds of programs and their keys.
-fn kinds() -> String {
+/// The end of `--help`: the kinds of client programs that a scenario can have, and their keys.
+fn program_kinds_help() -> String {
     let kinds = KINDS.iter().map(|kind| {
         let keys = if kind.keys.is_empty() { "no keys".to_owned() } else { kind.keys.join(", ") };
         format!("\n  {:8} {}\n           {keys}", kind.name, kind.about)

@@ -1,4 +1,9 @@
-//! Opens a scenario by its name or folder, and the folder of its state.
+//! Turns the scenario argument of a command into a system that can run.
+//!
+//! [`folder`] finds the files: those of a built-in scenario, of the user's scenario, or copies of
+//! the user's real config files. [`system()`] checks them, and builds the hosts, brokers and
+//! programs. For a run in real time, [`open`] also locks the data folder, where the brokers keep
+//! their state between runs. Small helpers that several commands need are here, too.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -34,25 +39,35 @@ pub(crate) fn open(
     let data =
         Data::new(scenario_args.data.as_deref(), &system.name).map_err(|error| anyhow!(error))?;
     let lock = data.lock()?;
+    prepare_state(&data, folder, scenario_args.fresh, offset)?;
+    Ok((system, data, lock))
+}
+
+/// Makes the stored state of earlier runs fit these files, or archives it.
+fn prepare_state(
+    data: &Data,
+    folder: &Folder,
+    wants_fresh_state: bool,
+    offset: UtcOffset,
+) -> anyhow::Result<()> {
     let brokers = folder.project.iter().flat_map(|project| &project.brokers);
-    data.rename_boards(
-        &brokers
-            .filter_map(|broker| Some((broker.old_name.as_deref()?, &*broker.name)))
-            .collect::<Vec<_>>(),
-    )?;
+    let renamed: Vec<_> =
+        brokers.filter_map(|broker| Some((broker.old_name.as_deref()?, &*broker.name))).collect();
+    data.rename_boards(&renamed)?;
     let now = OffsetDateTime::now_utc().to_offset(offset);
-    let is_own = data.claim_state(folder, now)?;
+    let owns_state = data.claim_state(folder, now)?;
     if folder.is_draft() {
         data.note_edit(folder)?;
     }
-    // A system that was built before had boards of the same names.
-    if scenario_args.fresh || folder.name == builtin::EMPTY || folder.is_draft() && !is_own {
+    // A new or unsaved system must not inherit the state of another one with the same board names.
+    let may_be_foreign = folder.name == builtin::EMPTY || folder.is_draft() && !owns_state;
+    if wants_fresh_state || may_be_foreign {
         let archive = data.archive_state(now).context("the old state cannot be archived")?;
         if let Some(archive) = archive {
             errln!("the old state is kept in {}", archive.display());
         }
     }
-    Ok((system, data, lock))
+    Ok(())
 }
 
 /// Reads a scenario on a machine named `host`; `engines` replace the engines that it names.
@@ -62,9 +77,11 @@ pub(crate) fn system(
     host: &str,
 ) -> anyhow::Result<system::System> {
     let opened = folder.open_with(host, engines)?;
-    // In copies, some lines are not those of the user.
-    let confs = opened.confs.iter().filter(|_| folder.unclear_addresses.is_none());
-    confs.flat_map(|conf| &conf.notes).for_each(output::mistake);
+    // Notes about copies of the user's config files could name lines that the user has not written.
+    let has_copies = folder.unclear_addresses.is_some();
+    if !has_copies {
+        opened.confs.iter().flat_map(|conf| &conf.notes).for_each(output::mistake);
+    }
     system::System::of_folder(folder, opened).map_err(|error| anyhow!(error))
 }
 
@@ -81,6 +98,11 @@ pub(crate) fn introduce(folder: &Folder, system: &system::System) {
             errln!("{line}");
         }
     }
+    print_serious_findings(system);
+}
+
+/// Prints the worst warning or error of each check, and counts the others.
+fn print_serious_findings(system: &system::System) {
     let mut ids = std::collections::BTreeSet::new();
     let mut serious: Vec<_> =
         system.findings.iter().filter(|finding| finding.severity >= Severity::Warning).collect();
@@ -95,7 +117,7 @@ pub(crate) fn introduce(folder: &Folder, system: &system::System) {
     }
 }
 
-/// An address of this machine, in the forms of all other addresses.
+/// Parses a socket address. Its host is an IP address or `localhost`; no name is resolved.
 pub(crate) fn socket_address(text: &str) -> Result<SocketAddr, String> {
     text.trim().parse().or_else(|_| {
         let address = address(text.trim().trim_start_matches("http://"))?;
@@ -145,8 +167,8 @@ impl Scenario {
     }
 }
 
-/// Says that the built-in one is opened, if there is also a folder of that name.
-pub(crate) fn say_which(what: &str, name: &str) {
+/// Tells the user if the built-in scenario or lesson `name` hides a folder of the same name.
+pub(crate) fn note_hidden_folder(what: &str, name: &str) {
     if Path::new(name).is_dir() {
         errln!(
             "`{name}` opens the built-in {what}; to open your folder of that name, write `./{name}`"
@@ -154,9 +176,10 @@ pub(crate) fn say_which(what: &str, name: &str) {
     }
 }
 
-/// Without its scenario, a lesson would be played in an invented system.
+/// Fails if a folder has a lesson but no scenario: the lesson would run in an invented system.
 pub(crate) fn check_lesson(folder: &Path) -> anyhow::Result<()> {
-    let (lesson, scenario) = (folder.join(LESSON_FILE), folder.join(SCENARIO_FILE));
+    let lesson = folder.join(LESSON_FILE);
+    let scenario = folder.join(SCENARIO_FILE);
     if lesson.is_file() && !scenario.is_file() {
         bail!(
             "there is no file {}: a lesson needs it, because it defines the lesson's boards",
@@ -168,29 +191,27 @@ pub(crate) fn check_lesson(folder: &Path) -> anyhow::Result<()> {
 
 /// A built-in scenario by its name, or a folder by its path.
 pub(crate) fn folder(scenario: &str, choices: &Choices) -> anyhow::Result<Folder> {
-    match Folder::builtin(scenario).filter(|_| scenario != builtin::OWN_PROGRAM) {
-        Some(folder) => {
-            say_which("scenario", scenario);
-            Ok(folder)
-        }
-        None if Path::new(scenario).exists() => {
-            Ok(Folder::read_choosing(Path::new(scenario), choices, &host_name())?)
-        }
-        None if scenario == builtin::OWN_PROGRAM => {
-            bail!(
-                "this exercise needs a folder: `twinboard new FOLDER --like {scenario}` writes it"
-            )
-        }
-        None => bail!(
-            "`{}` is neither a built-in scenario nor a folder; {}",
-            visible(scenario),
-            suggestion(scenario, builtin::NAMES)
-        ),
+    if let Some(folder) = Folder::builtin(scenario)
+        && scenario != builtin::OWN_PROGRAM
+    {
+        note_hidden_folder("scenario", scenario);
+        return Ok(folder);
     }
+    if Path::new(scenario).exists() {
+        return Ok(Folder::read_choosing(Path::new(scenario), choices, &host_name())?);
+    }
+    if scenario == builtin::OWN_PROGRAM {
+        bail!("this exercise needs a folder: `twinboard new FOLDER --like {scenario}` writes it");
+    }
+    bail!(
+        "`{}` is neither a built-in scenario nor a folder; {}",
+        visible(scenario),
+        suggestion(scenario, builtin::NAMES)
+    )
 }
 
-/// What the windows offer to open. `data` is the folder for the data of all scenarios, if it is not the
-/// user's.
+/// What the windows offer to open. `data` is the folder for the data of all scenarios, if it is not
+/// the user's.
 pub(crate) fn scenarios(data: Option<&Path>) -> gui::Scenarios {
     let recent = Data::root(data).map(|root| recent::list(&root)).unwrap_or_default();
     let read = |path: &str| folder(path, &Choices::default()).map_err(|error| format!("{error:#}"));

@@ -1,4 +1,8 @@
-//! The folders of scenarios that were opened, for the dialog that opens another scenario.
+//! Remembers between starts what the dialog for opening a scenario offers: the recently opened
+//! folders, the *drafts* (systems that were edited but not saved), and the finished lessons.
+//!
+//! All of that is kept below `root`, the user's data folder. The lists are text files with one
+//! entry per line. They are only a convenience, so errors never stop the program.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,43 +12,46 @@ use time::macros::format_description;
 
 use crate::files::folder::{DRAFT, Folder, draft_time};
 
-/// In the folder for all data, beside the folders of the scenarios.
-const FILE: &str = "recent-folders";
-const MAX: usize = 5;
+/// The file that lists the recently opened folders.
+const FOLDERS_FILE: &str = "recent-folders";
+const MAX_FOLDERS: usize = 5;
 
 /// The unsaved systems, and then the folders that still exist, the last opened one first.
 pub(crate) fn list(root: &Path) -> Vec<String> {
     // Nothing was opened yet, or the list cannot be read: then there are no proposals.
-    let text = fs::read_to_string(root.join(FILE)).unwrap_or_default();
+    let text = fs::read_to_string(root.join(FOLDERS_FILE)).unwrap_or_default();
     let folders = text
         .lines()
         .filter(|folder| draft_time(folder.as_ref()).is_none() && Path::new(folder).is_dir());
-    let drafts = fs::read_dir(root.join(DRAFT).with_file_name(""))
-        .into_iter()
+    drafts(root).into_iter().rev().chain(folders.map(str::to_owned)).collect()
+}
+
+/// The folders of all drafts. Their names end with a time, so sorting puts the oldest first.
+fn drafts(root: &Path) -> Vec<String> {
+    let Ok(entries) = fs::read_dir(root.join(DRAFT).with_file_name("")) else { return Vec::new() };
+    let mut drafts: Vec<_> = entries
         .flatten()
-        .flatten()
-        .map(|entry| entry.path());
-    let mut drafts: Vec<_> = drafts
+        .map(|entry| entry.path())
         .filter(|path| draft_time(path).is_some())
         .map(|path| path.display().to_string())
         .collect();
     drafts.sort();
-    drafts.into_iter().rev().chain(folders.map(str::to_owned)).collect()
+    drafts
 }
 
 /// Where the changes of a system are kept: in a new folder, unless it is such a draft already.
 pub(crate) fn draft(root: &Path, folder: &Folder) -> PathBuf {
-    let is_own = |path: &&Path| {
-        folder.is_draft() && std::path::absolute(root).is_ok_and(|root| path.starts_with(root))
-    };
+    if let Some(path) = folder.path()
+        && folder.is_draft()
+        && std::path::absolute(root).is_ok_and(|root| path.starts_with(root))
+    {
+        return path.to_owned();
+    }
     let now = OffsetDateTime::now_local().unwrap_or_else(|_| OffsetDateTime::now_utc());
     let time = now
         .format(format_description!("[year]-[month]-[day] [hour].[minute].[second].[subsecond]"))
         .unwrap_or_default();
-    folder
-        .path()
-        .filter(is_own)
-        .map_or_else(|| root.join(format!("{DRAFT} {time}")), Path::to_owned)
+    root.join(format!("{DRAFT} {time}"))
 }
 
 /// Puts a folder at the beginning of the list.
@@ -54,21 +61,21 @@ pub(crate) fn add(root: &Path, folder: &Path) {
     let new: Vec<_> = std::iter::once(folder.clone())
         .chain(old)
         .filter(|path| draft_time(path.as_ref()).is_none())
-        .take(MAX)
+        .take(MAX_FOLDERS)
         .collect();
-    if let Err(error) =
-        fs::create_dir_all(root).and_then(|()| fs::write(root.join(FILE), new.join("\n") + "\n"))
+    if let Err(error) = fs::create_dir_all(root)
+        .and_then(|()| fs::write(root.join(FOLDERS_FILE), new.join("\n") + "\n"))
     {
         tracing::warn!(%error, folder, "the folder is not remembered");
     }
 }
 
-/// In the same folder: the names of the lessons that were finished.
-const LESSONS: &str = "lessons-done";
+/// The file with the names of the lessons that were finished.
+const LESSONS_FILE: &str = "lessons-done";
 
 /// The lessons that were finished.
 pub(crate) fn lessons(root: &Path) -> Vec<String> {
-    let text = fs::read_to_string(root.join(LESSONS)).unwrap_or_default();
+    let text = fs::read_to_string(root.join(LESSONS_FILE)).unwrap_or_default();
     text.lines().map(str::to_owned).collect()
 }
 
@@ -78,15 +85,15 @@ pub(crate) fn finish_lesson(root: &Path, name: &str) {
     done.retain(|other| other != name);
     done.push(name.to_owned());
     let written = fs::create_dir_all(root)
-        .and_then(|()| fs::write(root.join(LESSONS), done.join("\n") + "\n"));
+        .and_then(|()| fs::write(root.join(LESSONS_FILE), done.join("\n") + "\n"));
     if let Err(error) = written {
         tracing::warn!(%error, name, "the progress is not remembered");
     }
 }
 
-/// Forgets all of them, for the next learner.
+/// Forgets all finished lessons, for the next learner.
 pub(crate) fn forget_lessons(root: &Path) {
-    if let Err(error) = fs::remove_file(root.join(LESSONS)) {
+    if let Err(error) = fs::remove_file(root.join(LESSONS_FILE)) {
         tracing::debug!(%error, "no lesson was finished");
     }
 }

@@ -1,4 +1,9 @@
 //! `twinboard replay`: repeats a run in simulated time, from its file or a link.
+//!
+//! A simulation is deterministic, so a saved run ([`RunSpec`]) needs little more than the scenario,
+//! the seed, and the *manual steps* that the user took. A run from `twinboard sim --seeds` also has
+//! a *schedule*: random steps that replace the scenario's script. `twinboard sim` plays its single
+//! runs with [`play`], too.
 
 use std::convert::Infallible;
 use std::path::Path;
@@ -60,17 +65,22 @@ Examples:
 pub(crate) fn run(replay: &Replay, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     let spec = RunSpec::read(&run_text(&replay.run)?)?;
     let system = Arc::new(spec.to_system()?);
-    system.left_out().inspect(|note| errln!("note: {note}"));
+    if let Some(note) = system.left_out() {
+        errln!("note: {note}");
+    }
     if replay.tui {
         return open_tui(system, spec);
     }
     if replay.windows.windows {
         return replay.windows.show(spec.scenario.folder()?, system, spec);
     }
+    // Tell the user if this run differs from the one that was saved.
     if spec.is_changed || spec.checksum.is_some() {
         let mut timeline =
             Timeline::new(Arc::clone(&system), spec.clone()).map_err(|why| anyhow!(why))?;
-        timeline.go_to_first_moment().inspect(|note| errln!("note: {note}"));
+        if let Some(note) = timeline.go_to_first_moment() {
+            errln!("note: {note}");
+        }
     }
     play(
         &system,
@@ -94,7 +104,8 @@ pub(super) fn play(
     let long_run = LongRun::begin()?;
     let sim_run = SimRun::without_script(Arc::clone(system), spec).map_err(|why| anyhow!(why))?;
     let trace_sink = report_args.trace_sink(system, None)?;
-    let (started, spinner) = (Instant::now(), terminal::spinner());
+    let started = Instant::now();
+    let spinner = terminal::spinner();
     let mut run = RecordedRun { sim_run, trace_sink: trace_sink.clone(), long_run, spinner };
     let report = if spec.steps.is_some() {
         run.play_schedule(system, spec)
@@ -111,7 +122,7 @@ pub(super) fn play(
         world.now().as_secs_f64(),
         started.elapsed().as_secs_f64()
     );
-    report_args.show(report, (system, &RealSystem::of(folder, system, true)), history, offset)
+    report_args.show(report, system, &RealSystem::of(folder, system, true), history, offset)
 }
 
 /// Shows a run in this terminal until the user quits.
@@ -127,7 +138,8 @@ fn run_text(run: &str) -> anyhow::Result<String> {
         return text_file::read_from(std::io::stdin()).context("standard input cannot be read");
     }
     let path = Path::new(run);
-    // Any version: the link of a newer or damaged version must not be reported as a missing file.
+    // Links of any version count here: a newer or damaged link must not be reported as a missing
+    // file.
     let string = run.rsplit('#').next().unwrap_or(run);
     if RunSpec::find_string(string).is_some() && !path.exists() {
         return Ok(string.to_owned());
@@ -135,7 +147,7 @@ fn run_text(run: &str) -> anyhow::Result<String> {
     text_file::read(path).with_context(|| format!("{run} cannot be read"))
 }
 
-/// A simulated run that records its entries.
+/// A simulated run that writes its trace, shows its progress, and can be ended early.
 struct RecordedRun {
     sim_run: SimRun,
     trace_sink: TraceSink,
@@ -155,6 +167,7 @@ impl RecordedRun {
         let mut script_run = ScriptRun::begin(self, spinner)?;
         script_run.not_done = not_done;
         script_run.play(system.steps.clone())?;
+        // Manual steps may come after the end of the script.
         while !script_run.player.target.sim_run.is_done()
             && script_run.player.target.long_run.end_reason().is_none()
         {
@@ -164,7 +177,8 @@ impl RecordedRun {
             }
         }
         for ManualStep { at, action, .. } in manual_steps {
-            let (number, what) = (script_run.steps.len() + 1, format!("{action} (by hand)"));
+            let number = script_run.steps.len() + 1;
+            let what = format!("{action} (by hand)");
             let at_seconds = at.as_secs_f64();
             errln!("   by hand  {at_seconds:6.2} s  {action}");
             script_run.steps.push(StepReport { number, what, at_seconds, failed: None });
@@ -175,7 +189,10 @@ impl RecordedRun {
     /// Plays a schedule as the explorer does: after the last step, repairs all faults, waits until
     /// the system settles, and judges the run.
     fn play_schedule(&mut self, system: &System, spec: &RunSpec) -> Report {
-        let (mut claims, mut steps_done) = (FalseClaims::default(), 0);
+        // A false claim is a state that a program shows without having received it. It can vanish
+        // again, so it is looked for after each step.
+        let mut claims = FalseClaims::default();
+        let mut steps_done = 0;
         while !self.sim_run.is_done()
             && self.long_run.end_reason().is_none()
             && self.sim_run.step_until(None)
@@ -196,7 +213,8 @@ impl RecordedRun {
         self.record_entries();
         let unsettled = self.long_run.end_reason().or(unsettled);
         let world = self.sim_run.world();
-        let (packets, lasted) = (world.crossed(), world.now());
+        let packets = world.crossed();
+        let lasted = world.now();
         let manual_steps = spec.manual_steps.iter().map(ManualStep::step);
         let mut steps: Vec<_> = spec.steps.iter().flatten().cloned().chain(manual_steps).collect();
         steps.sort_by_key(|step| step.at);
@@ -279,7 +297,8 @@ mod tests {
         let CommandLine { report_args } = CommandLine::parse_from(["replay"]);
         let trace_sink = report_args.trace_sink(&system, None).expect("no files are written");
         let sim_run = SimRun::without_script(Arc::clone(&system), &spec).expect("a valid run");
-        let (long_run, spinner) = (LongRun::begin().expect("a thread"), ProgressBar::hidden());
+        let long_run = LongRun::begin().expect("a thread");
+        let spinner = ProgressBar::hidden();
         let mut run = RecordedRun { sim_run, trace_sink, long_run, spinner };
         let report = run.play_schedule(&system, &spec);
         assert_eq!(run.sim_run.world().crossed(), explored.packets, "seed {seed}");

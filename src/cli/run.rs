@@ -1,4 +1,8 @@
-//! `twinboard run`: plays a scenario's script without windows.
+//! `twinboard run`: plays a scenario's script in real time and without windows, for example in CI.
+//!
+//! It starts the scenario's brokers and clients with real sockets (a *live world*), lets
+//! `script::script_run` play the steps and check the expectations, and writes the report. A *board*
+//! is one machine of the scenario.
 
 use std::io::Write;
 use std::net::Ipv4Addr;
@@ -62,10 +66,11 @@ pub(crate) fn run(run: &Run, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     let folder = run.scenario.folder()?;
     let (system, data, _lock) = open::open(&folder, &run.scenario_args, offset)?;
     run.check_consent(&system)?;
-    let by_hand = if run.by_hand { Some(run.by_hand(&folder)?) } else { None };
+    let by_hand = if run.by_hand { Some(run.step_input(&folder)?) } else { None };
     let trace_sink = run.report_args.trace_sink(&system, Some(offset))?;
     let auto_ports = run.scenario_args.uses_free_ports(&folder, &system);
-    let (changed, entries) = (Box::new(|| {}), trace_sink.listener());
+    let changed = Box::new(|| {});
+    let entries = trace_sink.listener();
     let program_path = open::program_path()?;
     let options = Options { data, auto_ports, offset, program_path, changed, entries };
     let (stop, stopped) = bounded(1);
@@ -82,12 +87,9 @@ pub(crate) fn run(run: &Run, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     // Before the end of the world, so that the shutdown is not part of the trace.
     let history = trace_sink.finish();
     live.end();
-    run.report_args.show(
-        report?,
-        (&system, &RealSystem::of(&folder, &system, false)),
-        history,
-        offset,
-    )
+    let report = report?;
+    let real_system = RealSystem::of(&folder, &system, false);
+    run.report_args.show(report, &system, &real_system, history, offset)
 }
 
 fn play_script(
@@ -114,6 +116,7 @@ fn play_script(
 }
 
 impl Run {
+    /// Fails if the scenario would execute code of its own without `--allow-commands`.
     fn check_consent(&self, system: &System) -> anyhow::Result<()> {
         if self.allow_commands || system.code().next().is_none() {
             return Ok(());
@@ -124,7 +127,7 @@ impl Run {
         bail!("this scenario executes the code above; if you trust it, add `--allow-commands`")
     }
 
-    fn by_hand(&self, folder: &Folder) -> anyhow::Result<StepInput> {
+    fn step_input(&self, folder: &Folder) -> anyhow::Result<StepInput> {
         let answers: Box<dyn Write> = if self.report_args.is_text() {
             Box::new(output::stdout())
         } else {

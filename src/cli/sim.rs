@@ -1,4 +1,10 @@
 //! `twinboard sim`: runs a scenario in simulated time, once or with thousands of random schedules.
+//!
+//! By default, `replay` plays the scenario's script. The two searches look for a run that breaks a
+//! *promise*, for example that an acknowledged QoS 2 message arrives exactly once. `--seeds` tries
+//! *schedules*: lists of clicks and faults that are drawn from a seed. `--explore` tries every
+//! order of the next few deliveries. `run::explore` does the work; this file shows progress and
+//! results.
 
 use std::ops::Range;
 use std::process::ExitCode;
@@ -25,6 +31,7 @@ use crate::run::explore::search::{Options, Search, SearchReport};
 use crate::run::explore::{Attempt, shrink};
 use crate::run::spec::RunSpec;
 use crate::system::System;
+use crate::verdict::Verdict;
 use crate::world::sim::World;
 
 /// With `--count`, only the first failing runs are printed in detail.
@@ -102,8 +109,9 @@ fn seeds(text: &str) -> Result<Range<u64>, String> {
 
 /// Runs the scenario. The exit status is 1 when a promise was broken or an expectation failed.
 pub(crate) fn run(sim: &Sim, offset: UtcOffset) -> anyhow::Result<ExitCode> {
-    let mut engines = sim.engine.iter().map(|own| &own.engine);
-    if let Some(engine) = engines.find(|own| !matches!(own, Engine::Native | Engine::Mosquitto)) {
+    let can_be_simulated = |engine: &Engine| matches!(engine, Engine::Native | Engine::Mosquitto);
+    let mut engines = sim.engine.iter().map(|choice| &choice.engine);
+    if let Some(engine) = engines.find(|engine| !can_be_simulated(engine)) {
         bail!(
             "{} cannot be simulated: choose native or mosquitto, or use `twinboard run`",
             engine.name()
@@ -111,7 +119,7 @@ pub(crate) fn run(sim: &Sim, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     }
     let mut folder = sim.scenario.folder()?;
     if sim.windows.windows
-        && let Some(status) = super::windows::ask(&folder, &sim.scenario)?
+        && let Some(status) = super::windows::ask_and_restart(&folder, &sim.scenario)?
     {
         return Ok(status);
     }
@@ -119,12 +127,16 @@ pub(crate) fn run(sim: &Sim, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     if folder.project.is_some() {
         open::introduce(&folder, &system);
     }
-    system.left_out().inspect(|note| errln!("note: {note}"));
+    if let Some(note) = system.left_out() {
+        errln!("note: {note}");
+    }
     // A saved run must have the same engines.
-    for (_, host, broker) in system.brokers().filter(|_| !sim.engine.is_empty()) {
-        folder
-            .set_simulated_engine(host.name.as_str(), &broker.engine)
-            .map_err(|why| anyhow!(why))?;
+    if !sim.engine.is_empty() {
+        for (_, host, broker) in system.brokers() {
+            folder
+                .set_simulated_engine(host.name.as_str(), &broker.engine)
+                .map_err(|why| anyhow!(why))?;
+        }
     }
     // Report at once that a scenario cannot be simulated.
     drop(World::new(Arc::new(system), sim.seed).map_err(|why| anyhow!(why))?);
@@ -143,7 +155,8 @@ pub(crate) fn run(sim: &Sim, offset: UtcOffset) -> anyhow::Result<ExitCode> {
                 system.commands().find(|(name, _)| folder.script_names(name.as_str()))
             {
                 bail!(
-                    "the script cannot be judged without `{name}`; run it with `twinboard run --allow-commands`"
+                    "the script cannot be judged without `{name}`; run it with `twinboard run \
+                     --allow-commands`"
                 );
             }
             replay::play(&system, &spec, &folder, NotDone::FailsTheRun, &sim.report_args, offset)
@@ -152,6 +165,7 @@ pub(crate) fn run(sim: &Sim, offset: UtcOffset) -> anyhow::Result<ExitCode> {
 }
 
 impl Sim {
+    /// Runs the random schedule of each seed.
     fn search(
         &self,
         system: &Arc<System>,
@@ -192,6 +206,7 @@ impl Sim {
         Ok(if report.failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }
 
+    /// Prints a failed schedule, its verdict, and the command that repeats it.
     fn print_failure(
         &self,
         system: &Arc<System>,
@@ -216,12 +231,7 @@ impl Sim {
         for step in &shown.steps {
             outln!("  {:9.6} s  {}", step.at.unwrap_or_default().as_secs_f64(), step.action);
         }
-        if let Some(reason) = &shown.unsettled {
-            outln!();
-            outln!("After all faults were repaired, the system is still busy: {reason}");
-        }
-        let verdict = VerdictReport::from(&*shown.verdict).expecting(&system.breaches);
-        output::out_lines(format_args!("\n{}\n", verdict.text_within(terminal::width())));
+        print_verdict(system, &shown.verdict, shown.unsettled.as_deref());
         let spec = RunSpec { seed: shown.seed, ..spec.clone() }.with_steps(shown.steps.clone());
         match spec.to_compact_string() {
             Ok(run) => outln!("To repeat it: twinboard replay {run}"),
@@ -237,7 +247,8 @@ impl Sim {
         let search = Exhaustive::new(Arc::clone(system), self.depth, self.seed, self.threads());
         let mut search = search.map_err(|why| anyhow!(why))?;
         while long_run.end_reason().is_none() && search.advance() {
-            let (states, judged) = (search.visited.states, search.visited.judged);
+            let states = search.visited.states;
+            let judged = search.visited.judged;
             bar.set_message(format!(
                 "{} states, {} runs checked",
                 HumanCount(states),
@@ -248,7 +259,8 @@ impl Sim {
         bar.finish_and_clear();
         let visited = search.visited;
         outln!(
-            "{} states of the system were reached ({} of them again), and {} runs checked to their end, in {:.1} s: {}",
+            "{} states of the system were reached ({} of them again), and {} runs checked to \
+             their end, in {:.1} s: {}",
             HumanCount(visited.states),
             HumanCount(visited.revisited),
             HumanCount(visited.judged),
@@ -260,27 +272,34 @@ impl Sim {
             }
         );
         let ended_early = long_run.end_reason();
-        let Some(first) = visited.shortest else {
-            return ended_early.map_or(Ok(ExitCode::SUCCESS), |why| Err(anyhow!(why)));
-        };
-        outln!();
-        outln!("The shortest run that breaks one:");
-        for choice in &first.choices {
-            outln!("  {choice}");
-        }
-        if let Some(reason) = &first.unsettled {
+        if let Some(shortest) = &visited.shortest {
             outln!();
-            outln!("After all faults were repaired, the system is still busy: {reason}");
+            outln!("The shortest run that breaks one:");
+            for choice in &shortest.choices {
+                outln!("  {choice}");
+            }
+            print_verdict(system, &shortest.verdict, shortest.unsettled.as_deref());
         }
-        let verdict = VerdictReport::from(&*first.verdict).expecting(&system.breaches);
-        output::out_lines(format_args!("\n{}\n", verdict.text_within(terminal::width())));
-        ended_early.map_or(Ok(ExitCode::FAILURE), |why| Err(anyhow!(why)))
+        if let Some(why) = ended_early {
+            bail!(why);
+        }
+        Ok(if visited.shortest.is_some() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
     }
 
     fn threads(&self) -> usize {
         let all = || std::thread::available_parallelism().map_or(1, usize::from);
         self.threads.unwrap_or_else(all).min(MAX_THREADS)
     }
+}
+
+/// Prints the verdict of a failed run. `unsettled` says why the system has not come to rest.
+fn print_verdict(system: &System, verdict: &Verdict, unsettled: Option<&str>) {
+    if let Some(reason) = unsettled {
+        outln!();
+        outln!("After all faults were repaired, the system is still busy: {reason}");
+    }
+    let verdict = VerdictReport::from(verdict).expecting(&system.breaches);
+    output::out_lines(format_args!("\n{}\n", verdict.text_within(terminal::width())));
 }
 
 fn print_summary(report: &SearchReport, elapsed: Duration) {

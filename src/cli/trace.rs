@@ -1,4 +1,8 @@
-//! `twinboard trace`: shows a trace that `--trace` wrote.
+//! `twinboard trace`: shows a trace, the file of all packets and events that `--trace` wrote.
+//!
+//! The entries are read one by one, and printed as lines or as a *ladder* (a sequence diagram), or
+//! written for Wireshark. For `--paths` and `--verdict` they go into a *ledger*, which tracks who
+//! should receive each message. The verdict says whether the promises of MQTT were kept.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind, Seek, Write};
@@ -82,7 +86,7 @@ impl Trace {
         let name = self.file.display();
         let mut painter = None;
         let from: Box<dyn BufRead> = if self.ladder {
-            let mut file = open_twice(&self.file)?;
+            let mut file = open_seekable(&self.file)?;
             painter = Some(self.measure(&file)?.painter(terminal::width()));
             file.rewind()?;
             Box::new(BufReader::new(file))
@@ -92,10 +96,10 @@ impl Trace {
         let mut reader = Reader::new(from).with_context(|| name.to_string())?;
         let header = reader.header().clone();
         let offset = UtcOffset::from_whole_seconds(header.utc_offset_s).unwrap_or(UtcOffset::UTC);
-        let mut ledger = self.needs_ledger().then(Ledger::default);
+        let mut ledger = if self.needs_ledger() { Some(Ledger::default()) } else { None };
         let pcapng = self.pcapng.as_deref().map(|out| Pcap::create(out, &header.scenario));
         let mut pcapng = pcapng.transpose()?;
-        let is_other_form = self.needs_ledger() || self.ladder || self.pcapng.is_some();
+        let prints_lines = !self.needs_ledger() && !self.ladder && self.pcapng.is_none();
         let mut is_complete = true;
         for entry in reader.by_ref() {
             let entry = match entry {
@@ -116,7 +120,7 @@ impl Trace {
             if self.is_selected(&entry) && !entry.event.is_fact() {
                 if let Some(painter) = &mut painter {
                     out.write_all(painter.draw(&entry).as_bytes())?;
-                } else if !is_other_form {
+                } else if prints_lines {
                     writeln!(out, "{}", report::entry_text::text(&entry, offset))?;
                 }
             }
@@ -124,14 +128,30 @@ impl Trace {
         if let Some(pcapng) = pcapng {
             pcapng.finish()?;
         }
-        let Some(mut ledger) = ledger else { return Ok(ExitCode::SUCCESS) };
-        let verdict = self.verdict.then(|| match ledger.final_verdict() {
-            Some(verdict) => VerdictReport::from(&*verdict),
-            None => VerdictReport::from(&judge(&ledger, is_complete)),
-        });
-        // After a complete trace, no more packets come.
-        ledger
-            .advance_time(ledger.now() + if is_complete { 2 * LOST_AFTER } else { Duration::ZERO });
+        match ledger {
+            Some(ledger) => self.show_paths_and_verdict(ledger, is_complete, offset, out),
+            None => Ok(ExitCode::SUCCESS),
+        }
+    }
+
+    /// Prints what is known only at the end. `is_complete` is false if the file was cut off.
+    fn show_paths_and_verdict(
+        &self,
+        mut ledger: Ledger,
+        is_complete: bool,
+        offset: UtcOffset,
+        out: &mut dyn Write,
+    ) -> anyhow::Result<ExitCode> {
+        let verdict = if !self.verdict {
+            None
+        } else if let Some(verdict) = ledger.final_verdict() {
+            Some(VerdictReport::from(&*verdict))
+        } else {
+            Some(VerdictReport::from(&judge(&ledger, is_complete)))
+        };
+        // No packet follows a complete trace, so enough time passes for missing ones to be lost.
+        let extra_time = if is_complete { 2 * LOST_AFTER } else { Duration::ZERO };
+        ledger.advance_time(ledger.now() + extra_time);
         if let Some(number) = self.path {
             let Some(path) = message_path::text(&ledger, MessageKey(number), offset) else {
                 bail!("there is no message {number}: --paths lists the numbers");
@@ -152,7 +172,8 @@ impl Trace {
 
     /// Reads the file for the first time, to know how wide the ladder is.
     fn measure(&self, file: &File) -> anyhow::Result<Measures> {
-        let (name, mut measures) = (self.file.display(), Measures::default());
+        let name = self.file.display();
+        let mut measures = Measures::default();
         for entry in Reader::new(BufReader::new(file)).with_context(|| name.to_string())? {
             match entry {
                 Ok(entry) if self.is_selected(&entry) => measures.add_entry(&entry),
@@ -168,6 +189,7 @@ impl Trace {
         self.verdict || self.paths || self.path.is_some()
     }
 
+    /// Whether `--topic` lets this entry through.
     fn is_selected(&self, entry: &Entry) -> bool {
         let Some(filter) = &self.topic else { return true };
         match &entry.event {
@@ -187,7 +209,7 @@ fn open(path: &Path) -> anyhow::Result<Box<dyn BufRead>> {
 }
 
 /// Opens a file that is read twice. Standard input and pipes are copied to a temporary file.
-fn open_twice(path: &Path) -> anyhow::Result<File> {
+fn open_seekable(path: &Path) -> anyhow::Result<File> {
     if path.is_file() {
         return File::open(path).with_context(|| format!("{} cannot be read", path.display()));
     }
@@ -198,6 +220,7 @@ fn open_twice(path: &Path) -> anyhow::Result<File> {
     Ok(copy)
 }
 
+/// The file of `--pcapng`. Its errors name its path.
 struct Pcap {
     path: PathBuf,
     file: io::BufWriter<File>,
@@ -206,7 +229,8 @@ struct Pcap {
 
 impl Pcap {
     fn create(path: &Path, scenario: &str) -> anyhow::Result<Self> {
-        let (path, mut format) = (path.to_owned(), PcapNg::new(scenario));
+        let path = path.to_owned();
+        let mut format = PcapNg::new(scenario);
         let created = File::create(&path).and_then(|file| {
             let mut file = io::BufWriter::new(file);
             format.begin(&mut file).map(|()| file)

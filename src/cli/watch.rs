@@ -1,5 +1,8 @@
-//! `twinboard watch`: puts cables in front of running brokers, shows the packets, and prints a
-//! verdict.
+//! `twinboard watch`: shows and judges the traffic between real clients and running brokers.
+//!
+//! Each broker gets a *cable* in front of it: a proxy that reports every packet, and can cause
+//! faults. The packets are printed, and recorded in a *ledger*, which tracks who should receive
+//! each message. At the end, the *verdict* says what was lost, duplicated or against the protocol.
 
 use std::io::{self, BufWriter, Write};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -99,18 +102,7 @@ pub(crate) fn watch(watch: &Watch, offset: UtcOffset) -> anyhow::Result<ExitCode
     let trace_sink = watch.trace_files.open(&header, None, false)?;
     let (stop, stopped) = bounded(1);
     signals::on_stop(move || drop(stop))?;
-    let free = std::iter::repeat(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
-    let listen = watch.listen.iter().copied().chain(free);
-    let cables: Vec<_> = watch.addresses.iter().cloned().zip(listen).collect();
-    let brokers = WatchedBrokers::start_at(&cables).context("a cable cannot be started")?;
-    for (name, address) in brokers.addresses() {
-        errln!("watching {name}: connect clients to {address}");
-        if !address.ip().is_loopback() {
-            errln!(
-                "warning: every device on the network can now reach {name}, as if it ran on this machine"
-            );
-        }
-    }
+    let brokers = start_cables(watch)?;
     let out = BufWriter::new(output::data());
     let mut out: Box<dyn Write> =
         if watch.format == Format::Json { Box::new(out) } else { Box::new(Escaping(out)) };
@@ -128,6 +120,24 @@ pub(crate) fn watch(watch: &Watch, offset: UtcOffset) -> anyhow::Result<ExitCode
     watcher.finish()
 }
 
+/// Starts a cable for each broker, and tells the user where to connect the clients.
+fn start_cables(watch: &Watch) -> anyhow::Result<WatchedBrokers> {
+    let free_ports = std::iter::repeat(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
+    let listen = watch.listen.iter().copied().chain(free_ports);
+    let cables: Vec<_> = watch.addresses.iter().cloned().zip(listen).collect();
+    let brokers = WatchedBrokers::start_at(&cables).context("a cable cannot be started")?;
+    for (name, address) in brokers.addresses() {
+        errln!("watching {name}: connect clients to {address}");
+        if !address.ip().is_loopback() {
+            errln!(
+                "warning: every device on the network can now reach {name}, as if it ran on this \
+                 machine"
+            );
+        }
+    }
+    Ok(brokers)
+}
+
 struct Watcher {
     watched: WatchedBrokers,
     ledger: Ledger,
@@ -137,8 +147,10 @@ struct Watcher {
 }
 
 impl Watcher {
+    /// Handles packets and typed commands until `quit` or a signal, also after the input has ended.
     fn run(&mut self, lines: &Receiver<String>, stopped: &Receiver<()>) -> anyhow::Result<()> {
-        let (events, none) = (self.watched.events().clone(), never());
+        let events = self.watched.events().clone();
+        let no_lines = never();
         let mut lines = lines;
         loop {
             select! {
@@ -148,7 +160,7 @@ impl Watcher {
                     self.record(&entries)?;
                 }
                 recv(lines) -> line => match line.ok().as_deref().map(WatchCommand::parse) {
-                    None => lines = &none,
+                    None => lines = &no_lines,
                     Some(Ok(WatchCommand::Quit)) => return Ok(()),
                     Some(Ok(command)) => self.execute(command)?,
                     Some(Err(why)) => errln!("{}", brief(why)),
@@ -203,8 +215,8 @@ impl Watcher {
         }
     }
 
-    /// Waits up to `GRACE_PERIOD` for messages to arrive, then prints the verdict.
-    fn finish(mut self) -> anyhow::Result<ExitCode> {
+    /// Waits up to `GRACE_PERIOD` for messages to arrive. Returns the time at which it stopped.
+    fn await_last_messages(&mut self) -> anyhow::Result<Duration> {
         let deadline = Instant::now() + GRACE_PERIOD;
         let events = self.watched.events().clone();
         while Instant::now() < deadline {
@@ -225,6 +237,12 @@ impl Watcher {
             let entries = self.watched.entries(event);
             self.record(&entries)?;
         }
+        Ok(now)
+    }
+
+    /// Ends the trace, and prints the verdict.
+    fn finish(mut self) -> anyhow::Result<ExitCode> {
+        let now = self.await_last_messages()?;
         let is_settled = self.watched.cables().all(|(_, cable)| cable.is_clear());
         let conclusion = Fact::Concluded(Conclusion { is_settled, ..Conclusion::default() });
         let entry = self.watched.entry(now, conclusion.into());
@@ -234,7 +252,8 @@ impl Watcher {
         let mut report = VerdictReport::from(&verdict);
         if under_way > 0 {
             let note = format!(
-                "{under_way} deliveries were still in flight when `watch` ended; they do not count as lost"
+                "{under_way} deliveries were still in flight when `watch` ended; they do not \
+                 count as lost"
             );
             report.notes.push(note);
         }

@@ -1,4 +1,8 @@
-//! The commands that `twinboard watch` reads from standard input, and faults written in one line.
+//! Parses the commands that `twinboard watch` reads from standard input, and its `--fault` option.
+//!
+//! `watch` puts a *cable*, a proxy that can cause network faults, in front of each broker. Most
+//! commands change these cables: `2: fault drop = { packet = "PUBREC" }` drops the next PUBREC at
+//! the second broker, and `mend` clears the faults of all cables.
 
 use std::sync::LazyLock;
 
@@ -21,7 +25,7 @@ pub(crate) static HELP: LazyLock<String> = LazyLock::new(|| {
         ("mend", "clears all faults"),
         ("quit", "ends, and prints the verdict"),
     ];
-    help::lines(FORMS, ("fault ", "")) + &help::lines(&commands, ("", ""))
+    help::lines(FORMS, "fault ", "") + &help::lines(&commands, "", "")
 });
 
 #[derive(Debug, Clone, PartialEq)]
@@ -37,17 +41,7 @@ pub(crate) enum WatchCommand {
 impl WatchCommand {
     pub(crate) fn parse(line: &str) -> Result<Self, String> {
         let line = line.trim();
-        let (index, text) = match line.split_once(':') {
-            Some((number, rest)) if number.bytes().all(|byte| byte.is_ascii_digit()) => {
-                let number: usize =
-                    number.parse().map_err(|_| "the addresses are numbered from 1")?;
-                (
-                    Some(number.checked_sub(1).ok_or("the addresses are numbered from 1")?),
-                    rest.trim(),
-                )
-            }
-            _ => (None, line),
-        };
+        let (index, text) = split_cable_index(line)?;
         let (word, rest) = text.split_once(' ').unwrap_or((text, ""));
         let rest = rest.trim();
         let command = match (word, rest) {
@@ -74,6 +68,19 @@ impl WatchCommand {
     }
 }
 
+/// Splits `2: mend` into the index 1 and `mend`. A line without a number has no index.
+fn split_cable_index(line: &str) -> Result<(Option<usize>, &str), String> {
+    let Some((number, rest)) = line.split_once(':') else { return Ok((None, line)) };
+    if !number.bytes().all(|byte| byte.is_ascii_digit()) {
+        return Ok((None, line));
+    }
+    match number.parse::<usize>() {
+        Ok(number) if number > 0 => Ok((Some(number - 1), rest.trim())),
+        _ => Err("the addresses are numbered from 1".to_owned()),
+    }
+}
+
+/// Parses the argument of `release`, which is 1 by default.
 fn packets(text: &str) -> Result<u64, String> {
     if text.is_empty() {
         return Ok(1);

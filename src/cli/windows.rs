@@ -1,5 +1,10 @@
 //! The windows of a scenario: in real time for `twinboard` without a command, and in simulated time
 //! for `twinboard sim` and `twinboard replay`.
+//!
+//! This file starts a *world*, which runs the brokers and clients, and connects it to `gui`:
+//! snapshots go to the windows, and the user's requests come back. The *Lab* is the main window.
+//! Windows can be opened only once in a process, so the program starts itself again when the user
+//! chooses another scenario.
 
 mod one_program;
 mod sensor_pipe;
@@ -59,7 +64,8 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
         return one_program::without_window(windows, &NodeName::new(name), offset);
     }
     if let Err(no_display) = gui::display_available() {
-        // A mistyped command arrives here as the name of a scenario, and that is the more useful error.
+        // A mistyped command arrives here as the name of a scenario, and that is the more useful
+        // error.
         windows.scenario.folder()?;
         return Err(no_display.into());
     }
@@ -69,13 +75,13 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
         return one_program::with_window(windows, &NodeName::new(name), offset);
     }
     let folder = windows.scenario.folder()?;
-    if let Some(status) = ask(&folder, &windows.scenario)? {
+    if let Some(status) = ask_and_restart(&folder, &windows.scenario)? {
         return Ok(status);
     }
     let (system, data, lock) = open::open(&folder, &windows.scenario_args, offset)?;
-    let has_chosen = windows.scenario_args.ports.is_some();
-    let ports = if has_chosen { PortChoice::Conf } else { PortChoice::ConfOrFree };
-    let auto_ports = has_chosen && windows.scenario_args.uses_free_ports(&folder, &system);
+    let has_ports_option = windows.scenario_args.ports.is_some();
+    let ports = if has_ports_option { PortChoice::Conf } else { PortChoice::ConfOrFree };
+    let auto_ports = has_ports_option && windows.scenario_args.uses_free_ports(&folder, &system);
     let working_folder = gui::Source::working_folder(&folder);
     let options = gui::Options {
         title: system.title.clone(),
@@ -89,7 +95,7 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
         lesson: None,
     };
     let lab = LabOptions { ports, folder: working_folder, ..LabOptions::default() };
-    let shown = windows.show(options, (system, data), (lab, auto_ports), offset);
+    let shown = windows.show(options, system, data, lab, auto_ports, offset);
     // On Windows this process waits for the next one, which may open the same scenario.
     drop(lock);
     match shown? {
@@ -99,18 +105,22 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
 }
 
 impl Windows {
-    /// Runs a system in real time until its windows are closed. Returns the scenario that the user wants next.
+    /// Runs a system in real time until its windows are closed. Returns the scenario that the user
+    /// wants next.
     fn show(
         &self,
         options: gui::Options,
-        (system, data): (System, Data),
-        (lab, auto_ports): (LabOptions, bool),
+        system: System,
+        data: Data,
+        lab: LabOptions,
+        auto_ports: bool,
         offset: UtcOffset,
     ) -> anyhow::Result<Option<gui::Choice>> {
         let header = Header::new(&system.name, offset.whole_seconds());
         let trace = self.trace_files.open(&header, None, false)?;
         let (changed, ready) = repaint_callbacks();
-        let (program_path, entries) = (open::program_path()?, trace.listener());
+        let program_path = open::program_path()?;
+        let entries = trace.listener();
         let live_options = Options { data, auto_ports, offset, program_path, changed, entries };
         let live = live::start_with(lab, system, live_options)
             .context("the scenario cannot be started")?;
@@ -124,20 +134,33 @@ impl Windows {
 
     /// The environment variables with which the next scenario gets the same options.
     fn variables(&self) -> Vec<(&'static str, OsString)> {
-        let ScenarioArgs { data, ports, .. } = &self.scenario_args;
-        let data = data.as_ref().map(|data| (DATA, data.clone().into_os_string()));
-        let ports =
-            ports.map(|ports| (PORTS, if ports == Ports::Auto { "auto" } else { "conf" }.into()));
-        let one_window = self.one_window.then(|| (ONE_WINDOW, "true".into()));
-        data.into_iter().chain(ports).chain(one_window).collect()
+        let mut variables = Vec::new();
+        if let Some(data) = &self.scenario_args.data {
+            variables.push((DATA, data.clone().into_os_string()));
+        }
+        match self.scenario_args.ports {
+            Some(Ports::Auto) => variables.push((PORTS, "auto".into())),
+            Some(Ports::Conf) => variables.push((PORTS, "conf".into())),
+            None => {}
+        }
+        if self.one_window {
+            variables.push((ONE_WINDOW, "true".into()));
+        }
+        variables
     }
 }
 
-/// Asks what the files leave open, and opens the same scenario with the answers; none if there is no question.
-pub(super) fn ask(folder: &Folder, scenario: &Scenario) -> anyhow::Result<Option<ExitCode>> {
+/// Asks the user what the files leave unclear, such as which broker a bridge's address means, and
+/// starts the program again with the answers as options. Returns `None` if there is no question,
+/// and otherwise the exit status.
+pub(super) fn ask_and_restart(
+    folder: &Folder,
+    scenario: &Scenario,
+) -> anyhow::Result<Option<ExitCode>> {
     let Some(answers) = gui::ask(folder, &scenario.choices.choices()).transpose()? else {
         return Ok(None);
     };
+    // There are no answers if the user has closed the dialog.
     let Some(answers) = answers else { return Ok(Some(ExitCode::SUCCESS)) };
     let mut program = process::Command::new(open::program_path()?);
     program.args(std::env::args_os().skip(1));
@@ -146,7 +169,7 @@ pub(super) fn ask(folder: &Folder, scenario: &Scenario) -> anyhow::Result<Option
     start_again(program).map(Some)
 }
 
-/// Opens the next scenario.
+/// Starts the program again with the scenario or lesson that the user has chosen in a window.
 fn open_next(
     next: &gui::Choice,
     variables: &[(&'static str, OsString)],
@@ -173,9 +196,9 @@ fn start_again(mut program: process::Command) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// Lets the C library keep what a software renderer frees: the next frame needs it again, and new memory from the
-/// system costs a quarter of the time. The library reads such settings only when a process starts, so this starts
-/// the program again.
+/// Lets the C library keep what a software renderer frees: the next frame needs it again, and new
+/// memory from the system costs a quarter of the time. The library reads such settings only when a
+/// process starts, so this starts the program again.
 #[cfg(target_os = "linux")]
 fn keep_freed_memory() {
     const SETTINGS: [(&str, &str); 3] = [
@@ -213,13 +236,10 @@ impl SimWindows {
         system: Arc<System>,
         spec: RunSpec,
     ) -> anyhow::Result<ExitCode> {
+        let data_root = Data::root(std::env::var_os(DATA).as_deref().map(Path::new)).ok();
         let source = gui::Source {
             engines: crate::run::spec::simulated_engines(&folder),
-            ..source(
-                folder,
-                HOST,
-                Data::root(std::env::var_os(DATA).as_deref().map(Path::new)).ok().as_deref(),
-            )
+            ..source(folder, HOST, data_root.as_deref())
         };
         let options = gui::Options {
             title: format!("{} in simulated time", system.title),
@@ -231,9 +251,11 @@ impl SimWindows {
     }
 }
 
-/// The files of a scenario, for the windows. Those of a changed system are kept in the folder `data`.
+/// Gives the windows the files of a scenario, and the functions that save them. The folder `data`
+/// keeps unsaved changes, and the list of recent folders, to which this scenario is added.
 fn source(folder: Folder, host: &str, data: Option<&Path>) -> gui::Source {
-    /// The functions of [`gui::Disk`] have no other way to know it. A process shows one scenario.
+    /// `data`, for the function pointers of [`gui::Disk`], which cannot capture it. One value is
+    /// enough, because a process shows one scenario.
     static ROOT: OnceLock<Option<PathBuf>> = OnceLock::new();
     fn remember(folder: &Path) {
         if let Some(Some(root)) = ROOT.get()
@@ -243,7 +265,9 @@ fn source(folder: Folder, host: &str, data: Option<&Path>) -> gui::Source {
         }
     }
     ROOT.get_or_init(|| data.map(Path::to_owned));
-    folder.path().or(folder.originals.as_deref()).into_iter().for_each(remember);
+    if let Some(path) = folder.path().or(folder.originals.as_deref()) {
+        remember(path);
+    }
     let disk = gui::Disk {
         save_as: |folder, path| folder.save_as(path).inspect(|()| remember(path)),
         replace_text: in_place::replace_text,
@@ -261,14 +285,14 @@ fn source(folder: Folder, host: &str, data: Option<&Path>) -> gui::Source {
 
 /// Opens the Lab with a lesson.
 pub(super) fn show_lesson(folder: Folder) -> anyhow::Result<ExitCode> {
-    let read = lesson::read(&folder).map_err(|why| anyhow!(why))?;
+    let lesson = lesson::read(&folder).map_err(|why| anyhow!(why))?;
     let spec = lesson::run(folder.clone());
     let system = Arc::new(spec.to_system()?);
     let source = source(folder, HOST, None);
     let options = gui::Options {
-        title: read.title.clone(),
+        title: lesson.title.clone(),
         source: Some(source),
-        lesson: Some(read),
+        lesson: Some(lesson),
         ..gui::Options::default()
     };
     show_simulated(options, system, spec)
@@ -320,7 +344,7 @@ fn repaint_callbacks() -> (Box<dyn Fn() + Send>, impl FnOnce(gui::Waker) + 'stat
 fn quit(requests: &Sender<Request>) -> impl FnOnce() + Send + use<> {
     let requests = requests.clone();
     move || {
-        // The world has ended already.
+        // Sending fails if the world has ended already.
         if requests.send(Command::Quit.into()).is_err() {
             std::process::exit(1);
         }

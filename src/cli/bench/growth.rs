@@ -1,4 +1,6 @@
-//! `twinboard bench growth`: measures brokers while the data that they keep grows.
+//! `twinboard bench growth`: measures brokers while they hold more and more connections, retained
+//! messages and subscriptions. `crate::bench::growth` does the measuring. This file reads the
+//! options, shows the progress, and writes the table and the chart.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -47,7 +49,8 @@ pub(crate) fn run(args: &GrowthArgs) -> anyhow::Result<ExitCode> {
     let stop = signals::stop_flag()?;
     let bar = progress_bar(bench.points(), "{bar:30} {pos}/{len} {elapsed}: {msg}");
     let growth = bench.run(&stop, |measure, target, point| {
-        let (count, value) = (thousands(to_f64(point.count)), point.value.median);
+        let count = thousands(to_f64(point.count));
+        let value = point.value.median;
         let line = format!("{:10} {count:>10} {value:10.3} {}", target.to_string(), measure.what());
         bar.suspend(|| errln!("{line}"));
         bar.set_message(measure.what());

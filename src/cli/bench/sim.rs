@@ -1,4 +1,8 @@
-//! `twinboard bench sim`: measures the speed of simulated time, and the cost of copying a world.
+//! `twinboard bench sim`: measures the speed of the simulator and of `twinboard check`, and prints
+//! a line for each measurement.
+//!
+//! A *world* is a running scenario, here one of the built-in `dual-board` and `counting`. The cost
+//! of copying it matters because going back in time and the searches for failures use copies.
 
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -36,22 +40,24 @@ pub(crate) fn run(args: &SimBenchArgs) -> anyhow::Result<ExitCode> {
     let system = |name: &str| {
         anyhow::Ok(Arc::new(open::system(&open::folder(name, &Choices::default())?, &[], "lab")?))
     };
-    let (dual_board, counting) = (system("dual-board")?, system("counting")?);
+    let dual_board = system("dual-board")?;
+    let counting = system("counting")?;
     for (boards, rules) in [(5, 3), (200, 1), (300, 1), (3_000, 1), (2, 20_000)] {
-        check(boards, rules);
+        measure_check(boards, rules);
     }
     super::sim_sizes::run()?;
-    let world = ten_minutes(&dual_board)?;
-    copies(&world);
-    packets(&counting)?;
+    let world = measure_ten_minutes(&dual_board)?;
+    measure_copies(&world);
+    measure_packets(&counting)?;
     for system in [&dual_board, &counting] {
-        seeds(system, args.seeds);
+        measure_schedules(system, args.seeds);
     }
     Ok(ExitCode::SUCCESS)
 }
 
-/// Brokers like mosquitto, each with a bridge to the first one. Their losses have cures to try.
-fn check(boards: usize, rules: usize) {
+/// Times `check` on brokers that each have a bridge to the first one. They behave like mosquitto,
+/// so they have losses, and `check` has fixes to simulate.
+fn measure_check(boards: usize, rules: usize) {
     let conf = |board| {
         let mut text = format!(
             "listener {} localhost\nallow_anonymous true\nlike_mosquitto true\n",
@@ -63,7 +69,8 @@ fn check(boards: usize, rules: usize) {
         }
         (format!("b{board}.conf"), text)
     };
-    let (files, started) = ((0..boards).map(conf).collect(), Instant::now());
+    let files = (0..boards).map(conf).collect();
+    let started = Instant::now();
     let found = crate::lint::check_confs(&files).len();
     outln!(
         "check of {boards} boards with {} rules each, {found} findings: {:.3} s",
@@ -76,7 +83,7 @@ fn new_world(system: &Arc<System>) -> anyhow::Result<World> {
     World::new(Arc::clone(system), 1).map_err(|why| anyhow!(why))
 }
 
-fn ten_minutes(system: &Arc<System>) -> anyhow::Result<World> {
+fn measure_ten_minutes(system: &Arc<System>) -> anyhow::Result<World> {
     let mut world = new_world(system)?;
     let started = Instant::now();
     for second in 1..=600_u64 {
@@ -96,7 +103,7 @@ fn ten_minutes(system: &Arc<System>) -> anyhow::Result<World> {
     Ok(world)
 }
 
-fn copies(world: &World) {
+fn measure_copies(world: &World) {
     let process = std::process::id();
     let before = process_usage::memory(process);
     let started = Instant::now();
@@ -109,10 +116,11 @@ fn copies(world: &World) {
     outln!("a copy of that world: {memory}, {micros:.0} us");
 }
 
-fn packets(system: &Arc<System>) -> anyhow::Result<()> {
+fn measure_packets(system: &Arc<System>) -> anyhow::Result<()> {
     let mut world = new_world(system)?;
     world.run_until(Duration::from_secs(3));
-    let (started, first) = (Instant::now(), world.crossed());
+    let started = Instant::now();
+    let first = world.crossed();
     while world.crossed() - first < PACKETS {
         let program = NodeName::new("counter");
         world.execute(Command::Publish { program, count: 500 });
@@ -124,7 +132,7 @@ fn packets(system: &Arc<System>) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn seeds(system: &Arc<System>, count: u64) {
+fn measure_schedules(system: &Arc<System>, count: u64) {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let started = Instant::now();
     let options = Options {
@@ -137,7 +145,8 @@ fn seeds(system: &Arc<System>, count: u64) {
     while search.advance() {}
     let report = search.found;
     let rate = to_f64(report.runs) / started.elapsed().as_secs_f64();
-    let (packets, failed) = (report.packets / report.runs.max(1), report.failed);
+    let packets = report.packets / report.runs.max(1);
+    let failed = report.failed;
     outln!(
         "random schedules of {}, {threads} threads: {rate:.0} per second, {packets} packets each, \
          {failed} broke a promise",

@@ -1,4 +1,5 @@
-//! The part of `twinboard bench sim` that compares one size of a scenario with ten times that size.
+//! The part of `twinboard bench sim` that shows whether time grows faster than the job. It reads
+//! and simulates generated scenarios at one size and at ten times that size, and prints the ratio.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +25,8 @@ fn compare(
     unit: &str,
     measure: fn(usize) -> anyhow::Result<Duration>,
 ) -> anyhow::Result<()> {
-    let (small, large) = (measure(size)?.as_secs_f64(), measure(10 * size)?.as_secs_f64());
+    let small = measure(size)?.as_secs_f64();
+    let large = measure(10 * size)?.as_secs_f64();
     outln!(
         "{work} {size} {unit}: {small:.3} s; {} {unit}: {large:.3} s, {:.1} times as long",
         10 * size,
@@ -33,10 +35,11 @@ fn compare(
     Ok(())
 }
 
-/// Boards that each have a client and a bridge to the first board. Each board has an expectation, and `steps`
-/// messages are published.
+/// A scenario of boards (machines with a broker) that each have a client and a bridge to the first
+/// board. Each board has an expectation, and `steps` messages are published.
 fn scenario(boards: usize, steps: usize) -> Folder {
-    let (mut files, mut text) = (BTreeMap::new(), "title = 'Many'\n".to_owned());
+    let mut files = BTreeMap::new();
+    let mut text = "title = 'Many'\n".to_owned();
     for board in 0..boards {
         let mut conf = format!("listener {} 127.0.0.1\nallow_anonymous true\n", 10_000 + board);
         if board > 0 {
@@ -57,14 +60,16 @@ fn scenario(boards: usize, steps: usize) -> Folder {
 }
 
 fn read_steps(steps: usize) -> anyhow::Result<Duration> {
-    let (folder, started) = (scenario(2, steps), Instant::now());
+    let folder = scenario(2, steps);
+    let started = Instant::now();
     folder.open("lab")?;
     Ok(started.elapsed())
 }
 
-/// From the text of the files to the report.
+/// Times a whole run, from the text of the files to the report.
 fn simulate_boards(boards: usize) -> anyhow::Result<Duration> {
-    let (folder, started) = (scenario(boards, 1), Instant::now());
+    let folder = scenario(boards, 1);
+    let started = Instant::now();
     let system = Arc::new(open::system(&folder, &[], "lab")?);
     let mut world = World::new(Arc::clone(&system), 1).map_err(|why| anyhow!(why))?;
     let mut script = ScriptRun::begin(&mut world, None)?;

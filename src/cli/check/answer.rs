@@ -1,12 +1,15 @@
-//! The answer of `check` for people: the worst first, and at the end what the answer does not know.
+//! Prints the result of `twinboard check` for people, with the worst problems first:
 //!
-//! ```text
-//! what does not start, never connects, or loops; other warnings
-//! the table of ports, if a setting shuts out ordinary clients
-//! the table of what each failure loses, unless the system stands still anyway
-//! notes; open ports; otherwise, the table of ports
-//! what was found, assumed and not checked; the summary
-//! ```
+//! 1. Findings about what does not start, never connects or loops, and other warnings.
+//! 2. The table of ports (who can connect where), if a setting shuts out ordinary clients.
+//! 3. The table of losses: which messages each simulated failure loses. It is left out while the
+//!    system does not work even without a failure.
+//! 4. Notes and open ports, and the table of ports if it was not printed before.
+//! 5. What was found, assumed and not checked, and the summary.
+//!
+//! *Trade-offs* are the lines about what a crash loses, which is not counted as a problem. A single
+//! broker without problems gets only a few sentences. In a terminal, findings look like the
+//! messages of a compiler; in a pipe, they are plain lines.
 
 use std::collections::BTreeSet;
 
@@ -19,15 +22,17 @@ use crate::compat::markers::is_about_unreadable;
 use crate::conf::mosquitto::Document;
 use crate::conf::site::Location;
 use crate::lint::losses::Losses;
-use crate::lint::{self, Advised, Finding, Fix, Harm, Limits, Node, Severity};
+use crate::lint::{self, Advised, Finding, Fix, Harm, Node, Severity};
 use crate::report::findings::{self, Entry, Family, Likeness};
 use crate::report::{losses, ports};
 use crate::text::{SCREEN_LINE, brief, counted, shortened, visible, wrapped};
 
+// The findings of a `Family` are printed as one entry, with one fix for all of them.
 const OPEN_LISTENERS: Family = Family {
     noun: "listeners",
-    fix: "keep each `listener`, change each `allow_anonymous` to `false`, and give each broker a `password_file` (each \
-          listener, with `per_listener_settings`); then each client and bridge needs a login",
+    fix: "keep each `listener`, change each `allow_anonymous` to `false`, and give each broker a \
+          `password_file` (each listener, with `per_listener_settings`); then each client and \
+          bridge needs a login",
 };
 const TLS_FILES: Family =
     Family { noun: "TLS files", fix: "correct the paths, or put the files there" };
@@ -38,37 +43,19 @@ const NO_TABLE: &str =
 /// A finding with its fix, if simulation has verified one.
 type Found = (Finding, Option<Fix>);
 
-/// `allowed` is the number of findings that are silenced.
+/// Prints the whole answer. `allowed` is the number of findings that are silenced.
 pub(super) fn print(mut found: Vec<Found>, advised: &Advised, allowed: usize, review: &Review<'_>) {
     let checked = review.checked;
     found.sort_by_key(|(finding, _)| finding.harm());
     let findings: Vec<_> = found.iter().map(|(finding, _)| finding.clone()).collect();
     let losses: Vec<_> = checked.systems.iter().map(Losses::of).collect();
-    let (table, trade_offs) = texts_of_losses(&losses, &findings, advised, review);
+    let loss_texts = texts_of_losses(&losses, &findings, advised, review);
     let nodes: Vec<_> = checked.systems.iter().flat_map(|system| &system.nodes).collect();
     match nodes[..] {
-        [only] if found.is_empty() && table.is_empty() => {
-            output::out_wrapped(&short_facts(only, &trade_offs, checked));
+        [broker] if found.is_empty() && loss_texts.table.is_empty() => {
+            output::out_wrapped(&short_facts(broker, &loss_texts.trade_offs, checked));
         }
-        _ => {
-            // A scenario on the loopback needs no table of ports, unless a trade-off would then be the first line.
-            let has_only_trade_offs =
-                found.is_empty() && table.is_empty() && !trade_offs.is_empty();
-            let nodes = nodes.into_iter().filter(|Node { conf, .. }| {
-                has_only_trade_offs
-                    || conf.site().is_some()
-                    || conf.reach().iter().any(|port| port.from_network)
-            });
-            let ports = ports::text(nodes.clone());
-            let is_urgent = nodes.into_iter().any(|node| !node.conf.restrictions().is_empty());
-            let (early, late) = if is_urgent { (&*ports, "") } else { ("", &*ports) };
-            let (first, later) =
-                found.split_at(findings.partition_point(|finding| finding.harm() < Harm::Hint));
-            print_findings(first, checked);
-            output::out_wrapped(&format!("{early}{table}"));
-            print_findings(later, checked);
-            output::out_wrapped(&format!("{late}{trade_offs}{}", as_lines(checked.facts())));
-        }
+        _ => print_sections(&found, &nodes, &loss_texts, checked),
     }
 
     let lossy: usize = losses.iter().map(Losses::count).sum();
@@ -79,22 +66,53 @@ pub(super) fn print(mut found: Vec<Found>, advised: &Advised, allowed: usize, re
     if lossy > 0 && found.is_empty() {
         more += &format!(", but messages are lost in {}", counted(lossy, "simulated failure"));
     }
-    output::out_wrapped(&findings::summary(&findings, checked.files, &more));
+    output::out_wrapped(&findings::summary(&findings, checked.file_count, &more));
 }
 
-/// The table of losses or the line in its place, and the lines about what a crash loses if there is no table above them.
+/// Prints everything above the summary. `found` is sorted by harm.
+fn print_sections(found: &[Found], nodes: &[&Node], loss_texts: &LossTexts, checked: &Checked) {
+    let LossTexts { table, trade_offs } = loss_texts;
+    // A scenario on the loopback needs no table of ports, unless a trade-off would then be the
+    // first line.
+    let has_only_trade_offs = found.is_empty() && table.is_empty() && !trade_offs.is_empty();
+    let mut listed_nodes = nodes.iter().copied().filter(|Node { conf, .. }| {
+        has_only_trade_offs
+            || conf.site().is_some()
+            || conf.reach().iter().any(|port| port.from_network)
+    });
+    let ports = ports::text(listed_nodes.clone());
+    let shuts_out_clients = listed_nodes.any(|node| !node.conf.restrictions().is_empty());
+    let early_ports = if shuts_out_clients { &ports } else { "" };
+    let late_ports = if shuts_out_clients { "" } else { &ports };
+    let first_minor = found.partition_point(|(finding, _)| finding.harm() < Harm::Hint);
+    let (serious, minor) = found.split_at(first_minor);
+    print_findings(serious, checked);
+    output::out_wrapped(&format!("{early_ports}{table}"));
+    print_findings(minor, checked);
+    output::out_wrapped(&format!("{late_ports}{trade_offs}{}", as_lines(checked.facts())));
+}
+
+/// What the answer says about lost messages. At most one of the two texts is not empty.
+struct LossTexts {
+    /// The table of losses with the lines below it, or the line that says why it is left out.
+    table: String,
+    /// The trade-offs, if there is no table for them to follow.
+    trade_offs: String,
+}
+
 fn texts_of_losses(
     losses: &[Losses<'_>],
     findings: &[Finding],
     advised: &Advised,
     review: &Review<'_>,
-) -> (String, String) {
+) -> LossTexts {
     let systems = &review.checked.systems;
     let stands_still = systems.iter().any(|system| lint::stands_still(system, findings));
     let trade_offs: String = losses.iter().map(losses::trade_offs).collect();
     if stands_still && !review.check.losses {
         let has_any = !trade_offs.is_empty() || losses.iter().any(|losses| losses.count() > 0);
-        return (if has_any { NO_TABLE.to_owned() } else { String::new() }, String::new());
+        let table = if has_any { NO_TABLE.to_owned() } else { String::new() };
+        return LossTexts { table, trade_offs: String::new() };
     }
     let mut table: String = losses.iter().map(|losses| table_of(losses, advised, review)).collect();
     let lacks_folder =
@@ -108,11 +126,11 @@ fn texts_of_losses(
     }
     if review.check.losses {
         // The table has rows for the crashes.
-        (table, String::new())
+        LossTexts { table, trade_offs: String::new() }
     } else if table.is_empty() {
-        (table, trade_offs)
+        LossTexts { table, trade_offs }
     } else {
-        (table + &trade_offs, String::new())
+        LossTexts { table: table + &trade_offs, trade_offs: String::new() }
     }
 }
 
@@ -122,31 +140,31 @@ fn table_of(losses: &Losses<'_>, advised: &Advised, review: &Review<'_>) -> Stri
     losses::text(losses, &rows, |row| losses.advice(row, advised, |fix| review.prove(fix)))
 }
 
-/// At most four lines: who can connect, what a crash loses, what was assumed, and what was left out.
+/// The answer for a single broker without problems, in at most four lines: who can connect, what a
+/// crash loses, what was assumed, and what was left out.
 fn short_facts(broker: &Node, trade_offs: &str, checked: &Checked) -> String {
-    let (assumed, not_checked): (Vec<_>, Vec<_>) = checked
-        .systems
-        .iter()
-        .map(lint::limits)
-        .map(|Limits { assumed, not_checked }| (assumed, not_checked))
-        .unzip();
-    let sentence = |title, parts: Vec<String>| {
-        (!parts.is_empty()).then(|| format!("{title}: {}.", parts.join("; ")))
-    };
-    let left_out = sentence("Not checked", not_checked.concat())
-        .into_iter()
-        .chain(checked.remarks.iter().cloned());
-    let limits = [
-        sentence("Assumed", assumed.concat()),
-        left_out.reduce(|one, other| format!("{one} {other}")),
-    ];
-    as_lines(ports::sentence(broker).into_iter())
-        + trade_offs
-        + &as_lines(limits.into_iter().flatten())
+    let mut assumed = Vec::new();
+    let mut not_checked = Vec::new();
+    for limits in checked.systems.iter().map(lint::limits) {
+        assumed.extend(limits.assumed);
+        not_checked.extend(limits.not_checked);
+    }
+    let mut left_out = checked.remarks.clone();
+    if !not_checked.is_empty() {
+        left_out.insert(0, format!("Not checked: {}.", not_checked.join("; ")));
+    }
+    let mut limits = Vec::new();
+    if !assumed.is_empty() {
+        limits.push(format!("Assumed: {}.", assumed.join("; ")));
+    }
+    if !left_out.is_empty() {
+        limits.push(left_out.join(" "));
+    }
+    as_lines(ports::sentence(broker)) + trade_offs + &as_lines(limits)
 }
 
-fn as_lines(lines: impl Iterator<Item = String>) -> String {
-    lines.map(|line| visible(line) + "\n").collect()
+fn as_lines(lines: impl IntoIterator<Item = String>) -> String {
+    lines.into_iter().map(|line| visible(line) + "\n").collect()
 }
 
 /// The lines that name a certificate or a key that cannot be read.
@@ -160,11 +178,12 @@ fn missing_tls_files(checked: &Checked) -> BTreeSet<(&String, Option<usize>)> {
             .any(|entry| entry.option.is_some_and(|option| option.is_for_tls))
     };
     mistakes
-        .filter(|own| is_about_unreadable(&own.message) && is_for_tls(&own.text))
-        .map(|own| (&own.file, own.line))
+        .filter(|mistake| is_about_unreadable(&mistake.message) && is_for_tls(&mistake.text))
+        .map(|mistake| (&mistake.file, mistake.line))
         .collect()
 }
 
+/// Prints findings. Those that are alike become one entry.
 fn print_findings(found: &[Found], checked: &Checked) {
     let missing = missing_tls_files(checked);
     let alike = found.iter().map(|(finding, fix)| {
@@ -185,10 +204,9 @@ fn print_findings(found: &[Found], checked: &Checked) {
         if has_colours { Renderer::styled() } else { Renderer::plain() }.term_width(width);
 
     for entry in entries {
-        // Each text in it is escaped, so the only control characters are those of the colours.
-        output::out_data(
-            &(annotated(&entry, checked.quote(entry.finding), (&renderer, width)) + "\n\n"),
-        );
+        let text = annotated(&entry, checked.quote(entry.finding), &renderer, width);
+        // `annotated` escapes all texts, so the only control characters are those of the colours.
+        output::out_data(&(text + "\n\n"));
     }
     output::out_lines(rest);
 }
@@ -197,25 +215,25 @@ fn print_findings(found: &[Found], checked: &Checked) {
 fn annotated(
     Entry { finding, also, fix }: &Entry<'_>,
     line: Option<String>,
-    (renderer, width): (&Renderer, usize),
+    renderer: &Renderer,
+    width: usize,
 ) -> String {
     let level = match finding.severity {
         Severity::Error => Level::ERROR,
         Severity::Warning => Level::WARNING,
         Severity::Note => Level::NOTE,
     };
-    // Piped output has the line at the end of the message.
-    let quoted = line
+    // For piped output, a message can end with the line. Here the snippet shows it instead.
+    let without_line = line
         .as_ref()
         .and_then(|line| finding.message.strip_suffix(&format!(": `{}`", line.trim_matches(' '))));
-    let beside =
+    let wrap_beside =
         |label: &str, text: &str| wrapped(text, width.saturating_sub(label.len())).join("\n");
     let label = format!("{}[{}]: ", finding.severity, finding.id);
-    let title = level
-        .primary_title(beside(&label, &(brief(quoted.unwrap_or(&finding.message)) + also)))
-        .id(finding.id);
-    let (file, line) =
-        (visible(&finding.file), line.map(|line| shortened(&visible(line), SCREEN_LINE)));
+    let message = brief(without_line.unwrap_or(&finding.message)) + also;
+    let title = level.primary_title(wrap_beside(&label, &message)).id(finding.id);
+    let file = visible(&finding.file);
+    let line = line.map(|line| shortened(&visible(line), SCREEN_LINE));
     let group = match (line, finding.line) {
         (Some(line), Some(number)) => {
             let marked = line.len() - line.trim_start().len()..line.len();
@@ -229,8 +247,9 @@ fn annotated(
         (None, Some(number)) => title.element(Origin::path(file).line(number)),
         (_, None) => title.element(Origin::path(file)),
     };
-    renderer
-        .render(&[group.element(Level::HELP.with_name("fix").message(beside("1234 = fix: ", fix)))])
+    // The margin before the fix is as wide as the line number, for which four digits are assumed.
+    let help = Level::HELP.with_name("fix").message(wrap_beside("1234 = fix: ", fix));
+    renderer.render(&[group.element(help)])
 }
 
 #[cfg(test)]
@@ -254,7 +273,8 @@ mod tests {
         let text = annotated(
             &findings::entries([(&found[0], Likeness::Words)]).0[0],
             Some("adress \u{1b}[2J".to_owned()),
-            (&Renderer::plain(), 80),
+            &Renderer::plain(),
+            80,
         );
         let expected = "error[mistake]: no such option\n --> a.conf:3:1\n  |\n3 | adress \\u{1b}[2J\n  | ^^^^^^^^^^^^^^^^\n  |\n  \
                         = fix: did you mean `address`?";

@@ -1,4 +1,13 @@
-//! `twinboard check`: finds problems in conf files and scenarios.
+//! `twinboard check`: finds problems in config files and scenarios.
+//!
+//! The checks themselves are in `lint`. They examine a *system*, the brokers that run together, and
+//! return *findings*, of which some have a *fix*: a list of edits. This file has the options, and
+//! filters out the findings that the user has allowed. The other steps have a file each:
+//!
+//! - `read` turns the arguments into systems.
+//! - `review` tries a fix on the user's files, in memory.
+//! - `answer` prints the findings for people.
+//! - `fix` and `patch` implement `--fix` and `--diff`.
 
 mod answer;
 mod fix;
@@ -10,7 +19,7 @@ use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
 
-use self::read::Checked;
+use self::read::{AllowedLine, Checked};
 use self::review::Review;
 use super::open;
 use super::process::output::{self, errln, outln};
@@ -30,7 +39,7 @@ pub(crate) struct Check {
     #[command(flatten)]
     choices: open::ChoiceArgs,
     /// Explain the check with this id
-    #[arg(long, value_name = "ID", value_parser = id, conflicts_with = "list")]
+    #[arg(long, value_name = "ID", value_parser = parse_check_id, conflicts_with = "list")]
     explain: Option<&'static lint::Check>,
     /// List the ids of all checks
     #[arg(long)]
@@ -40,7 +49,7 @@ pub(crate) struct Check {
     losses: bool,
     /// Do not report the findings with this id. May be repeated. For one line, write the comment
     /// `# twinboard: allow ID` above it
-    #[arg(long, value_name = "ID", value_parser = id, value_delimiter = ',')]
+    #[arg(long, value_name = "ID", value_parser = parse_check_id, value_delimiter = ',')]
     allow: Vec<&'static lint::Check>,
     /// Add missing settings that prevent a loss, and print the price of each; no value that you have written is changed
     #[arg(long, conflicts_with_all = ["explain", "list", "topic", "format"])]
@@ -49,7 +58,7 @@ pub(crate) struct Check {
     #[arg(long, conflicts_with_all = ["explain", "list", "topic", "format"])]
     diff: bool,
     /// Show which brokers and clients receive a message on this topic, under which topic and with which QoS
-    #[arg(long, value_parser = topic, conflicts_with_all = ["explain", "list"])]
+    #[arg(long, value_parser = parse_topic, conflicts_with_all = ["explain", "list"])]
     topic: Option<Topic>,
     /// Format of the findings
     #[arg(long, value_enum, default_value_t = Format::Text)]
@@ -62,18 +71,18 @@ enum Format {
     Json,
 }
 
-fn id(text: &str) -> Result<&'static lint::Check, String> {
+fn parse_check_id(text: &str) -> Result<&'static lint::Check, String> {
     lint::explain(text).ok_or_else(|| {
         let ids: Vec<_> = CHECKS.iter().map(|check| check.id).collect();
         format!("unknown check; the checks are {}", ids.join(", "))
     })
 }
 
-fn topic(text: &str) -> Result<Topic, String> {
+fn parse_topic(text: &str) -> Result<Topic, String> {
     Topic::parse(text).map_err(|why| why.to_string())
 }
 
-/// Prints the findings. The exit status is 1 when one is a warning or an error, else 0.
+/// Does what the options ask for. After `--fix`, it prints the findings that remain.
 pub(crate) fn check(check: &Check) -> ExitCode {
     if check.list {
         for check in CHECKS {
@@ -91,14 +100,19 @@ pub(crate) fn check(check: &Check) -> ExitCode {
         errln!("twinboard: no fix is applied: {why}");
         return ExitCode::FAILURE;
     }
-    let mut checked = check.read(&Contents::new());
+    let checked = check.read(&Contents::new());
     if let Some(topic) = &check.topic {
-        let status = routes(&checked.systems, topic, check.format);
+        let status = print_routes(&checked.systems, topic, check.format);
         for line in checked.facts() {
             errln!("{line}");
         }
         return status;
     }
+    print_findings(check, checked)
+}
+
+/// Prints the findings. The exit status is 1 when one is a warning or an error, else 0.
+fn print_findings(check: &Check, mut checked: Checked) -> ExitCode {
     let Findings { shown, allowed } = check.findings(&mut checked);
     let mut shown = shown.concat();
     shown.sort_by_key(|(finding, _)| std::cmp::Reverse(finding.severity));
@@ -122,36 +136,47 @@ pub(crate) fn check(check: &Check) -> ExitCode {
 }
 
 struct Findings {
-    /// Those of each system, each with its fix if simulation has verified one.
+    /// The findings of each system, each with its fix if simulation has verified one.
     shown: Vec<Vec<(Finding, Option<Fix>)>>,
-    /// How many others are silenced by `--allow` or a comment.
+    /// How many other findings are silenced by `--allow` or a comment.
     allowed: usize,
 }
 
 impl Check {
+    /// Reads the targets. The texts in `changed` are used in place of those on the disk.
     fn read(&self, changed: &Contents) -> Checked {
         Checked::read(&self.targets, &self.choices.choices(), changed)
     }
 
+    /// Runs all checks, and leaves out the findings that the user does not want to see.
     fn findings(&self, checked: &mut Checked) -> Findings {
         let mut shown: Vec<_> = checked.systems.iter().map(lint::check_with_fixes).collect();
         for of_system in &mut shown {
             of_system.retain(|(finding, _)| self.losses || !finding.is_loss());
         }
         checked.read_named(shown.iter().flatten().map(|(finding, _)| finding));
-        let (all, comments) = (shown.iter().flatten().count(), checked.allowed());
+        let total = shown.iter().flatten().count();
+        let allowed_lines = checked.allowed_lines();
+        let is_allowed = |Finding { id, file, line, .. }: &Finding| {
+            self.allows(id)
+                || line.is_some_and(|line| {
+                    allowed_lines.contains(&AllowedLine { file, line, check_id: id })
+                })
+        };
         for of_system in &mut shown {
-            of_system.retain(|(Finding { id, file, line, .. }, _)| {
-                !self.allow.iter().any(|check| check.id == *id)
-                    && !line.is_some_and(|line| comments.contains(&(file, line, id)))
-            });
+            of_system.retain(|(finding, _)| !is_allowed(finding));
         }
-        Findings { allowed: all - shown.iter().flatten().count(), shown }
+        Findings { allowed: total - shown.iter().flatten().count(), shown }
+    }
+
+    /// Whether `--allow` names this check.
+    fn allows(&self, check_id: &str) -> bool {
+        self.allow.iter().any(|check| check.id == check_id)
     }
 }
 
 /// Prints where a message goes. The exit status is 1 if the files have mistakes, else 0.
-fn routes(systems: &[System], topic: &Topic, format: Format) -> ExitCode {
+fn print_routes(systems: &[System], topic: &Topic, format: Format) -> ExitCode {
     let mut routes: Vec<_> =
         systems.iter().flat_map(|system| lint::routes_of(system, topic)).collect();
     match format {
@@ -166,7 +191,8 @@ fn routes(systems: &[System], topic: &Topic, format: Format) -> ExitCode {
             }
             if !obstacles.is_empty() {
                 errln!(
-                    "The mistakes above can stop the message. This path does not show the effect of all of them:"
+                    "The mistakes above can stop the message. This path does not show the effect \
+                     of all of them:"
                 );
             }
             // The reader wants to know first in which direction the message arrives.

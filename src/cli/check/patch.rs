@@ -1,5 +1,6 @@
-//! The changes of `--fix` as a patch for `patch -p0` and `git apply -p0 --unidiff-zero`. It has no lines of context,
-//! because those may have passwords.
+//! Writes the changes of `twinboard check --fix` as a unified diff, for `patch -p0` and
+//! `git apply -p0 --unidiff-zero`. It has no lines of context, because those may have passwords.
+//! It is made of bytes, because a config file need not be UTF-8.
 
 use std::path::{Path, PathBuf};
 
@@ -9,8 +10,8 @@ use crate::files::folder::staged::encode;
 use crate::files::folder::transaction::{Contents, real};
 use crate::text::{is_control, visible, with_slashes};
 
-/// The folder in which the patch applies: the working folder if all files are below it, because both tools refuse other
-/// paths. `folders` are those that the user has named.
+/// The folder in which the patch applies: the working folder if all files are below it, because
+/// both tools refuse other paths. `folders` are those that the user has named.
 pub(super) fn base(new: &Contents, folders: &[PathBuf]) -> PathBuf {
     let here = real(Path::new("."));
     let has_all = |folder: &&Path| new.keys().all(|path| real(path).starts_with(folder));
@@ -21,7 +22,7 @@ pub(super) fn base(new: &Contents, folders: &[PathBuf]) -> PathBuf {
 /// The patch that gives the files on the disk these texts.
 ///
 /// # Errors
-/// In words, when a file cannot be read.
+/// When a file cannot be read.
 pub(super) fn of(new: &Contents, base: &Path) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     for (path, text) in new {
@@ -35,6 +36,7 @@ pub(super) fn of(new: &Contents, base: &Path) -> Result<Vec<u8>, String> {
     Ok(bytes)
 }
 
+/// The differences in one file, each with its `@@` header.
 fn hunks(old: &[u8], new: &[u8]) -> Vec<u8> {
     let [old, new] =
         [old, new].map(|text| text.split_inclusive(|byte| *byte == b'\n').collect::<Vec<_>>());
@@ -50,15 +52,15 @@ fn hunks(old: &[u8], new: &[u8]) -> Vec<u8> {
                 format!("@@ -{} +{} @@\n", place(hunk.old_range()), place(hunk.new_range()))
                     .bytes(),
             );
-            text.extend(old[hunk.old_range()].iter().flat_map(|own| line(b'-', own)));
-            text.extend(new[hunk.new_range()].iter().flat_map(|own| line(b'+', own)));
+            text.extend(old[hunk.old_range()].iter().flat_map(|line| diff_line(b'-', line)));
+            text.extend(new[hunk.new_range()].iter().flat_map(|line| diff_line(b'+', line)));
         }
     }
     text
 }
 
-/// A line keeps its bytes, except for control characters that a terminal would obey.
-fn line(sign: u8, whole: &[u8]) -> Vec<u8> {
+/// One line of a hunk. It keeps its bytes, except for control characters that a terminal obeys.
+fn diff_line(sign: u8, whole: &[u8]) -> Vec<u8> {
     let text = whole.strip_suffix(b"\r\n").or(whole.strip_suffix(b"\n")).unwrap_or(whole);
     let mut line = vec![sign];
     for chunk in text.utf8_chunks() {
@@ -75,15 +77,15 @@ fn line(sign: u8, whole: &[u8]) -> Vec<u8> {
     line
 }
 
-/// A name as git writes it: in the quotes of C if it has other than plain characters.
+/// A file name as git writes it: as a C string literal if it has a space or needs escapes.
 fn quoted(path: &Path) -> String {
     let name = with_slashes(path);
-    let is_odd = |letter: char| is_control(letter) || matches!(letter, '"' | '\\');
-    if !name.contains(|letter| is_odd(letter) || letter == ' ') {
+    let needs_escape = |letter: char| is_control(letter) || matches!(letter, '"' | '\\');
+    if !name.contains(|letter| needs_escape(letter) || letter == ' ') {
         return name;
     }
     let escaped = name.chars().map(|letter| match letter.to_string() {
-        odd if is_odd(letter) => odd.bytes().map(|byte| format!("\\{byte:03o}")).collect(),
+        odd if needs_escape(letter) => odd.bytes().map(|byte| format!("\\{byte:03o}")).collect(),
         plain => plain,
     });
     format!("\"{}\"", escaped.collect::<String>())

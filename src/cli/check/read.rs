@@ -1,15 +1,22 @@
-//! Reads the files that `check` is asked about, and keeps their texts.
+//! Reads the files that `twinboard check` is asked about, and builds the systems for `lint`.
+//!
+//! Each argument that is a scenario becomes a system of its own. All other files and folders
+//! together are one *project*: the user's real brokers, as `files::discover` finds them.
+//!
+//! The texts are kept, to quote the line of a finding, to find comments such as
+//! `# twinboard: allow ID`, and to apply fixes in memory.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use crate::broker::transport::Certificate;
 use crate::cli::open;
 use crate::conf::builtin;
 use crate::conf::mosquitto::{Config, without_passwords};
 use crate::conf::nearest::nearest;
 use crate::conf::paths::{is_conf, name};
 use crate::conf::scenario::SCENARIO_FILE;
-use crate::conf::{Mistake, text_file};
+use crate::conf::{ConfError, Mistake, text_file};
 use crate::files::discover::compose::is_compose;
 use crate::files::discover::{Choices, Project};
 use crate::files::folder::home::has_secrets;
@@ -22,15 +29,18 @@ use crate::program::command;
 /// Begins a comment that silences findings in the line below it. Their ids follow.
 const ALLOW: &str = "twinboard: allow";
 
+/// Everything that `check` has read.
 #[derive(Default)]
 pub(super) struct Checked {
-    /// Each scenario is one, and all other files together are one.
+    /// The system of the project, followed by one system for each scenario.
     pub systems: Vec<System>,
-    pub files: usize,
-    /// A sentence that lists the brokers, and those on what was guessed and left out.
+    /// The number of checked files, for the summary.
+    pub file_count: usize,
+    /// A sentence that lists the brokers of the project.
     found: Option<String>,
+    /// Sentences about what was guessed or left out.
     pub remarks: Vec<String>,
-    /// By their names in findings.
+    /// The files, by the names that findings use for them.
     pub texts: BTreeMap<String, Text>,
     /// How often the brokers read each config file, by its path with all links followed.
     pub readers: BTreeMap<PathBuf, usize>,
@@ -38,7 +48,7 @@ pub(super) struct Checked {
 
 /// A file that a finding can name.
 pub(super) struct Text {
-    /// None if it is no config file on the disk.
+    /// `None` unless this is a config file on the disk.
     pub place: Option<Place>,
     pub text: String,
 }
@@ -50,59 +60,49 @@ pub(super) struct Place {
     pub folder: PathBuf,
 }
 
+/// A line that a comment above it exempts from one check.
+#[derive(PartialEq)]
+pub(super) struct AllowedLine<'a> {
+    pub file: &'a str,
+    pub line: usize,
+    pub check_id: &'a str,
+}
+
 impl Checked {
-    /// The texts in `changed` count in place of those on the disk.
+    /// Reads the targets. The texts in `changed` are used in place of those on the disk.
     pub(super) fn read(targets: &[String], choices: &Choices, changed: &Contents) -> Self {
-        let (mut checked, mut paths, host) = (Self::default(), Vec::new(), open::host_name());
-        let failed = |mistakes| System { nodes: Vec::new(), mistakes };
-        for (target, path) in targets.iter().map(|target| (target, Path::new(target))) {
-            let folder = match Folder::builtin(target).filter(|_| !path.exists()) {
-                Some(folder) => Ok(folder),
-                None if is_scenario(path) => Folder::read(path),
-                None => {
-                    paths.push(path);
-                    continue;
-                }
-            };
-            let opened = folder
-                .and_then(|folder| checked.add_folder(folder, changed).open_partial(&host, &[]));
-            checked.files +=
-                1 + opened.iter().flat_map(|scenario| &scenario.confs).flatten().count();
-            checked
-                .systems
-                .push(opened.map_or_else(|error| failed(error.mistakes), lint::partial_system));
-        }
-        let system = match Project::read_changed(&paths, choices, &host, changed) {
-            Err(mut mistake) => {
-                let missing =
-                    paths.iter().find(|path| !path.exists()).and_then(|path| path.to_str());
-                if let Some(name) =
-                    missing.and_then(|typed| nearest(typed, builtin::NAMES.iter().copied()))
-                {
-                    mistake.help = Some(format!(
-                        "check the path, or did you mean the built-in scenario `{name}`?"
-                    ));
-                }
-                failed(vec![mistake])
+        let host = open::host_name();
+        let mut checked = Self::default();
+        let mut project_paths = Vec::new();
+        for target in targets {
+            let path = Path::new(target);
+            if let Some(folder) = Folder::builtin(target)
+                && !path.exists()
+            {
+                checked.add_scenario(Ok(folder), &host, changed);
+            } else if is_scenario(path) {
+                checked.add_scenario(Folder::read(path), &host, changed);
+            } else {
+                project_paths.push(path);
             }
+        }
+        let project_system = match Project::read_changed(&project_paths, choices, &host, changed) {
             Ok(project) => {
-                checked.files +=
-                    project.brokers.len().max(paths.iter().filter(|path| !path.is_dir()).count());
-                (checked.found, checked.remarks) = (project.found(), project.remarks());
-                for broker in &project.brokers {
-                    for (shown, path, text) in broker.conf_files() {
-                        *checked.readers.entry(real(&path)).or_default() += 1;
-                        let place = Some(Place { path, folder: broker.paths.tree.root.clone() });
-                        checked.texts.insert(shown, Text { place, text: text.to_owned() });
-                    }
-                }
+                checked.add_project_files(&project, &project_paths);
                 System::of_project(&project)
             }
+            Err(mut mistake) => {
+                if let Some(help) = suggest_scenario(&project_paths) {
+                    mistake.help = Some(help);
+                }
+                unreadable_system(vec![mistake])
+            }
         };
-        checked.systems.insert(0, system);
-        checked
-            .remarks
-            .extend(command::left_out(checked.systems.iter().flat_map(System::commands)));
+        checked.systems.insert(0, project_system);
+        let commands = checked.systems.iter().flat_map(System::commands);
+        if let Some(remark) = command::left_out(commands) {
+            checked.remarks.push(remark);
+        }
         for node in checked.systems.iter_mut().flat_map(|system| &mut system.nodes) {
             check_certificates(&mut node.conf);
         }
@@ -115,13 +115,42 @@ impl Checked {
         self.found.iter().chain(&self.remarks).cloned().chain(limits)
     }
 
-    fn add_folder(&mut self, mut folder: Folder, changed: &Contents) -> Folder {
+    fn add_scenario(&mut self, folder: Result<Folder, ConfError>, host: &str, changed: &Contents) {
+        let opened = folder
+            .and_then(|folder| self.add_scenario_files(folder, changed).open_partial(host, &[]));
+        self.file_count += 1;
+        match opened {
+            Ok(scenario) => {
+                self.file_count += scenario.confs.iter().flatten().count();
+                self.systems.push(lint::partial_system(scenario));
+            }
+            Err(error) => self.systems.push(unreadable_system(error.mistakes)),
+        }
+    }
+
+    /// Keeps the config files of the project that was read from `paths`, and the remarks on it.
+    fn add_project_files(&mut self, project: &Project, paths: &[&Path]) {
+        let named_files = paths.iter().filter(|path| !path.is_dir()).count();
+        self.file_count += project.brokers.len().max(named_files);
+        self.found = project.found();
+        self.remarks = project.remarks();
+        for broker in &project.brokers {
+            for (shown_name, path, text) in broker.conf_files() {
+                *self.readers.entry(real(&path)).or_default() += 1;
+                let place = Some(Place { path, folder: broker.paths.tree.root.clone() });
+                self.texts.insert(shown_name, Text { place, text: text.to_owned() });
+            }
+        }
+    }
+
+    /// Keeps the files of a scenario. Returns its folder with the `changed` texts in it.
+    fn add_scenario_files(&mut self, mut folder: Folder, changed: &Contents) -> Folder {
         for (file, text) in folder.files.clone() {
             let place = folder
                 .path()
                 .map(|folder| Place { path: folder.join(&file), folder: folder.to_owned() });
             let text =
-                place.as_ref().and_then(|own| changed.get(&own.path)).cloned().unwrap_or(text);
+                place.as_ref().and_then(|place| changed.get(&place.path)).cloned().unwrap_or(text);
             if let Some(Place { path, .. }) = &place {
                 *self.readers.entry(real(path)).or_default() += 1;
             }
@@ -135,11 +164,9 @@ impl Checked {
     pub(super) fn read_named<'a>(&mut self, findings: impl Iterator<Item = &'a Finding>) {
         for Finding { file, .. } in findings.filter(|finding| finding.line.is_some()) {
             self.texts.entry(file.clone()).or_insert_with(|| {
-                let path = Some(Path::new(file)).filter(|path| path.is_file());
-                Text {
-                    place: None,
-                    text: path.and_then(|path| text_file::read(path).ok()).unwrap_or_default(),
-                }
+                let path = Path::new(file);
+                let text = if path.is_file() { text_file::read(path).ok() } else { None };
+                Text { place: None, text: text.unwrap_or_default() }
             });
         }
     }
@@ -156,16 +183,20 @@ impl Checked {
             return None;
         }
         let masked = if is_conf(path) { without_passwords(line) } else { line.to_owned() };
+        if masked != line {
+            return Some(masked);
+        }
         let names_a_secret = line.to_lowercase().replace("password_file", "").contains("passw");
-        (masked != line || !(names_a_secret || has_secrets(name(path), line))).then_some(masked)
+        if names_a_secret || has_secrets(name(path), line) { None } else { Some(masked) }
     }
 
-    /// The lines that a comment above them exempts, each with its file and the id of a check.
-    pub(super) fn allowed(&self) -> Vec<(&str, usize, &str)> {
-        let mut all = Vec::new();
-        for (file, Text { text, .. }) in
-            self.texts.iter().filter(|(_, own)| own.text.contains(ALLOW))
-        {
+    /// Finds the [`ALLOW`] comments. Each applies to the next line that is not a comment.
+    pub(super) fn allowed_lines(&self) -> Vec<AllowedLine<'_>> {
+        let mut allowed = Vec::new();
+        for (file, Text { text, .. }) in &self.texts {
+            if !text.contains(ALLOW) {
+                continue;
+            }
             let mut ids = Vec::new();
             for (line, number) in text.lines().zip(1..) {
                 match line.trim_start_matches(['\u{feff}', ' ']).strip_prefix('#') {
@@ -173,46 +204,82 @@ impl Checked {
                         let words = comment.trim_start().strip_prefix(ALLOW).unwrap_or_default();
                         ids.extend(words.split([' ', ',', '(', ')']).filter(|id| !id.is_empty()));
                     }
-                    None => all.extend(ids.drain(..).map(|id| (file.as_str(), number, id))),
+                    None => {
+                        for check_id in ids.drain(..) {
+                            allowed.push(AllowedLine { file, line: number, check_id });
+                        }
+                    }
                 }
             }
         }
-        all
+        allowed
     }
 }
 
-/// Adds the notes that need the library for TLS.
+/// A system without brokers, which only reports why its files cannot be read.
+fn unreadable_system(mistakes: Vec<Mistake>) -> System {
+    System { nodes: Vec::new(), mistakes }
+}
+
+/// Advice for the first path that does not exist, if it is nearly the name of a built-in scenario.
+fn suggest_scenario(paths: &[&Path]) -> Option<String> {
+    let missing = paths.iter().find(|path| !path.exists())?.to_str()?;
+    let name = nearest(missing, builtin::NAMES.iter().copied())?;
+    Some(format!("check the path, or did you mean the built-in scenario `{name}`?"))
+}
+
+/// Adds notes about certificates that expire or have the wrong key. `lint` cannot do that, because
+/// it needs the TLS library.
 fn check_certificates(conf: &mut Config) {
-    let listeners = conf
-        .listeners
-        .iter()
-        .filter_map(|own| Some((&own.transport.tls.as_ref()?.certificate, own.line, true)));
-    let bridges = conf.settings.bridges.iter().zip(&conf.lines.bridges);
-    let bridges = bridges.filter_map(|(own, lines)| {
-        Some((own.tls.as_ref()?.certificate.as_ref()?, lines.connection, false))
-    });
-    let all = listeners.chain(bridges).filter(|(files, ..)| {
-        [&files.chain, &files.key].into_iter().chain(&files.issuers).all(|path| path.is_file())
-    });
-    let notes = all.filter_map(|(files, line, stops)| {
-        let what = format!(
-            "the key in {} does not belong to the certificate in {}",
-            files.key.display(),
-            files.chain.display()
-        );
-        let help = "use the key with which the certificate was made";
-        let note = match (tls::has_wrong_key(files), stops) {
-            (true, true) => Mistake::refused(what, help),
-            (true, false) => Mistake::misleading(what, help),
-            (false, _) => {
-                Mistake::misleading(tls::expiry_warning(&files.chain)?, "get a new certificate")
-            }
-        };
-        let (file, line) = conf.at(line);
-        Some(Mistake { file: file.to_owned(), line: Some(line), ..note })
-    });
-    let notes: Vec<_> = notes.collect();
-    conf.notes.extend(notes);
+    let mut certificates = Vec::new();
+    for listener in &conf.listeners {
+        if let Some(tls) = &listener.transport.tls {
+            certificates.push((&tls.certificate, listener.line, UsedBy::Listener));
+        }
+    }
+    for (bridge, lines) in conf.settings.bridges.iter().zip(&conf.lines.bridges) {
+        if let Some(tls) = &bridge.tls
+            && let Some(certificate) = &tls.certificate
+        {
+            certificates.push((certificate, lines.connection, UsedBy::Bridge));
+        }
+    }
+    for (certificate, line, used_by) in certificates {
+        if let Some(note) = certificate_note(certificate, used_by) {
+            let (file, line) = conf.at(line);
+            let note = Mistake { file: file.to_owned(), line: Some(line), ..note };
+            conf.notes.push(note);
+        }
+    }
+}
+
+/// What uses a certificate. Only a listener's wrong key keeps the broker from starting.
+#[derive(Clone, Copy)]
+enum UsedBy {
+    Listener,
+    Bridge,
+}
+
+/// What is wrong with a certificate whose files all exist.
+fn certificate_note(files: &Certificate, used_by: UsedBy) -> Option<Mistake> {
+    let mut paths = [&files.chain, &files.key].into_iter().chain(&files.issuers);
+    if !paths.all(|path| path.is_file()) {
+        return None;
+    }
+    if !tls::has_wrong_key(files) {
+        let warning = tls::expiry_warning(&files.chain)?;
+        return Some(Mistake::misleading(warning, "get a new certificate"));
+    }
+    let what = format!(
+        "the key in {} does not belong to the certificate in {}",
+        files.key.display(),
+        files.chain.display()
+    );
+    let help = "use the key with which the certificate was made";
+    Some(match used_by {
+        UsedBy::Listener => Mistake::refused(what, help),
+        UsedBy::Bridge => Mistake::misleading(what, help),
+    })
 }
 
 #[cfg(test)]

@@ -1,4 +1,9 @@
-//! Tells the log of `twinboard broker` who can connect to each port.
+//! Logs who can connect to each port of `twinboard broker`, at the start and after a reload, so
+//! that an open port does not go unnoticed. For example:
+//!
+//! ```text
+//! port 1883 (MQTT without TLS, for the network) accepts only clients with a password
+//! ```
 
 use super::log::Log;
 use crate::broker::transport::Protocol;
@@ -6,8 +11,8 @@ use crate::conf::mosquitto::Config;
 use crate::conf::mosquitto::log::LogType;
 use crate::conf::reach::{Login, Reach};
 
-/// Writes a line for each listener, and a warning for each HTTP listener that is less protected than MQTT.
-/// `default_port` is the port of a configuration without a listener.
+/// Writes a line for each listener, and a warning for each HTTP listener that is less protected
+/// than MQTT. `default_port` is the port of a configuration without a listener.
 pub(in crate::cli) fn log_admission(log: &mut Log, conf: &Config, default_port: u16) {
     let ports = conf.reach();
     for reach in &ports {
@@ -25,6 +30,10 @@ pub(in crate::cli) fn log_admission(log: &mut Log, conf: &Config, default_port: 
             &format!("port {port} ({protocol} {tls} TLS, for {from}) {whom}"),
         );
     }
+    warn_of_open_http(log, &ports);
+}
+
+fn warn_of_open_http(log: &mut Log, ports: &[Reach]) {
     let (http, mqtt): (Vec<_>, Vec<_>) = ports.iter().partition(|reach| is_http(reach));
     for open in http.iter().filter(|reach| reach.login == Login::None) {
         let difference = if mqtt.iter().any(|reach| reach.login != Login::None) {
@@ -46,6 +55,7 @@ fn is_http(reach: &Reach) -> bool {
     reach.listener.transport.protocol == Protocol::Http
 }
 
+/// The end of a port's line: which clients it accepts.
 fn admitted(conf: &Config, reach: &Reach) -> &'static str {
     let users = conf.settings.access.at(Some(reach.listener.port)).users.as_ref();
     let has_users = users.is_some_and(|users| !users.is_empty());

@@ -1,5 +1,6 @@
-//! Ends the process of a broker at a panic in any of its threads. Otherwise only that thread would end: the port would stay
-//! open, and nobody would be served.
+//! Ends the child process that runs rumqttd at a panic in any of its threads. Otherwise only that
+//! thread would end: the port would stay open, and nobody would be served. The parent process
+//! recognizes the exit status, and shows the last line of the log as the cause.
 
 use std::io::Write;
 use std::panic::PanicHookInfo;
@@ -16,7 +17,7 @@ pub(in crate::cli) fn exit_at_panic() {
         let mut log = output::stderr().0.lock();
         let status = match writeln!(log, "{}", visible(describe(panic))) {
             Ok(()) => CRASH_STATUS,
-            // That status would make the parent take an older line for the panic.
+            // `CRASH_STATUS` would make the parent take an older line for the panic.
             Err(_) => 1,
         };
         std::process::exit(status);
@@ -34,7 +35,8 @@ fn describe(panic: &PanicHookInfo<'_>) -> String {
     }
 }
 
-/// The path of a source file from the folder of its crate on, without the folders of the machine that has built it.
+/// The path of a source file from the folder of its crate on, without the folders of the machine
+/// that has built it.
 fn within_crate(file: &Path) -> PathBuf {
     let names: Vec<_> = file.iter().collect();
     let sources = names.iter().rposition(|name| *name == "src").unwrap_or_default();

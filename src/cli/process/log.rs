@@ -104,25 +104,27 @@ impl Log {
             return;
         }
         let shows_address = matches!(event, Event::Connected { .. } | Event::Refused { .. });
-        let text = match from.filter(|_| shows_address) {
-            Some(address) => format!("{event} (from {address})"),
-            None => event.to_string(),
+        let text = match from {
+            Some(address) if shows_address => format!("{event} (from {address})"),
+            _ => event.to_string(),
         };
-        self.line(kind(event), &visible(text));
+        self.line(log_type(event), &visible(text));
     }
 
-    /// Counts a problem; true when it was logged since the last summary, or counted in it.
+    /// Counts the event if it is a problem. Returns true if that problem is in the log already, so
+    /// that only the next summary reports it.
     fn is_repeated(&mut self, event: &Event) -> bool {
         let problem = match event {
             Event::Dropped { client, reason, .. } => Problem::Dropped(client.clone(), *reason),
             Event::Refused { client, reason } => Problem::Refused(client.clone(), reason.clone()),
             _ => return false,
         };
-        let times = self.repeated.get_mut(&problem).map(|times| *times += 1);
-        if times.is_none() {
-            self.repeated.insert(problem, 0);
+        if let Some(times) = self.repeated.get_mut(&problem) {
+            *times += 1;
+            return true;
         }
-        times.is_some()
+        self.repeated.insert(problem, 0);
+        false
     }
 
     /// Writes how often each problem was repeated since the last summary. A problem that was not
@@ -156,7 +158,7 @@ fn open_files(options: &LogOptions) -> anyhow::Result<Vec<File>> {
     Ok(files)
 }
 
-fn kind(event: &Event) -> LogType {
+fn log_type(event: &Event) -> LogType {
     match event {
         Event::Published { .. }
         | Event::TakenOut { .. }
@@ -194,7 +196,8 @@ mod tests {
     /// Options for a file in this folder, and the file.
     fn log_to(folder: &tempfile::TempDir, types: &[LogType]) -> (LogOptions, PathBuf) {
         let path = folder.path().join("broker.log");
-        let (destinations, types) = (vec![Destination::File(path.clone())], types.to_vec());
+        let destinations = vec![Destination::File(path.clone())];
+        let types = types.to_vec();
         let options = LogOptions { destinations, types, timestamp: false, ..LogOptions::default() };
         (options, path)
     }
@@ -204,7 +207,8 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let types = [LogType::Error, LogType::Subscribe, LogType::Unsubscribe];
         let (options, path) = log_to(&folder, &types);
-        let (client, qos) = (ClientId::new("c"), QoS::ExactlyOnce);
+        let client = ClientId::new("c");
+        let qos = QoS::ExactlyOnce;
         let filter = Filter::parse("$share/g/a/#").expect("a filter");
         let events = [
             Event::StoreFails { reason: "full".to_owned() },

@@ -1,4 +1,5 @@
-//! What ends a long computation early: a signal, or too much memory. It then reports what it has found.
+//! Tells a long simulation (`twinboard sim` or `replay`) to end early, after a signal or when the
+//! process uses too much memory. The simulation polls a flag, so it can still report its results.
 
 use std::io;
 use std::sync::Arc;
@@ -31,11 +32,14 @@ impl LongRun {
 
     fn with_limit(must_end: Arc<AtomicBool>, max_memory: u64) -> io::Result<Self> {
         let run = Self { must_end, is_too_large: Arc::default() };
-        let flags = (Arc::downgrade(&run.must_end), Arc::downgrade(&run.is_too_large));
+        // The thread holds weak references, so that it ends with the last clone of `run`.
+        let weak_must_end = Arc::downgrade(&run.must_end);
+        let weak_is_too_large = Arc::downgrade(&run.is_too_large);
         let watch = move || {
-            while let (Some(must_end), Some(is_too_large)) = (flags.0.upgrade(), flags.1.upgrade())
+            while let Some(must_end) = weak_must_end.upgrade()
+                && let Some(is_too_large) = weak_is_too_large.upgrade()
             {
-                if process_usage::memory(std::process::id()).is_some_and(|now| now > max_memory) {
+                if process_usage::memory(std::process::id()).is_some_and(|used| used > max_memory) {
                     is_too_large.store(true, Ordering::Relaxed);
                     must_end.store(true, Ordering::Relaxed);
                     return;
@@ -50,13 +54,13 @@ impl LongRun {
 
     /// Why the computation must end, in words; none if it can continue.
     pub(in crate::cli) fn end_reason(&self) -> Option<String> {
-        self.must_end.load(Ordering::Relaxed).then(|| {
-            if self.is_too_large.load(Ordering::Relaxed) {
-                format!("stopped: it needs more than {} GB of memory", MAX_MEMORY >> 30)
-            } else {
-                signals::STOPPED.to_owned()
-            }
-        })
+        if !self.must_end.load(Ordering::Relaxed) {
+            None
+        } else if self.is_too_large.load(Ordering::Relaxed) {
+            Some(format!("stopped: it needs more than {} GB of memory", MAX_MEMORY >> 30))
+        } else {
+            Some(signals::STOPPED.to_owned())
+        }
     }
 }
 

@@ -1,4 +1,5 @@
-//! What belongs to the process and to no command: signals, the terminal, output, the log. It uses no command.
+//! Connects the commands to their process: signals, panics, the terminal, standard output, and the
+//! log of `twinboard broker`. Nothing here depends on the code of a command.
 
 pub(super) mod admission;
 pub(super) mod crash;

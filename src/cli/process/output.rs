@@ -1,5 +1,6 @@
-//! Standard output and standard error. All commands print through this file, so no control character in a user's
-//! text reaches the terminal. `tests/integration/tidy.rs` refuses `println!` and its relatives elsewhere.
+//! Standard output and standard error. All commands print through this file, so no control
+//! character in a user's text reaches the terminal. `tests/integration/tidy.rs` refuses `println!`
+//! and its relatives elsewhere.
 //!
 //! | what is printed | use |
 //! | --- | --- |
@@ -36,8 +37,8 @@ macro_rules! errln {
 
 pub(in crate::cli) use {errln, outln};
 
-/// Escapes all control characters except line breaks and tabs. Each write must be whole UTF-8, so a buffer belongs
-/// inside.
+/// Escapes all control characters except line breaks and tabs. Each write must be whole UTF-8, so
+/// use `Escaping(BufWriter)`: a buffer on the outside could split a character.
 pub(crate) struct Escaping<W>(pub W);
 
 impl<W: Write> Write for Escaping<W> {
@@ -64,18 +65,18 @@ pub(crate) fn stderr() -> Escaping<Stderr> {
     Escaping(io::stderr())
 }
 
-/// Prints unchanged. If the reader of a pipe has ended, as `head` does, the command goes on to its exit status.
-/// Other errors end the process, because its result would be missing.
+/// Prints unchanged. If the reader of a pipe has ended, as `head` does, the command goes on to its
+/// exit status. Other errors end the process, because its result would be missing.
 pub(crate) fn out_data(text: &str) {
     out_bytes(text.as_bytes());
 }
 
-/// The same for bytes.
+/// Prints bytes unchanged, and handles errors like [`out_data`].
 pub(crate) fn out_bytes(bytes: &[u8]) {
     out_to_reader(bytes);
 }
 
-/// As [`out_bytes`]. Returns false if the reader of a pipe has ended.
+/// Prints bytes unchanged. Returns false if the reader of a pipe has ended.
 pub(crate) fn out_to_reader(bytes: &[u8]) -> bool {
     match data().write_all(bytes) {
         Ok(()) => true,
@@ -105,8 +106,9 @@ pub(crate) fn mistake(mistake: &Mistake) {
 /// Prints the error that ends the program.
 pub(crate) fn error(error: &anyhow::Error) {
     let causes = error.chain().map(|cause| {
-        let is_run = matches!(cause.downcast_ref(), Some(RunSpecError::Scenario(_)));
-        if is_run || cause.is::<ConfError>() {
+        // Mistakes in files are formatted already, in several lines.
+        let is_scenario_error = matches!(cause.downcast_ref(), Some(RunSpecError::Scenario(_)));
+        if is_scenario_error || cause.is::<ConfError>() {
             cause.to_string()
         } else if cause.source().is_some() {
             brief(cause)
@@ -117,14 +119,15 @@ pub(crate) fn error(error: &anyhow::Error) {
     err_lines(format_args!("twinboard: {}\n", causes.collect::<Vec<_>>().join(": ")));
 }
 
-/// A message whose line breaks may be Twinboard's or a user's. Further lines are indented, so that none of them
-/// looks like a message of its own.
+/// Formats a message whose line breaks may be Twinboard's or a user's. Further lines are indented,
+/// so that none of them looks like a message of its own.
 pub(crate) fn indented(message: &str) -> String {
     message.lines().map(brief).collect::<Vec<_>>().join("\n    ")
 }
 
 /// Ends the process with the help, the version, or what is wrong in the command line.
 pub(crate) fn exit_with(error: &clap::Error) -> ! {
+    // clap quotes a wrong argument as it is. Find one that must be escaped or shortened.
     let mut quoted = error.context().filter_map(|(_, value)| match value {
         ContextValue::String(value) => Some((value, brief(format_args!("`{value}`")))),
         _ => None,

@@ -1,4 +1,7 @@
-//! The signals that this process receives, as futures and callbacks.
+//! Handles the signals of this process, so that a command can stop cleanly and still report.
+//!
+//! The daemons (`twinboard broker` and `balancer`) await [`Requests`] in their own tokio runtime.
+//! Other commands call [`on_stop`] or [`stop_flag`], which wait for signals in a thread.
 
 use std::io;
 use std::sync::Arc;
@@ -18,8 +21,8 @@ use super::output::errln;
 /// Why a run has ended after the first signal.
 pub(crate) const STOPPED: &str = "stopped by a signal";
 
-/// SIGINT and SIGTERM; on Windows Ctrl+C, Ctrl+Break, and the closing of the terminal. Once the handlers are installed,
-/// these signals no longer end the process by themselves.
+/// SIGINT and SIGTERM; on Windows Ctrl+C, Ctrl+Break, and the closing of the terminal. Once the
+/// handlers are installed, these signals no longer end the process by themselves.
 #[derive(Debug)]
 pub(crate) struct StopSignals {
     #[cfg(unix)]
@@ -37,7 +40,7 @@ pub(crate) struct StopSignals {
 impl StopSignals {
     /// Installs the handlers, in the current tokio runtime. Call this before the process opens a
     /// port or prints anything: a signal that comes earlier ends the process without a clean stop.
-    pub(crate) fn take() -> io::Result<Self> {
+    pub(crate) fn install() -> io::Result<Self> {
         Ok(Self {
             #[cfg(unix)]
             interrupt: signal(SignalKind::interrupt())?,
@@ -87,32 +90,35 @@ pub(crate) enum Request {
 pub(crate) struct Requests {
     stop: StopSignals,
     #[cfg(unix)]
-    others: [Signal; 3],
+    reload: Signal,
+    #[cfg(unix)]
+    save: Signal,
+    #[cfg(unix)]
+    dump: Signal,
 }
 
 impl Requests {
-    /// Installs the handlers; see [`StopSignals::take`].
-    pub(crate) fn take() -> io::Result<Self> {
+    /// Installs the handlers; see [`StopSignals::install`].
+    pub(crate) fn install() -> io::Result<Self> {
         Ok(Self {
-            stop: StopSignals::take()?,
+            stop: StopSignals::install()?,
             #[cfg(unix)]
-            others: [
-                signal(SignalKind::hangup())?,
-                signal(SignalKind::user_defined1())?,
-                signal(SignalKind::user_defined2())?,
-            ],
+            reload: signal(SignalKind::hangup())?,
+            #[cfg(unix)]
+            save: signal(SignalKind::user_defined1())?,
+            #[cfg(unix)]
+            dump: signal(SignalKind::user_defined2())?,
         })
     }
 
     pub(crate) async fn next(&mut self) -> Request {
         #[cfg(unix)]
         {
-            let [reload, save, dump] = &mut self.others;
             tokio::select! {
                 () = self.stop.wait_for_stop() => Request::Stop,
-                _ = reload.recv() => Request::Reload,
-                _ = save.recv() => Request::Save,
-                _ = dump.recv() => Request::Dump,
+                _ = self.reload.recv() => Request::Reload,
+                _ = self.save.recv() => Request::Save,
+                _ = self.dump.recv() => Request::Dump,
             }
         }
         #[cfg(windows)]
@@ -123,21 +129,24 @@ impl Requests {
     }
 }
 
-/// Signals within this time are one request: `timeout` sends its signal to the process and to its group.
+/// Signals within this time are one request: the command timeout(1) sends its signal to the process
+/// and to its group.
 const ONE_REQUEST: Duration = Duration::from_secs(1);
 
-/// How long a simulation may take to end after a signal. It has nothing to clean up, and needs the time only for its report.
+/// How long a simulation may take to end after a signal. It has nothing to clean up, and needs the
+/// time only for its report.
 const SIMULATION_STOP_LIMIT: Duration = Duration::from_secs(3);
 /// How long the process waits for its last line to be printed. Nobody may be reading it.
 const PRINT_LIMIT: Duration = Duration::from_millis(200);
 
-/// Calls `stop` once, at the first signal that asks the process to stop. A second request ends the process
-/// at once, because a clean stop can take long.
+/// Calls `stop` once, at the first signal that asks the process to stop. A second request ends the
+/// process at once, because a clean stop can take long.
 pub(crate) fn on_stop(stop: impl FnOnce() + Send + 'static) -> io::Result<()> {
     watch_signals(stop, Duration::MAX)
 }
 
-/// As [`on_stop`], but the process also ends if it still runs [`SIMULATION_STOP_LIMIT`] after the first signal.
+/// As [`on_stop`], but the process also ends if it still runs [`SIMULATION_STOP_LIMIT`] after the
+/// first signal.
 pub(crate) fn on_stop_of_simulation(stop: impl FnOnce() + Send + 'static) -> io::Result<()> {
     watch_signals(stop, SIMULATION_STOP_LIMIT)
 }
@@ -146,7 +155,7 @@ fn watch_signals(stop: impl FnOnce() + Send + 'static, limit: Duration) -> io::R
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let mut signals = {
         let _within = runtime.enter();
-        StopSignals::take()?
+        StopSignals::install()?
     };
     let watch = async move {
         signals.wait_for_stop().await;

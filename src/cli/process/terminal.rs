@@ -1,4 +1,4 @@
-//! The size of the terminal that standard output goes to, and progress bars on standard error.
+//! Finds the width of the terminal, and shows the progress of long commands on standard error.
 
 use std::io::IsTerminal;
 use std::time::Duration;
@@ -9,20 +9,23 @@ use super::output::errln;
 
 /// The terminal's width in columns; none when it is unknown or standard output is not a terminal.
 pub(crate) fn width() -> Option<usize> {
-    let size = std::io::stdout().is_terminal().then(ratatui::crossterm::terminal::size);
-    let (columns, _) = size?.ok()?;
+    if !std::io::stdout().is_terminal() {
+        return None;
+    }
+    let (columns, _) = ratatui::crossterm::terminal::size().ok()?;
     // Some terminals report 0 columns.
-    Some(usize::from(columns)).filter(|width| *width > 0)
+    if columns == 0 { None } else { Some(usize::from(columns)) }
 }
 
-/// Says before long work that another build would be faster, if so.
+/// In a build without optimization, tells the user that another build would be faster.
 pub(crate) fn note_slow_build() {
     if !crate::IS_OPTIMIZED {
         errln!("{}", crate::SLOW_BUILD);
     }
 }
 
-/// Shows the time, a prefix and a message while something takes long. Print other lines with its `suspend`.
+/// Shows the time, a prefix and a message while something takes long. Print other lines with its
+/// `suspend`.
 pub(crate) fn spinner() -> ProgressBar {
     let style = ProgressStyle::with_template("  {spinner} {elapsed}  {prefix}  {msg}");
     let spinner = ProgressBar::new_spinner();

@@ -1,4 +1,8 @@
-//! Plays scripts in a live world: snapshots come over a channel, and a signal ends the run.
+//! Lets the script player drive a *live world*: brokers and clients that run in real time.
+//!
+//! The player knows only the trait [`ScriptTarget`], so that it also works in simulated time. Here,
+//! commands go to the world over one channel, and *snapshots* of its state come back over another.
+//! A signal such as Ctrl-C ends the run.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -47,9 +51,10 @@ impl ScriptTarget for LiveTarget<'_> {
         within: Duration,
         wait_for: WaitFor,
     ) -> anyhow::Result<Option<Arc<Snapshot>>> {
-        // A signal does not end a command. After it, snapshots are still needed for the report.
-        let is_needed = wait_for == WaitFor::Command || is_stopped(&self.stopped);
-        let signal = if is_needed { never() } else { self.stopped.clone() };
+        // A signal does not interrupt the wait for a command. And once it has come, snapshots are
+        // still needed for the report.
+        let ignores_signal = wait_for == WaitFor::Command || is_stopped(&self.stopped);
+        let signal = if ignores_signal { never() } else { self.stopped.clone() };
         select! {
             recv(self.live.snapshots) -> snapshot => {
                 Ok(Some(snapshot.context(WORLD_ENDED)?))
@@ -76,32 +81,32 @@ impl LiveTarget<'_> {
         self.live.requests.send(request).ok().context(WORLD_ENDED)
     }
 
-    /// Replaces `seen` with the newest snapshot.
-    pub(super) fn catch_up(&mut self, seen: &mut Arc<Snapshot>) -> anyhow::Result<()> {
+    /// Replaces `latest` with the newest snapshot.
+    pub(super) fn catch_up(&mut self, latest: &mut Arc<Snapshot>) -> anyhow::Result<()> {
         while let Some(newer) = self.next_snapshot(SNAPSHOT_TIMEOUT, WaitFor::Change)? {
-            let late = newer.now > seen.now + SNAPSHOT_TIMEOUT;
-            *seen = newer;
-            if late {
+            let has_advanced = newer.now > latest.now + SNAPSHOT_TIMEOUT;
+            *latest = newer;
+            if has_advanced {
                 break;
             }
         }
         Ok(())
     }
 
-    /// Waits for the next line without a time limit, and keeps `seen` current; none at the end of
+    /// Waits for the next line without a time limit, and keeps `latest` current; none at the end of
     /// input, and after a signal.
-    pub(in crate::cli) fn line(
+    pub(in crate::cli) fn next_line(
         &mut self,
         lines: &Receiver<String>,
-        seen: &mut Arc<Snapshot>,
-        mut watch: impl FnMut(&Snapshot),
+        latest: &mut Arc<Snapshot>,
+        mut on_snapshot: impl FnMut(&Snapshot),
     ) -> anyhow::Result<Option<String>> {
         loop {
-            watch(seen);
+            on_snapshot(latest);
             select! {
                 recv(lines) -> line => return Ok(line.ok()),
                 recv(self.live.snapshots) -> snapshot => {
-                    *seen = snapshot.context(WORLD_ENDED)?;
+                    *latest = snapshot.context(WORLD_ENDED)?;
                 }
                 recv(self.stopped) -> _ => return Ok(None),
             }

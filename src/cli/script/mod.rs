@@ -1,6 +1,7 @@
-//! What `run`, `sim` and `replay` share: they play steps, and write reports and traces.
+//! Plays a scenario's script, and writes the report and the trace of that run. `twinboard run`,
+//! `sim`, `replay`, `test` and `matrix` share this code; `script_run` is the place to begin.
 //!
-//! It owns the run and its output files. It may use `process`, and no command.
+//! It may use `process`, but not the code of a command.
 
 mod console_output;
 pub(super) mod live_target;

@@ -1,4 +1,11 @@
-//! What a run of copies cannot show by itself: whether the real brokers would start, and how the copies differ.
+//! Keeps a report from promising too much about the user's real brokers.
+//!
+//! The lab runs adapted copies of the user's config files, and may simulate mosquitto. So a run can
+//! pass although the real broker would not even start. This file makes such a run fail, and adds
+//! caveats to the last line of the report, such as "unlike the real system, this run had a
+//! simulated mosquitto".
+
+use std::fmt::Display;
 
 use crate::conf::Engine;
 use crate::files::folder::Folder;
@@ -14,16 +21,18 @@ const MAX_NAMES: usize = 3;
 #[derive(Debug, Default)]
 pub(in crate::cli) struct RealSystem {
     /// The brokers that would not start, each with the reason.
-    stopped: Vec<(String, String)>,
+    not_starting: Vec<(String, String)>,
     /// The brokers that may not start.
     doubtful: Vec<String>,
+    /// How this run differs from the real system, in a few words each.
     differences: Vec<String>,
-    /// In how many rows of the table of losses a message is lost.
+    /// How many of the failures that `twinboard check` simulates lose a message.
     lossy_failures: usize,
 }
 
 impl RealSystem {
-    /// `is_simulated` says that Twinboard's broker also stands for a board whose engine is mosquitto.
+    /// `is_simulated` says that Twinboard's broker also stands for a board whose engine is
+    /// mosquitto.
     pub(in crate::cli) fn of(folder: &Folder, system: &System, is_simulated: bool) -> Self {
         let mut real = Self { differences: folder.differences.to_vec(), ..Self::default() };
         let stands_for_mosquitto = system.brokers().any(|(.., broker)| match broker.engine {
@@ -34,23 +43,23 @@ impl RealSystem {
         if stands_for_mosquitto {
             real.differences.insert(0, "a simulated mosquitto".to_owned());
         }
-        real.lossy_failures = folder
-            .project
-            .as_ref()
-            .map_or(0, |project| Losses::of(&lint::System::of_project(project)).count());
-        for broker in folder.project.iter().flat_map(|project| &project.brokers) {
+        let Some(project) = &folder.project else { return real };
+        real.lossy_failures = Losses::of(&lint::System::of_project(project)).count();
+        for broker in &project.brokers {
             match broker.start_problem() {
-                Some((mistake, None)) => real.stopped.push((broker.name.clone(), cause(mistake))),
-                Some((_, Some(_))) => real.doubtful.push(broker.name.clone()),
+                Some((mistake, None)) => {
+                    real.not_starting.push((broker.name.clone(), cause(mistake)));
+                }
+                Some((_, Some(_doubt))) => real.doubtful.push(broker.name.clone()),
                 None => {}
             }
         }
         real
     }
 
-    /// A run fails if a real broker would not start.
+    /// Adds a failed expectation to the report for each real broker that would not start.
     pub(super) fn judge(&self, report: &mut Report) {
-        for (name, why) in &self.stopped {
+        for (name, why) in &self.not_starting {
             let what = format!("the real broker `{name}` starts");
             report
                 .expectations
@@ -61,27 +70,30 @@ impl RealSystem {
 
     /// What the last line of a report must add to be true by itself.
     pub(super) fn caveat(&self) -> String {
-        let brokers = |names: Vec<&String>, what: &str| {
-            let noun = if names.len() == 1 { "broker" } else { "brokers" };
-            let list = listed(names.iter().map(|name| format!("`{name}`")), MAX_NAMES);
-            (!names.is_empty()).then(|| format!("; the real {noun} {list} {what}"))
-        };
-        let parts = [
-            brokers(self.stopped.iter().map(|(name, _)| name).collect(), "would not start"),
-            brokers(self.doubtful.iter().collect(), "may not start"),
-            (self.lossy_failures > 0).then(|| {
-                format!(
-                    "; the script of this run has no failure, and messages are lost in {} (see `twinboard check`)",
-                    counted(self.lossy_failures, "simulated failure")
-                )
-            }),
-            (!self.differences.is_empty()).then(|| {
-                format!(
-                    "; unlike the real system, this run had {}",
-                    joined(&self.differences, "and")
-                )
-            }),
-        ];
-        brief(parts.into_iter().flatten().collect::<String>())
+        let not_starting: Vec<_> = self.not_starting.iter().map(|(name, _)| name).collect();
+        let mut caveat = brokers_caveat(&not_starting, "would not start");
+        caveat += &brokers_caveat(&self.doubtful, "may not start");
+        if self.lossy_failures > 0 {
+            let failures = counted(self.lossy_failures, "simulated failure");
+            caveat += &format!(
+                "; the script of this run has no failure, and messages are lost in {failures} \
+                 (see `twinboard check`)"
+            );
+        }
+        if !self.differences.is_empty() {
+            let differences = joined(&self.differences, "and");
+            caveat += &format!("; unlike the real system, this run had {differences}");
+        }
+        brief(caveat)
     }
+}
+
+/// The clause that says `what` about these brokers; empty if there are none.
+fn brokers_caveat(names: &[impl Display], what: &str) -> String {
+    if names.is_empty() {
+        return String::new();
+    }
+    let noun = if names.len() == 1 { "broker" } else { "brokers" };
+    let list = listed(names.iter().map(|name| format!("`{name}`")), MAX_NAMES);
+    format!("; the real {noun} {list} {what}")
 }

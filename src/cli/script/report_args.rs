@@ -1,4 +1,8 @@
-//! The report of a run, in real or simulated time: its options and its output.
+//! Implements `--format`, `--output` and `--paths` for `twinboard run`, `sim`, `replay` and `test`:
+//! writes the report of a run, and chooses the exit status.
+//!
+//! JSON, HTML and `--paths` show single messages. They need the *history*, a record of the run in
+//! memory, which is kept only for them.
 
 use std::fs::File;
 use std::io::Write;
@@ -68,9 +72,10 @@ impl ReportArgs {
     ) -> anyhow::Result<TraceSink> {
         // Other reports do not contain the history.
         let needs_history = self.paths || matches!(self.report, Format::Json | Format::Html);
-        let history = needs_history.then(RunHistory::default);
+        let history = if needs_history { Some(RunHistory::default()) } else { None };
         let header = Header::new(&system.name, offset.map_or(0, UtcOffset::whole_seconds));
-        self.trace_files.open(&header, history, offset.is_none())
+        let is_simulated = offset.is_none();
+        self.trace_files.open(&header, history, is_simulated)
     }
 
     /// Writes the report. The exit status is 0 when all expectations were met, 1 when not, 3 when
@@ -78,7 +83,8 @@ impl ReportArgs {
     pub(in crate::cli) fn show(
         &self,
         mut report: Report,
-        (system, real): (&System, &RealSystem),
+        system: &System,
+        real: &RealSystem,
         history: Option<RunHistory>,
         offset: UtcOffset,
     ) -> anyhow::Result<ExitCode> {
@@ -97,7 +103,7 @@ impl ReportArgs {
     pub(in crate::cli) fn check_output(&self) -> anyhow::Result<()> {
         let Some(path) = &self.output else { return Ok(()) };
         let checked = match path.symlink_metadata() {
-            // A pipe would take this for the report.
+            // A named pipe is not opened: its reader would take that for an empty report.
             Ok(found) if !found.is_file() && !found.is_dir() => Ok(()),
             Ok(_) => File::options().append(true).open(path).map(drop),
             Err(_) => File::create_new(path).map(drop).and_then(|()| std::fs::remove_file(path)),
@@ -121,7 +127,9 @@ impl ReportArgs {
         }
         let mut text = render(self.report, report);
         let mut paths = String::new();
-        if let Some(mut history) = history.filter(|_| self.paths) {
+        if let Some(mut history) = history
+            && self.paths
+        {
             // Whether a message is lost also depends on the time after the last packet.
             history.ledger.advance_time(Duration::from_secs_f64(report.seconds));
             paths.extend(message_path::texts(&history.ledger, offset, |_| true));

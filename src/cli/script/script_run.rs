@@ -1,4 +1,10 @@
 //! Plays a script in real or simulated time, prints its steps, and makes the report.
+//!
+//! A scenario's *script* is a list of steps, such as "publish" or "kill the broker". The
+//! [`ScriptPlayer`] executes them, and sees the system through snapshots. This file adds what the
+//! commands need around it. A run passes if no step has failed, the scenario's *expectations* hold,
+//! nothing has crashed, and the *verdict* on all messages has only the violations (`breaches`) that
+//! the scenario expects.
 
 use std::time::Duration;
 
@@ -64,6 +70,13 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
         (self.player.target.now().saturating_sub(self.started_at)).as_secs_f64()
     }
 
+    /// Adds a step to the report that happens now, and is not part of the script.
+    pub(in crate::cli) fn add_step(&mut self, what: String, failed: Option<String>) {
+        let number = self.steps.len() + 1;
+        self.steps.push(StepReport { number, what, at_seconds: self.seconds(), failed });
+    }
+
+    /// Plays the steps, and adds each to the report.
     pub(in crate::cli) fn play(&mut self, steps: Vec<Step>) -> Result<(), T::Error> {
         let Self { player, steps: played, not_done, started_at, spinner, console } = self;
         let spinner = spinner.as_ref();
@@ -107,7 +120,9 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
     }
 
     /// The player, and a function that prints the news of the console in a snapshot.
-    pub(in crate::cli) fn watched(&mut self) -> (&mut ScriptPlayer<'a, T>, impl FnMut(&Snapshot)) {
+    pub(in crate::cli) fn player_and_console_printer(
+        &mut self,
+    ) -> (&mut ScriptPlayer<'a, T>, impl FnMut(&Snapshot)) {
         let Self { player, console, spinner, .. } = self;
         (player, |snapshot: &Snapshot| print_console(console, spinner.as_ref(), snapshot, false))
     }
@@ -115,8 +130,7 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
     /// Makes the report on a run of this system, with its expectations.
     pub(in crate::cli) fn report_on(mut self, system: &System) -> Result<Report, T::Error> {
         self.wait_for_programs()?;
-        let expected = (&system.expectations[..], &system.breaches[..]);
-        self.report(system.name.clone(), expected, SETTLE_TIME)
+        self.report(system.name.clone(), &system.expectations, &system.breaches, SETTLE_TIME)
     }
 
     /// Gives the user's programs time to start, and to send their first packets.
@@ -124,7 +138,7 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
         let is_starting = |snapshot: &Snapshot| {
             snapshot
                 .programs()
-                .any(|(_, own)| snapshot.standing(own) == Some(Standing::NeverConnected))
+                .any(|(_, program)| snapshot.standing(program) == Some(Standing::NeverConnected))
         };
         let snapshot = &self.player.snapshot;
         let starts = snapshot
@@ -132,7 +146,7 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
             .live
             .iter()
             .flat_map(|live| live.programs.values())
-            .filter_map(|own| own.conduct.started);
+            .filter_map(|program| program.conduct.started);
         let Some(last_start) = starts.max() else { return Ok(()) };
         if !is_starting(snapshot) {
             return Ok(());
@@ -150,7 +164,8 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
     pub(in crate::cli) fn report(
         mut self,
         scenario: String,
-        (expectations, breaches): (&[Expectation], &[BreachKind]),
+        expectations: &[Expectation],
+        breaches: &[BreachKind],
         settle: Duration,
     ) -> Result<Report, T::Error> {
         if let Some(spinner) = &self.spinner {
@@ -161,17 +176,17 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
         if let Some(spinner) = &self.spinner {
             spinner.finish_and_clear();
         }
+        // A run that was ended early must fail, even if all its steps were done before that.
         let failed = self.player.target.end_reason();
         if failed.is_some() && self.steps.iter().all(|step| step.failed != failed) {
-            let (number, what) = (self.steps.len() + 1, "wait for the last messages".to_owned());
-            self.steps.push(StepReport { number, what, at_seconds: self.seconds(), failed });
+            self.add_step("wait for the last messages".to_owned(), failed);
         }
         let verdict = VerdictReport::from(&*outcome.verdict).expecting(breaches);
         let conditions = outcome.expectations.into_iter().map(|(expectation, why)| {
             ExpectationReport { what: expectation.condition.to_string(), kept: why.is_none(), why }
         });
         let breaches = breaches.iter().filter_map(|kind| verdict.expectation(*kind));
-        let programs = programs(&outcome.snapshot, expectations);
+        let programs = program_expectations(&outcome.snapshot, expectations);
         let mut expectations: Vec<_> = conditions.chain(breaches).chain(programs).collect();
         expectations.extend(failed_parts(&outcome.snapshot));
         let passed = self.steps.iter().all(|step| step.failed.is_none())
@@ -220,16 +235,18 @@ fn print_console(
     }
 }
 
-/// A line for each program of the user. One that the scenario expects to be offline need not connect.
-fn programs(
+/// The implicit expectation that each of the user's programs runs and connects. A program that the
+/// scenario expects to be offline need not connect.
+fn program_expectations(
     snapshot: &Snapshot,
     expectations: &[Expectation],
 ) -> impl Iterator<Item = ExpectationReport> {
     snapshot.programs().filter_map(|(_, program)| {
-        let (name, standing) = (&program.name, snapshot.standing(program)?);
+        let name = &program.name;
+        let standing = snapshot.standing(program)?;
         let offline = Condition::Offline(name.to_string());
         let is_expected = matches!(standing, Standing::NeverConnected | Standing::Away { .. })
-            && expectations.iter().any(|own| own.condition == offline);
+            && expectations.iter().any(|expectation| expectation.condition == offline);
         Some(if standing.is_fault() && !is_expected {
             ExpectationReport {
                 what: format!("{name} runs"),
@@ -242,8 +259,8 @@ fn programs(
     })
 }
 
-/// A line for each broker, balancer or built-in program that could not start, or has ended by itself. A broker has one
-/// even if it was started again.
+/// A failed expectation for each broker, balancer or built-in program that could not start, or has
+/// ended by itself. A broker's crash counts even if the broker was started again.
 fn failed_parts(snapshot: &Snapshot) -> Vec<ExpectationReport> {
     let mut reports = Vec::new();
     for node in snapshot.hosts.iter().flat_map(|host| &host.nodes) {

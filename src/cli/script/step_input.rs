@@ -1,5 +1,8 @@
 //! `twinboard run --by-hand`: reads steps from standard input, one per line, in the syntax of a
 //! script. For a wrong step, it prints an error message, and the run continues.
+//!
+//! Each step is answered with `done:`, `not done:` or `wrong:`. The line `show` lists the *cables*,
+//! the proxies in all connections on which faults are set, and the parts that are not running.
 
 use std::io::{BufRead, IsTerminal, Write};
 use std::sync::LazyLock;
@@ -15,7 +18,6 @@ use crate::cli::help;
 use crate::cli::process::output::errln;
 use crate::conf::scenario;
 use crate::files::folder::CheckedScenario;
-use crate::report::StepReport;
 use crate::run::player::Progress;
 use crate::text::{brief, visible};
 use crate::world::Snapshot;
@@ -26,8 +28,8 @@ const MAX_QUEUED_LINES: usize = 64;
 
 /// The answer to `help`.
 static HELP: LazyLock<String> = LazyLock::new(|| {
-    let steps = help::lines(scenario::FORMS, ("", ""));
-    let faults = help::lines(fault::FORMS, ("fault = { cable = \"board1\", ", " }"));
+    let steps = help::lines(scenario::FORMS, "", "");
+    let faults = help::lines(fault::FORMS, "fault = { cable = \"board1\", ", " }");
     format!(
         "Write one step per line, as in a script. Put a comma between several keys.\n{steps}\
          A cable has the name of its bridge or program; at a board's public port, the name of the board. Faults:\n{faults}  \
@@ -86,10 +88,7 @@ impl StepInput {
             errln!();
             errln!("Write one step per line; `help` lists them, `quit` ends the run.");
         }
-        while let Some(line) = {
-            let (player, watch) = script_run.watched();
-            player.target.line(&self.lines, &mut player.snapshot, watch)?
-        } {
+        while let Some(line) = self.next_line(script_run)? {
             match line.trim() {
                 "" => {}
                 comment if comment.starts_with('#') => {}
@@ -100,14 +99,24 @@ impl StepInput {
                     player.target.catch_up(&mut player.snapshot)?;
                     self.answers.write_all(show(&player.snapshot).as_bytes())?;
                 }
-                text => self.step(text, script_run)?,
+                text => self.play_step(text, script_run)?,
             }
             self.answers.flush()?;
         }
         Ok(())
     }
 
-    fn step(
+    /// Waits for a line of input, and prints the output of the console meanwhile.
+    fn next_line(
+        &self,
+        script_run: &mut ScriptRun<'_, LiveTarget<'_>>,
+    ) -> anyhow::Result<Option<String>> {
+        let (player, print_console) = script_run.player_and_console_printer();
+        player.target.next_line(&self.lines, &mut player.snapshot, print_console)
+    }
+
+    /// Parses and plays one step, and writes the answer.
+    fn play_step(
         &mut self,
         text: &str,
         script_run: &mut ScriptRun<'_, LiveTarget<'_>>,
@@ -126,29 +135,29 @@ impl StepInput {
         };
         let what = step.action.to_string();
         let player = &mut script_run.player;
-        let (mut failure, commands_before) = (None, player.commands_sent);
+        let mut failure = None;
+        let commands_before = player.commands_sent;
         player.play_and_watch(vec![step], |progress| match progress {
             Progress::Step { failed, .. } => failure = failed,
             Progress::NotDone(why) => failure = Some(why),
             Progress::Snapshot(_) => {}
         })?;
-        // A person is also told that the goal of a step already holds.
+        // Unlike a script, a person is also told if the step had nothing to change.
         let sent_command = player.commands_sent > commands_before;
-        let error = player.snapshot.last_error.clone().filter(|_| sent_command);
+        let error = if sent_command { player.snapshot.last_error.clone() } else { None };
         if let Some(why) = failure.or(error) {
             writeln!(self.answers, "not done: {}: {}", brief(what), brief(why))?;
             return Ok(());
         }
         writeln!(self.answers, "done: {}", brief(&what))?;
-        let (number, at_seconds) = (script_run.steps.len() + 1, script_run.seconds());
-        script_run.steps.push(StepReport { number, what, at_seconds, failed: None });
+        script_run.add_step(what, None);
         Ok(())
     }
 }
 
 /// Lists the cables with their faults and held packets, and all parts that do not run normally.
 fn show(snapshot: &Snapshot) -> String {
-    let mut lines: Vec<String> = snapshot.cables.iter().flat_map(cable).collect();
+    let mut lines: Vec<String> = snapshot.cables.iter().flat_map(cable_lines).collect();
     for board in &snapshot.hosts {
         for node in &board.nodes {
             let what = match node {
@@ -177,7 +186,7 @@ fn show(snapshot: &Snapshot) -> String {
     lines.iter().map(|line| visible(line) + "\n").collect()
 }
 
-fn cable(cable: &CableView) -> Vec<String> {
+fn cable_lines(cable: &CableView) -> Vec<String> {
     let dialer = cable.dialer.as_ref().map_or("any client", |dialer| dialer.name());
     let state = match cable.state {
         CableState::Whole if cable.faults.is_empty() => "no faults",
@@ -188,7 +197,9 @@ fn cable(cable: &CableView) -> Vec<String> {
     let mut lines = vec![format!("{}: {dialer} to {}, {state}", cable.name, cable.target.name())];
     lines.extend(cable.faults.iter().map(|fault| format!("    fault: {fault}")));
     lines.extend(cable.held.iter().enumerate().map(|(index, held)| {
-        let (number, connection, direction) = (index + 1, held.connection, held.direction);
+        let number = index + 1;
+        let connection = held.connection;
+        let direction = held.direction;
         format!("    held: {number}. {direction}, connection {connection}: {}", held.description)
     }));
     lines

@@ -1,4 +1,7 @@
-//! The trace files that a command writes while it runs.
+//! Implements `--trace` and `--pcapng` for all commands that have them.
+//!
+//! A *trace* has an entry for each packet and event of a run. The [`TraceSink`] passes each entry
+//! to the chosen files, and to the *history* in memory if the report needs one.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -58,9 +61,11 @@ impl TraceSink {
     /// The function that a world calls with each entry; none when entries are not recorded.
     pub(crate) fn listener(&self) -> Option<EntryHandler> {
         let state = self.0.lock();
-        let is_used = !state.recorders.is_empty() || state.history.is_some();
+        if state.recorders.is_empty() && state.history.is_none() {
+            return None;
+        }
         let trace_sink = self.clone();
-        is_used.then(|| -> EntryHandler { Box::new(move |entry| trace_sink.record(entry)) })
+        Some(Box::new(move |entry| trace_sink.record(entry)))
     }
 
     pub(crate) fn record(&self, entry: &Arc<Entry>) {

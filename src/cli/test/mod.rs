@@ -1,4 +1,9 @@
-//! `twinboard test`: plays the trials of `run/trials` with one program or device, and a broker that exists only for that.
+//! `twinboard test`: tests whether the user's MQTT program or device survives failures.
+//!
+//! A *trial* is one such failure, for example a restart of the broker. The [`Tester`] in
+//! `run::trials` decides what to do next, and judges the client. This file turns the options into
+//! its plan, starts a temporary broker and the program, passes snapshots of that system to the
+//! tester and its steps back, and prints the results.
 
 mod temp_folder;
 
@@ -27,13 +32,14 @@ use crate::conf::scenario::SCENARIO_FILE;
 use crate::files::folder::Folder;
 use crate::mqtt::{Message, QoS, Topic};
 use crate::net::{self, BindError};
-use crate::report::{self, Report, StepReport, trials};
+use crate::report::{self, Report, trials};
 use crate::run::player::{ScriptTarget, WaitFor};
 use crate::run::trials::{Language, Next, Plan, Subject, TestRuling, Tester, Trial, Who};
 use crate::system::{HostName, NodeName};
 use crate::world::live::data::Data;
 use crate::world::live::{self, LabOptions, Options};
 
+// The names of the broker's host and of the user's program in the generated scenario.
 const BOARD: &str = "broker";
 const PROGRAM: &str = "program";
 
@@ -109,8 +115,9 @@ pub(crate) fn test(test: &Test, offset: UtcOffset) -> anyhow::Result<ExitCode> {
         TempFolder::new_in(&std::env::temp_dir()).context("the broker needs a temporary folder")?;
     let data = Data::new(Some(folder.path()), &system.name).map_err(|error| anyhow!(error))?;
     let trace_sink = test.report_args.trace_sink(&system, Some(offset))?;
-    let (changed, entries, program_path) =
-        (Box::new(|| {}), trace_sink.listener(), open::program_path()?);
+    let changed = Box::new(|| {});
+    let entries = trace_sink.listener();
+    let program_path = open::program_path()?;
     let options = Options { data, auto_ports: false, offset, program_path, changed, entries };
     let (stop, stopped) = bounded(1);
     signals::on_stop(move || drop(stop))?;
@@ -125,14 +132,15 @@ pub(crate) fn test(test: &Test, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     // Before the end of the world, so that the shutdown is not part of the trace.
     let history = trace_sink.finish();
     live.end();
-    let ((mut report, rest), results) = (played?, &tester.results);
+    let (mut report, remaining_text) = played?;
+    let results = &tester.results;
     test.report_args.write(
         &mut report,
         &system,
         history,
         offset,
         |format, report| match format {
-            Format::Text => rest,
+            Format::Text => remaining_text,
             Format::Json => report::json(report),
             Format::Junit => trials::junit(report, results, &tester.plan.trials),
             Format::Html => trials::page(report, results, offset),
@@ -145,52 +153,54 @@ pub(crate) fn test(test: &Test, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     })
 }
 
-/// Plays the trials, and prints each outcome when it is known. Returns the report, and the text of it that is still to be
-/// written. With `is_live`, the lines so far have gone to standard output, so that text has only the rest.
+/// Plays the trials, and prints each outcome when it is known. Returns the report, and the text of
+/// it that is still to be written. With `prints_to_stdout`, the lines so far have gone to standard
+/// output, so that text has only the rest.
 fn play(
     target: &mut LiveTarget<'_>,
     tester: &mut Tester,
-    is_live: bool,
+    prints_to_stdout: bool,
 ) -> anyhow::Result<(Report, String)> {
     let spinner = terminal::spinner();
     let mut run = ScriptRun::begin(target, None)?;
     if let Some(why) = run.player.start_error() {
         bail!(why);
     }
-    let (mut received, mut printed) = (Instant::now(), 0);
+    let mut snapshot_received_at = Instant::now();
+    let mut printed = 0;
     while !tester.is_done() {
         if run.player.target.end_reason().is_some() {
             tester.interrupt();
             break;
         }
-        let now = run.player.snapshot.now + received.elapsed();
+        let now = run.player.snapshot.now + snapshot_received_at.elapsed();
         let next = tester.next(&run.player.snapshot, now);
         for line in trials::lines(&tester.results).split_off(printed) {
-            spinner.suspend(|| if is_live { outln!("{line}") } else { errln!("{line}") });
+            spinner.suspend(|| if prints_to_stdout { outln!("{line}") } else { errln!("{line}") });
             printed += 1;
         }
         spinner.set_prefix(tester.progress(now));
         if let Next::Send(step) = next {
-            let (number, what, at_seconds) = (run.steps.len() + 1, step.to_string(), run.seconds());
-            run.steps.push(StepReport { number, what, at_seconds, failed: None });
+            run.add_step(step.to_string(), None);
             run.player.commands_sent += 1;
             run.player.target.request(step.request(&tester.plan.subject))?;
         } else if let Some(snapshot) =
             run.player.target.next_snapshot(Tester::TICK, WaitFor::Change)?
         {
-            (run.player.snapshot, received) = (snapshot, Instant::now());
+            run.player.snapshot = snapshot;
+            snapshot_received_at = Instant::now();
         }
     }
     spinner.finish_and_clear();
     let snapshot = Arc::clone(&run.player.snapshot);
     tester.results.diagnoses = Arc::clone(&snapshot.lab.causes);
     let results = &tester.results;
-    let report = run.report("test".to_owned(), (&[], &[]), Duration::ZERO)?;
+    let report = run.report("test".to_owned(), &[], &[], Duration::ZERO)?;
     let report = trials::report(report, results);
     if results.failure.is_some() {
         print_output(&snapshot);
     }
-    let lines = trials::lines(results).into_iter().skip(if is_live { printed } else { 0 });
+    let lines = trials::lines(results).into_iter().skip(if prints_to_stdout { printed } else { 0 });
     let text = lines.chain(trials::last_lines(&report, results)).map(|line| line + "\n").collect();
     Ok((report, text))
 }
@@ -215,7 +225,8 @@ impl Test {
         );
         if plan.trials.is_empty() {
             bail!(
-                "no trial is left; a device cannot be started or stopped, so it has no `late-broker`, `restore`, `kill` and `stop`"
+                "no trial is left; a device cannot be started or stopped, so it has no \
+                 `late-broker`, `restore`, `kill` and `stop`"
             );
         }
         Ok(Plan {
@@ -236,7 +247,9 @@ impl Test {
         let mut usable = BTreeSet::new();
         for address in self.listen.map_or(local.to_vec(), |address| vec![address]) {
             match net::bind(address) {
-                Ok(_) => drop(usable.insert(address)),
+                Ok(_) => {
+                    usable.insert(address);
+                }
                 Err(error) if self.listen.is_some() => bail!(error),
                 Err(BindError::Taken { owner, .. }) => {
                     let owner = owner
@@ -257,15 +270,19 @@ impl Test {
 
     /// The scenario of the test: one board, with the program if there is one.
     fn folder(&self, addresses: &BTreeSet<SocketAddr>) -> Folder {
-        let listeners =
-            addresses.iter().map(|own| format!("listener {} {}\n", own.port(), own.ip()));
+        let listeners = addresses
+            .iter()
+            .map(|address| format!("listener {} {}\n", address.port(), address.ip()));
         let conf =
             listeners.chain(["allow_anonymous true\npersistence true\n".to_owned()]).collect();
         let command = toml::Value::from(self.command.clone());
-        let program = format!(
-            "[[board.program]]\nname = '{PROGRAM}'\nkind = 'command'\ncommand = {command}\n"
-        );
-        let program = if self.command.is_empty() { "" } else { &program };
+        let program = if self.command.is_empty() {
+            String::new()
+        } else {
+            format!(
+                "[[board.program]]\nname = '{PROGRAM}'\nkind = 'command'\ncommand = {command}\n"
+            )
+        };
         let scenario =
             format!("title = 'Test'\n[[board]]\nname = '{BOARD}'\nconf = 'broker.conf'\n{program}");
         Folder::of(

@@ -1,4 +1,5 @@
-//! The folder for the broker of a test. A test that is killed cannot remove it, so the next test does.
+//! Creates the temporary folder for the broker of `twinboard test`. A test that is killed cannot
+//! remove its folder, so the next test does. A file lock tells which folders are still in use.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -38,6 +39,8 @@ impl TempFolder {
     }
 }
 
+/// Whether the test of this folder has ended. An empty lock file proves nothing: its test may be
+/// about to lock it, or the file system may have no locks.
 fn is_abandoned(folder: &Path) -> bool {
     let path = folder.join(LOCK_FILE);
     path.metadata().is_ok_and(|file| file.len() > 0)

@@ -1,4 +1,14 @@
-//! `twinboard web`: serves the web page, for a classroom without internet, or writes it as files.
+//! `twinboard web`: serves the web version, for example to a classroom without internet. With
+//! `--output`, `site` writes it as static files instead.
+//!
+//! The web version, here called the *page*, is the lab compiled to WebAssembly. It simulates
+//! everything in the browser, so the server has only these routes:
+//!
+//! | path | answer |
+//! | --- | --- |
+//! | `/` and the names in [`FILES`] | the files of the page |
+//! | `/NAME` | a redirect to the page, with that lesson or scenario encoded after the `#` |
+//! | `/NAME/handout` | the lesson as a document, in the browser's language |
 
 mod site;
 
@@ -39,14 +49,16 @@ use crate::run::lesson;
 use crate::run::spec::RunSpec;
 use crate::text::visible;
 
-/// The files of the page, and their types.
+const INDEX: &str = "index.html";
+
+/// The files of the page, and their MIME types.
 const FILES: [(&str, &str); 3] = [
-    ("index.html", "text/html; charset=utf-8"),
+    (INDEX, "text/html; charset=utf-8"),
     ("twinboard.js", "text/javascript"),
     ("twinboard_bg.wasm", "application/wasm"),
 ];
 
-/// What must be encoded in the path of an address, besides letters that are not English.
+/// What must be encoded in the path of an address, besides characters that are not ASCII.
 const PATH: &AsciiSet = &CONTROLS
     .add(b' ')
     .add(b'"')
@@ -75,27 +87,52 @@ pub(crate) struct Web {
 
 /// Answers requests until the process ends, or writes the site.
 pub(crate) fn web(web: &Web) -> anyhow::Result<ExitCode> {
-    let own = own_folders(&web.folders)?;
-    let folder = page_folder()?;
-    if let Some(output) = &web.output {
-        let own = own.iter().map(|(_, path)| open::folder(path, &Choices::default()));
-        let bytes = site::write(&folder, &own.collect::<anyhow::Result<Vec<_>>>()?, output)?;
-        let (output, megabytes) = (visible(output.display()), bytes.div_ceil(1_000_000));
-        outln!("Wrote the site to {output}. A visitor loads less than {megabytes} MB.");
-        outln!(
-            "A lesson has its own address, for example {0}/, and its handout is at {0}/handout/",
-            builtin::LESSONS[0].0
-        );
-        return Ok(ExitCode::SUCCESS);
+    let user_folders = user_folders(&web.folders)?;
+    let page_folder = page_folder()?;
+    match &web.output {
+        Some(output) => write_site(&page_folder, &user_folders, output)?,
+        None => run_server(&page_folder, &user_folders, web.listen)?,
     }
-    let listener =
-        net::bind(web.listen).with_context(|| format!("cannot listen on {}", web.listen))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// A lesson or scenario that the user has named on the command line.
+struct UserFolder {
+    /// The name of the folder, which is also its address.
+    name: String,
+    path: String,
+}
+
+fn write_site(
+    page_folder: &Path,
+    user_folders: &[UserFolder],
+    output: &Path,
+) -> anyhow::Result<()> {
+    let folders = user_folders.iter().map(|folder| open::folder(&folder.path, &Choices::default()));
+    let folders = folders.collect::<anyhow::Result<Vec<_>>>()?;
+    let megabytes = site::write(page_folder, &folders, output)?.div_ceil(1_000_000);
+    let output = visible(output.display());
+    outln!("Wrote the site to {output}. A visitor loads less than {megabytes} MB.");
+    outln!(
+        "A lesson has its own address, for example {0}/, and its handout is at {0}/handout/",
+        builtin::LESSONS[0].0
+    );
+    Ok(())
+}
+
+fn run_server(
+    page_folder: &Path,
+    user_folders: &[UserFolder],
+    listen: SocketAddr,
+) -> anyhow::Result<()> {
+    let listener = net::bind(listen).with_context(|| format!("cannot listen on {listen}"))?;
     let port = listener.local_addr()?.port();
-    let is_local = web.listen.ip().is_loopback();
+    let is_local = listen.ip().is_loopback();
     let page = if is_local { format!("http://localhost:{port}/") } else { net::page_address(port) };
-    let names: Vec<&str> = own.iter().map(|(name, _)| name.as_str()).collect();
-    let paths = own.iter().map(|(name, path)| (name.clone(), (*path).clone())).collect();
-    let router = router(&folder, &page, &names.join("/"))?.merge(lessons(paths));
+    let names: Vec<&str> = user_folders.iter().map(|folder| folder.name.as_str()).collect();
+    let paths = user_folders.iter().map(|folder| (folder.name.clone(), folder.path.clone()));
+    let router =
+        page_routes(page_folder, &page, &names.join("/"))?.merge(lesson_routes(paths.collect()));
     outln!("Open http://localhost:{port} in a browser. Ctrl+C ends this.");
     if !is_local {
         outln!("Others in your network open {page}");
@@ -110,13 +147,15 @@ pub(crate) fn web(web: &Web) -> anyhow::Result<ExitCode> {
         outln!("{name}: {page}{}", utf8_percent_encode(name, PATH));
     }
     tokio::runtime::Runtime::new()?.block_on(serve(listener, router))?;
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
-/// A package has the page beside the program. `assets/web.sh` builds it in `target/page`, which is above the program of
-/// `cargo run`, and in the source code of one that `cargo install` has built.
+/// Finds the folder `page` with the built web version. A package has it beside the program.
+/// `assets/web.sh` builds it as `target/page`, which is one level above the program of `cargo run`.
+/// After `cargo install`, it is found through the path of the source code.
 fn page_folder() -> anyhow::Result<PathBuf> {
-    let (program, source) = (open::program_path()?, Path::new(env!("CARGO_MANIFEST_DIR")));
+    let program = open::program_path()?;
+    let source = Path::new(env!("CARGO_MANIFEST_DIR"));
     let target = source.join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or("target".into()));
     let mut folders =
         program.ancestors().skip(1).take(2).chain([&*target]).map(|folder| folder.join("page"));
@@ -132,9 +171,10 @@ fn page_folder() -> anyhow::Result<PathBuf> {
     })
 }
 
-/// The names and paths of the user's folders. A name is the folder's address, so it must be free.
-fn own_folders(paths: &[String]) -> anyhow::Result<Vec<(String, &String)>> {
-    let (mut own, mut taken) = (Vec::new(), BTreeMap::new());
+/// Checks that the user's folders can be read, and that each name is free as an address.
+fn user_folders(paths: &[String]) -> anyhow::Result<Vec<UserFolder>> {
+    let mut folders = Vec::new();
+    let mut taken = BTreeMap::new();
     for path in paths {
         open::check_lesson(Path::new(path))?;
         let name = open::folder(path, &Choices::default())?.name;
@@ -144,32 +184,34 @@ fn own_folders(paths: &[String]) -> anyhow::Result<Vec<(String, &String)>> {
         }
         if let Some(other) = taken.insert(name.clone(), shown.clone()) {
             bail!(
-                "the folders `{other}` and `{shown}` have the same name, so they would have the same address: rename one of them"
+                "the folders `{other}` and `{shown}` have the same name, so they would have the \
+                 same address: rename one of them"
             );
         }
-        own.push((name, path));
+        folders.push(UserFolder { name, path: path.clone() });
     }
-    Ok(own)
+    Ok(folders)
 }
 
-/// The addresses of lessons and scenarios, and of their handouts. `own` has the paths of the user's folders by their
-/// names, which replace built-in lessons. The names are looked up, because a route cannot have every character.
-fn lessons(own: BTreeMap<String, String>) -> Router {
+/// The addresses of lessons and scenarios, and of their handouts. `user_paths` has the paths of the
+/// user's folders by their names, which replace built-in lessons. The names are looked up, because
+/// a route cannot have every character.
+fn lesson_routes(user_paths: BTreeMap<String, String>) -> Router {
     // A folder is read for each request, so that a teacher sees what was changed.
-    let read = Arc::new(move |name: &str| match own.get(name) {
+    let read = Arc::new(move |name: &str| match user_paths.get(name) {
         Some(path) => Some(open::folder(path, &Choices::default())),
         None => Folder::builtin_lesson(name).map(Ok),
     });
     let read_again = Arc::clone(&read);
-    let link = async move |UrlPath(name): UrlPath<String>| {
-        answer(read(&name), |folder| Ok(Redirect::to(&format!("/{}", link(folder)?))))
+    let redirect = async move |UrlPath(name): UrlPath<String>| {
+        answer(read(&name), |folder| Ok(Redirect::to(&format!("/{}", url_fragment(folder)?))))
     };
     let handout = async move |UrlPath(name): UrlPath<String>, request: HeaderMap| {
         let languages = request.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
         let language = languages.and_then(|all| all.split([',', ';']).next()).unwrap_or_default();
         answer(read_again(&name), |folder| handout_in(language, folder).map(Html))
     };
-    Router::new().route("/:name", get(link)).route("/:name/handout", get(handout))
+    Router::new().route("/:name", get(redirect)).route("/:name/handout", get(handout))
 }
 
 fn handout_in(language: &str, folder: Folder) -> anyhow::Result<String> {
@@ -177,6 +219,7 @@ fn handout_in(language: &str, folder: Folder) -> anyhow::Result<String> {
     Ok(handout::page(&lesson))
 }
 
+/// Responds with what `page` makes of a folder: 404 without a folder, and 500 after an error.
 fn answer<T: IntoResponse>(
     folder: Option<anyhow::Result<Folder>>,
     page: impl FnOnce(Folder) -> anyhow::Result<T>,
@@ -189,7 +232,7 @@ fn answer<T: IntoResponse>(
 }
 
 /// The end of the page's address that opens this lesson or scenario.
-fn link(folder: Folder) -> anyhow::Result<String> {
+fn url_fragment(folder: Folder) -> anyhow::Result<String> {
     let has_lesson = folder.files.contains_key(LESSON_FILE);
     let run = if has_lesson { lesson::run(folder) } else { RunSpec::new(folder, 0) };
     Ok(format!("#{}", run.to_compact_string()?))
@@ -219,13 +262,13 @@ fn gzip(bytes: &[u8]) -> io::Result<Vec<u8>> {
     encoder.finish()
 }
 
-/// `page` is the address that others in the network can open. Links begin with it. `lessons` are the names of those
-/// that were added, with `/` between them.
-fn router(folder: &Path, page: &str, lessons: &str) -> anyhow::Result<Router> {
+/// The routes for the files of the page. `page` is the address that others in the network can open,
+/// with which shared links begin. `lessons` has the names of the user's folders, joined by `/`.
+fn page_routes(folder: &Path, page: &str, lessons: &str) -> anyhow::Result<Router> {
     let mut router = Router::new();
     for (name, kind) in FILES {
         let mut bytes = read(folder, name)?;
-        if name == FILES[0].0 {
+        if name == INDEX {
             bytes = with_data(&bytes, &[("address", page), ("lessons", lessons)]);
         }
         let bytes = Bytes::from(gzip(&bytes)?);
@@ -240,14 +283,15 @@ fn router(folder: &Path, page: &str, lessons: &str) -> anyhow::Result<Router> {
                 (CACHE_CONTROL, "no-cache"),
                 (ETAG, &tag),
             ];
-            let is_known =
-                request.get(IF_NONE_MATCH).is_some_and(|known| known.as_bytes() == tag.as_bytes());
-            if is_known {
+            let is_cached = request
+                .get(IF_NONE_MATCH)
+                .is_some_and(|cached| cached.as_bytes() == tag.as_bytes());
+            if is_cached {
                 return (StatusCode::NOT_MODIFIED, [(ETAG, tag.as_str())]).into_response();
             }
             (headers, bytes.clone()).into_response()
         });
-        if name == FILES[0].0 {
+        if name == INDEX {
             router = router.route("/", answer.clone());
         }
         router = router.route(&format!("/{name}"), answer);
@@ -270,10 +314,11 @@ mod tests {
         for (name, _) in FILES {
             fs::write(folder.path().join(name), format!("text of {name}")).expect("a file");
         }
-        let router = router(folder.path(), "http://a/", "").expect("a page");
+        let router = page_routes(folder.path(), "http://a/", "").expect("a page");
         let names = [":a", ":b", "*", "50% ü?"];
-        let router = router
-            .merge(lessons(names.map(|name| (name.to_owned(), "counting".to_owned())).into()));
+        let router = router.merge(lesson_routes(
+            names.map(|name| (name.to_owned(), "counting".to_owned())).into(),
+        ));
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let address = listener.local_addr().expect("an address");
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");

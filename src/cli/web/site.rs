@@ -1,4 +1,4 @@
-//! The web version as files that any web server can serve, at any path.
+//! `twinboard web --output`: writes the web version as static files, for any server and path.
 //!
 //! ```text
 //! index.html, twinboard.js, twinboard.gzip    the page
@@ -12,23 +12,41 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 
-use super::{FILES, gzip, handout_in, link, read, with_data};
+use super::{FILES, gzip, handout_in, read, url_fragment, with_data};
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::files::folder::Folder;
 use crate::report::html::escape;
 use crate::text::visible;
 
-/// The program, which the page unpacks itself, because a plain server compresses nothing. Some servers would unpack a file
-/// that ends with `.gz`.
+/// The compressed WebAssembly program, which the page unpacks itself, because a plain server
+/// compresses nothing. Some servers would unpack a file that ends with `.gz`.
 pub(super) const PACKED: &str = "twinboard.gzip";
 
 type Files = BTreeMap<PathBuf, Vec<u8>>;
 
-/// Writes the page in the folder `page`, the built-in lessons and the user's `own` folders. Returns the size of the page.
-pub(super) fn write(page: &Path, own: &[Folder], output: &Path) -> anyhow::Result<usize> {
-    let [(index, _), (script, _), (program, _)] = FILES;
-    // Once that folder is made, the path would lead to one whose files were not looked at.
+/// Writes a site to `output`: the built web version from the folder `page`, the built-in lessons,
+/// and the user's folders. Returns how many bytes a visitor loads.
+pub(super) fn write(page: &Path, user_folders: &[Folder], output: &Path) -> anyhow::Result<usize> {
+    check_output_folder(output)?;
+    let names: Vec<_> = user_folders.iter().map(|folder| folder.name.as_str()).collect();
+    let mut files = page_files(page, &names)?;
+    let size = files.values().map(Vec::len).sum();
+    let built_in = builtin::LESSONS
+        .iter()
+        .filter(|(name, _)| !names.contains(name))
+        .filter_map(|(name, _)| Folder::builtin_lesson(name));
+    for folder in built_in.chain(user_folders.iter().cloned()) {
+        add_pages(&mut files, &folder)
+            .with_context(|| format!("`{}` cannot be published", visible(&folder.name)))?;
+    }
+    write_files(files, output)?;
+    Ok(size)
+}
+
+/// Fails unless `output` is new, empty or an earlier site, so that no other files are overwritten.
+fn check_output_folder(output: &Path) -> anyhow::Result<()> {
+    // `missing/..` looks new, but leads to an existing folder once `missing` has been created.
     if output.ancestors().any(|path| path.ends_with("..") && !path.is_dir()) {
         bail!("{} has `..` after a folder that does not exist", visible(output.display()));
     }
@@ -39,21 +57,21 @@ pub(super) fn write(page: &Path, own: &[Folder], output: &Path) -> anyhow::Resul
             visible(output.display())
         );
     }
-    let names: Vec<_> = own.iter().map(|folder| folder.name.as_str()).collect();
+    Ok(())
+}
+
+/// The files of the web version itself. `names` are those of the user's folders.
+fn page_files(page: &Path, names: &[&str]) -> anyhow::Result<Files> {
+    let [(index, _), (script, _), (program, _)] = FILES;
     let data = [("lessons", &*names.join("/")), ("packed", PACKED)];
-    let mut files = Files::from([
+    Ok(Files::from([
         (index.into(), with_data(&read(page, index)?, &data)),
         (script.into(), read(page, script)?),
         (PACKED.into(), gzip(&read(page, program)?)?),
-    ]);
-    let size = files.values().map(Vec::len).sum();
-    let built_in = builtin::LESSONS.iter().filter(|(name, _)| !names.contains(name));
-    for folder in
-        built_in.filter_map(|(name, _)| Folder::builtin_lesson(name)).chain(own.iter().cloned())
-    {
-        add_pages(&mut files, &folder)
-            .with_context(|| format!("`{}` cannot be published", visible(&folder.name)))?;
-    }
+    ]))
+}
+
+fn write_files(mut files: Files, output: &Path) -> anyhow::Result<()> {
     // This file comes first, so that a half-written site is recognized.
     let first = files.remove_entry(Path::new(PACKED));
     for (name, bytes) in first.into_iter().chain(files) {
@@ -62,12 +80,13 @@ pub(super) fn write(page: &Path, own: &[Folder], output: &Path) -> anyhow::Resul
             file.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(&file, bytes));
         written.with_context(|| format!("cannot write {}", visible(file.display())))?;
     }
-    Ok(size)
+    Ok(())
 }
 
+/// Adds the page that redirects to a scenario or lesson, and the handouts of a lesson.
 fn add_pages(files: &mut Files, folder: &Folder) -> anyhow::Result<()> {
-    let (place, address) =
-        (Path::new(&folder.name), escape(&format!("../{}", link(folder.clone())?)));
+    let place = Path::new(&folder.name);
+    let address = escape(&format!("../{}", url_fragment(folder.clone())?));
     let forward = format!(
         "<!DOCTYPE html>\n<meta charset=\"utf-8\">\n<meta http-equiv=\"refresh\" content=\"0; url={address}\">\n\
          <title>Twinboard</title>\n<a href=\"{address}\">Open it in Twinboard</a>\n"
@@ -83,7 +102,7 @@ fn add_pages(files: &mut Files, folder: &Folder) -> anyhow::Result<()> {
         files
             .insert(place.join("handout").join(format!("{language}.html")), page(language)?.into());
     }
-    // No server chooses the translation here.
+    // A static server does not choose the translation, so a script does.
     let choice = format!(
         "<script>\nconst language = navigator.language.split('-')[0];\n\
          if ({languages:?}.includes(language)) location.replace(language + '.html');\n</script>\n"
@@ -107,15 +126,15 @@ mod tests {
             fs::write(page.path().join(name), format!("{name} data-lessons=\"\" data-packed=\"\""))
                 .expect("a file");
         }
-        let mut own = Folder::builtin_lesson("qos").expect("a lesson");
-        "b & c".clone_into(&mut own.name);
+        let mut lesson = Folder::builtin_lesson("qos").expect("a lesson");
+        "b & c".clone_into(&mut lesson.name);
         let site = root.path().join("site");
         for _ in 0..2 {
-            write(page.path(), std::slice::from_ref(&own), &site).expect("a site");
+            write(page.path(), std::slice::from_ref(&lesson), &site).expect("a site");
         }
         let text = |name: &str| fs::read_to_string(site.join(name)).expect(name);
         assert!(text("index.html").contains("&amp; c\" data-packed=\"twinboard.gzip\""));
-        for name in builtin::LESSONS.iter().map(|(name, _)| *name).chain([own.name.as_str()]) {
+        for name in builtin::LESSONS.iter().map(|(name, _)| *name).chain([lesson.name.as_str()]) {
             assert!(text(&format!("{name}/index.html")).contains("url=../#tb1:"), "{name}");
             assert!(text(&format!("{name}/handout/index.html")).contains("<h1>"), "{name}");
         }
@@ -139,9 +158,9 @@ mod tests {
         for (name, _) in FILES {
             fs::write(page.path().join(name), name).expect("a file");
         }
-        let mut own = Folder::builtin_lesson("qos").expect("a lesson");
-        own.name = "m".repeat(999);
-        write(page.path(), &[own], site.path()).expect_err("no folder can have that name");
+        let mut lesson = Folder::builtin_lesson("qos").expect("a lesson");
+        lesson.name = "m".repeat(999);
+        write(page.path(), &[lesson], site.path()).expect_err("no folder can have that name");
         write(page.path(), &[], site.path()).expect("a site");
     }
 }

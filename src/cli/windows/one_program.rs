@@ -1,4 +1,8 @@
-//! `twinboard --program`: one program of a system, with its window or without a display.
+//! `twinboard --program NAME`: runs one client program of a scenario against a broker that runs
+//! elsewhere, so that a scenario can be spread over real machines.
+//!
+//! With a display, the program has its window. Without one, it logs the state of its connection.
+//! In both cases, `sensor_pipe` connects its sensors to standard input and output.
 
 use std::io::{self, IsTerminal};
 use std::process::ExitCode;
@@ -22,7 +26,7 @@ use crate::world::RunningWorld;
 use crate::world::live::data::Data;
 use crate::world::live::{self, Options};
 
-/// Waits until the window is closed.
+/// Runs the program until its window is closed.
 pub(super) fn with_window(
     args: &Windows,
     name: &NodeName,
@@ -46,7 +50,7 @@ pub(super) fn with_window(
     })
 }
 
-/// Waits for a signal, and logs the state of the connection meanwhile.
+/// Runs the program until a signal, and logs each change of its connection.
 pub(super) fn without_window(
     args: &Windows,
     name: &NodeName,
@@ -65,20 +69,20 @@ pub(super) fn without_window(
             if let crate::world::snapshot::RunState::Failed(why) = &program.run {
                 return Err(anyhow!("{name} has failed: {why}"));
             }
-            let line = program.run.is_alive().then(|| log_line(&program.state, &address)).flatten();
-            if let Some(text) = &line
-                && line != logged
+            if program.run.is_alive()
+                && let Some(line) = connection_line(&program.state, &address)
+                && logged.as_ref() != Some(&line)
             {
-                errln!("{name} {text}");
-                logged = line;
+                errln!("{name} {line}");
+                logged = Some(line);
             }
         }
         Ok(())
     })
 }
 
-/// None before the first try to connect has ended.
-fn log_line(state: &ProgramState, address: &str) -> Option<String> {
+/// Describes the program's connection; `None` until its first attempt to connect has ended.
+fn connection_line(state: &ProgramState, address: &str) -> Option<String> {
     match (&state.connection, state.bridge) {
         (ConnectionState::Offline { since, .. }, _) if since.is_zero() => None,
         (ConnectionState::Offline { reason, .. }, _) => {
@@ -98,7 +102,8 @@ fn log_line(state: &ProgramState, address: &str) -> Option<String> {
     }
 }
 
-/// Whether this is a background job of a terminal, which the system would stop if it read its input.
+/// Whether this is a background job of a terminal, which the system would stop if it read its
+/// input.
 fn is_in_background() -> bool {
     #[cfg(unix)]
     return rustix::termios::tcgetpgrp(io::stdin())
@@ -107,14 +112,15 @@ fn is_in_background() -> bool {
     false
 }
 
+/// Builds a system that has only this program, and finds its data folder.
 fn open_system(args: &Windows, name: &NodeName) -> anyhow::Result<(System, Data)> {
     let folder = args.scenario.folder()?;
     let mut address = None;
     let mut engines = Vec::new();
     for choice in &args.scenario_args.engine {
         match choice {
-            EngineOverride { board: None, engine: Engine::Remote(own) } => {
-                address = Some(own.clone())
+            EngineOverride { board: None, engine: Engine::Remote(remote) } => {
+                address = Some(remote.clone());
             }
             other => engines.push(other.clone()),
         }
@@ -127,6 +133,7 @@ fn open_system(args: &Windows, name: &NodeName) -> anyhow::Result<(System, Data)
     Ok((system, data))
 }
 
+/// What is needed to start the program, with or without a window.
 struct Start<'a> {
     args: &'a Windows,
     system: System,
@@ -134,6 +141,7 @@ struct Start<'a> {
     offset: UtcOffset,
     /// Is called after each snapshot.
     changed: Box<dyn Fn() + Send>,
+    /// Whether lines on standard input set the sensors.
     reads_input: bool,
 }
 

@@ -1,8 +1,9 @@
-//! Joins the sensors of one program to the standard input and output, in a thread of its own.
+//! Connects the sensors of `twinboard --program` to standard input and output, so that scripts can
+//! attach real hardware to it.
 //!
-//! ```text
-//! a script that reads pins ---> lines ---> Command::Set ---> the program ---> its trace ---> lines ---> a script for lamps
-//! ```
+//! An input line such as `{"sensor_2": false}` becomes a `Command::Set` for each sensor in it. The
+//! program reports all changes in its trace, also those that arrive over MQTT. A thread collects
+//! the changes that belong together, and then prints the states as one line of the same form.
 
 use std::sync::Arc;
 use std::thread;
@@ -32,7 +33,8 @@ pub(super) struct SensorPipe {
     entries: Receiver<Arc<Entry>>,
     /// The time of the changes that are not printed yet.
     changed_at: Option<Duration>,
-    /// The sensors that the last line sets, until the program has done that. The next line waits so long.
+    /// The sensors of the last input line that the program has not set yet. The next line is read
+    /// only when none is left.
     pending: Vec<SensorName>,
     line_number: u64,
     /// Whether somebody still reads the standard output.
@@ -40,7 +42,7 @@ pub(super) struct SensorPipe {
 }
 
 impl SensorPipe {
-    /// The handler must get all entries of the program's trace.
+    /// Returns the pipe, and a handler that must get all entries of the program's trace.
     pub(super) fn new(program: NodeName, sensors: &[Sensor]) -> (Self, EntryHandler) {
         let (sender, entries) = unbounded();
         let handler = move |entry: &Arc<Entry>| {
@@ -65,7 +67,7 @@ impl SensorPipe {
         (pipe, Box::new(handler))
     }
 
-    /// The thread ends with the world.
+    /// Starts the thread, which ends when the handler from [`Self::new`] is dropped.
     pub(super) fn start(self, world: Sender<Request>, reads_input: bool) -> anyhow::Result<()> {
         let input = if reads_input { read_lines()? } else { bounded(0).1 };
         let thread = thread::Builder::new().name("sensors".to_owned());
@@ -84,7 +86,7 @@ impl SensorPipe {
             select! {
                 recv(self.entries) -> entry => match entry {
                     Ok(entry) => self.record(&entry),
-                    Err(_) => return self.print(),
+                    Err(_) => return self.print_if_changed(),
                 },
                 recv(next_line) -> line => match line {
                     Ok(line) => self.set_sensors(&line, world),
@@ -95,7 +97,7 @@ impl SensorPipe {
                         self.pending.clear();
                         self.refuse("the program is not running");
                     }
-                    self.print();
+                    self.print_if_changed();
                 }
             }
         }
@@ -104,27 +106,28 @@ impl SensorPipe {
     fn record(&mut self, entry: &Entry) {
         match &entry.event {
             Event::Program { event: program::Event::Sensor { sensor, state, value }, .. } => {
-                let is_of_line = self.pending.contains(sensor);
-                // The sensors of one line are set one after the other.
-                if !is_of_line && self.changed_at.is_some_and(|at| at != entry.at) {
-                    self.print();
+                let is_from_input = self.pending.contains(sensor);
+                // A change at another time begins a new output line. The changes of one input line
+                // stay together, although they are made one after the other.
+                if !is_from_input && self.changed_at.is_some_and(|at| at != entry.at) {
+                    self.print_if_changed();
                 }
                 self.lines.update(sensor, *state, value.as_deref());
                 self.changed_at = Some(entry.at);
                 self.pending.retain(|name| name != sensor);
-                if is_of_line && self.pending.is_empty() {
-                    self.print();
+                if is_from_input && self.pending.is_empty() {
+                    self.print_if_changed();
                 }
             }
             Event::Node { action: Action::Stop | Action::Kill | Action::Restart, .. } => {
-                self.print();
+                self.print_if_changed();
                 self.lines.forget();
             }
             _ => {}
         }
     }
 
-    fn print(&mut self) {
+    fn print_if_changed(&mut self) {
         if self.changed_at.take().is_none() || !self.has_reader {
             return;
         }
@@ -137,7 +140,7 @@ impl SensorPipe {
     }
 
     fn set_sensors(&mut self, line: &str, world: &Sender<Request>) {
-        self.print();
+        self.print_if_changed();
         self.line_number += 1;
         let line = line.trim_start_matches('\u{feff}').trim();
         if line.is_empty() {
