@@ -1,5 +1,9 @@
-//! The fix for each problem: in terms of MQTT, and then for the usual library of the program's language.
-//! A fix asks for nothing that the trace shows the program to do already.
+//! Words the fix for each problem that `twinboard test` finds in a client.
+//!
+//! A fix has up to three parts: what to do in terms of MQTT, how to do it with the usual library of
+//! the program's language, and an option of the test that may help. For example: "subscribe after
+//! each connection (paho: in `on_connect`)". A fix asks for nothing that the program was seen to do
+//! already.
 
 use super::Plan;
 use super::problem::{Need, Problem, WhyOffline, WhyOnline};
@@ -15,14 +19,14 @@ pub(crate) enum Language {
 }
 
 impl Language {
-    /// What the interpreter or the script of a command shows.
+    /// Guesses the language from the interpreter or the script in a command line.
     #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only a live world has commands"))]
     pub(crate) fn of(command: &[String]) -> Option<Self> {
         command.iter().take(3).find_map(|word| {
             let file = word.rsplit(['/', '\\']).next()?.to_ascii_lowercase();
             let name = file
                 .trim_end_matches(".exe")
-                .trim_end_matches(|own: char| own.is_ascii_digit() || own == '.');
+                .trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == '.');
             match name.rsplit('.').next()? {
                 "python" | "py" | "uv" | "poetry" => Some(Self::Python),
                 "node" | "npm" | "npx" | "js" | "mjs" | "cjs" | "ts" => Some(Self::JavaScript),
@@ -32,9 +36,10 @@ impl Language {
     }
 }
 
-/// `has_lost_network_thread` says that an error has ended that thread of the program.
+/// The fix for a problem, or None if the problem only says that a trial was not decided.
+/// `has_lost_network_thread` says that an error has ended the program's network thread.
 pub(super) fn fix(problem: &Problem, plan: &Plan, has_lost_network_thread: bool) -> Option<String> {
-    let needs_network_thread = problem.is_lateness()
+    let needs_network_thread = problem.is_timeout()
         || matches!(problem, Problem::GaveUp(_) | Problem::StillOffline { .. });
     if has_lost_network_thread && needs_network_thread && !matches!(problem, Problem::NoAttempt(_))
     {
@@ -49,10 +54,10 @@ pub(super) fn fix(problem: &Problem, plan: &Plan, has_lost_network_thread: bool)
         Problem::Ended(_) | Problem::EndedWithoutBroker(_) if !plan.is_supervised => {
             "; if a supervisor starts it again, test it with `--restart`"
         }
-        _ if problem.is_lateness() && !plan.patience.is_zero() => {
+        _ if problem.is_timeout() && !plan.patience.is_zero() => {
             "; if it is only slow, raise `--patience`"
         }
-        _ if problem.is_lateness() => "; if it is only slow, test it with `--patience SECONDS`",
+        _ if problem.is_timeout() => "; if it is only slow, test it with `--patience SECONDS`",
         _ => "",
     };
     let library = library.map(|words| format!(" ({words})")).unwrap_or_default();
@@ -104,7 +109,8 @@ fn in_mqtt(problem: &Problem) -> Option<String> {
             "publish no default after a connection; at the start, wait for the retained state"
         }
         P::StateOverwritten { .. } => {
-            "publish no default after a connection; at the start, subscribe to that topic, and wait for the retained state"
+            "publish no default after a connection; at the start, subscribe to that topic, and \
+             wait for the retained state"
         }
         P::StillOffline { why, .. } => match why {
             WhyOffline::NotPublished => Cause::StaleWill.fix()?,

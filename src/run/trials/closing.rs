@@ -1,4 +1,8 @@
-//! The end of a report: each problem once, and the worst first.
+//! Makes the list at the end of the report of `twinboard test`: each problem once, the worst first.
+//!
+//! A test exposes a client to several failures (*trials*), and one mistake often shows in many of
+//! them. The general checks of `crate::verdict`, which read the client's packets, may find it once
+//! more. This file merges such repetitions.
 
 use std::cmp::Reverse;
 
@@ -20,6 +24,12 @@ pub(crate) struct ListedProblem {
     pub fix: Option<String>,
 }
 
+impl ListedProblem {
+    fn new(text: &str, fix: Option<String>) -> Self {
+        Self { text: capitalized(text), trials: Vec::new(), errors: Vec::new(), fix }
+    }
+}
+
 impl Outcome {
     /// Whether one of its problems is among [`Results::listed_problems`].
     pub(crate) fn is_listed(&self) -> bool {
@@ -30,6 +40,17 @@ impl Outcome {
 impl Results {
     /// The failures, and then the likely mistakes.
     pub(crate) fn listed_problems(&self) -> Vec<ListedProblem> {
+        let mut listed = self.problems_of_trials();
+        for diagnosis in self.other_causes() {
+            if diagnosis.cause.is_client_mistake() {
+                listed.push(ListedProblem::new(&diagnosis.what, diagnosis.fix.map(str::to_owned)));
+            }
+        }
+        listed
+    }
+
+    /// The distinct problems that the trials have found, the worst first.
+    fn problems_of_trials(&self) -> Vec<ListedProblem> {
         let mut distinct: Vec<(&Problem, Severity, ListedProblem)> = Vec::new();
         for outcome in &self.outcomes {
             // The error belongs to the worst problem of its trial.
@@ -39,42 +60,28 @@ impl Results {
                 if !severity.is_listed() {
                     continue;
                 }
-                let index = distinct
-                    .iter()
-                    .position(|(known, ..)| known.is_same_as(problem))
-                    .unwrap_or_else(|| {
-                        let text = capitalized(&problem.to_string());
-                        let listed = ListedProblem {
-                            text,
-                            trials: Vec::new(),
-                            errors: Vec::new(),
-                            fix: fix.clone(),
-                        };
-                        distinct.push((problem, severity, listed));
-                        distinct.len() - 1
-                    });
+                let same = distinct.iter().position(|(earlier, ..)| earlier.is_same_as(problem));
+                let index = same.unwrap_or_else(|| {
+                    let listed = ListedProblem::new(&problem.to_string(), fix.clone());
+                    distinct.push((problem, severity, listed));
+                    distinct.len() - 1
+                });
                 let (.., listed) = &mut distinct[index];
                 if !listed.trials.contains(&outcome.trial) {
                     listed.trials.push(outcome.trial);
                 }
-                if let Some(error) = error.take().filter(|error| !listed.errors.contains(error)) {
+                if let Some(error) = error.take()
+                    && !listed.errors.contains(&error)
+                {
                     listed.errors.push(error);
                 }
             }
         }
         distinct.sort_by_key(|(_, severity, _)| Reverse(*severity));
-        let mistakes =
-            self.other_causes().into_iter().filter(|found| found.cause.is_client_mistake());
-        let of_packets = mistakes.map(|found| ListedProblem {
-            text: capitalized(&found.what),
-            trials: Vec::new(),
-            errors: Vec::new(),
-            fix: found.fix.map(str::to_owned),
-        });
-        distinct.into_iter().map(|(.., listed)| listed).chain(of_packets).collect()
+        distinct.into_iter().map(|(.., listed)| listed).collect()
     }
 
-    /// What the warnings say that are usually a choice.
+    /// The warnings about behaviour that is often intended, such as "it has no keep-alive".
     pub(crate) fn choices(&self) -> Vec<&'static str> {
         let mut choices = Vec::new();
         for (_, severity) in self.problems() {
@@ -87,11 +94,11 @@ impl Results {
         choices
     }
 
-    /// The first of each cause that the verdict has found, and that no trial has judged.
+    /// The verdict's first diagnosis for each cause that no trial has judged.
     pub(crate) fn other_causes(&self) -> Vec<&Diagnosis> {
         let mut causes: Vec<_> =
-            self.diagnoses.iter().filter(|found| !self.has_judged(found.cause)).collect();
-        causes.dedup_by_key(|found| found.cause);
+            self.diagnoses.iter().filter(|diagnosis| !self.has_judged(diagnosis.cause)).collect();
+        causes.dedup_by_key(|diagnosis| diagnosis.cause);
         causes
     }
 

@@ -1,4 +1,10 @@
-//! Compares what a client does after a failure with what it did before.
+//! Compares what the client under test does after a failure with what it did before, and returns
+//! the differences as [`Problem`]s: a missing subscription, a topic that has gone silent, a status
+//! that still says `offline`.
+//!
+//! The [`Profile`] has the usual behaviour, and the [`Log`] all that has happened, with the
+//! client's open connections (*links*) and its messages on each topic (a *series*). A judge sees
+//! one moment. The player asks again and again, and decides how long a difference may last.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -22,39 +28,41 @@ pub(super) struct Judge<'a> {
 }
 
 impl Judge<'_> {
-    /// From this time on, its messages are no backlog and no greeting.
-    pub(super) fn recovered(&self) -> Duration {
+    /// The time from which the client's messages count as regular again. Earlier ones may be a
+    /// backlog, or come from its connect callback.
+    pub(super) fn recovered_at(&self) -> Duration {
         let usual = self.log.links().take(self.profile.connections.len());
         usual.last().map_or(self.failure.end, |link| link.began.max(self.failure.end) + GREETING)
     }
 
-    /// Whether it has been back for long enough to show all differences.
+    /// Whether the client has been back for long enough to show all differences.
     pub(super) fn has_seen_enough(&self) -> bool {
-        let window = self.countable().map(|(_, rhythm, _)| rhythm.window()).max();
-        self.now >= self.recovered() + window.unwrap_or_default()
+        let window = self.countable_series().map(|(_, rhythm, _)| rhythm.window()).max();
+        self.now >= self.recovered_at() + window.unwrap_or_default()
     }
 
-    /// What it does not do as before, so far.
+    /// What the client does not do as before, so far. While a connection is missing, only that is
+    /// reported.
     pub(super) fn differences(&self) -> Vec<Problem> {
-        let mut all: Vec<_> = self.connections().into_iter().collect();
-        if matches!(all[..], [] | [Problem::MoreConnections { .. }]) {
+        let mut differences: Vec<_> = self.connection_difference().into_iter().collect();
+        if matches!(differences[..], [] | [Problem::MoreConnections { .. }]) {
             let others = [
-                self.subscriptions(),
+                self.subscription_difference(),
                 self.silent_topics(),
-                self.faster_topic(),
-                self.status(),
-                self.retained(),
+                self.too_frequent_topic(),
+                self.wrong_status(),
+                self.lost_retained(),
             ];
-            all.extend(others.into_iter().flatten());
+            differences.extend(others.into_iter().flatten());
         }
-        all
+        differences
     }
 
-    fn connections(&self) -> Option<Problem> {
+    fn connection_difference(&self) -> Option<Problem> {
         let usual = self.profile.connections.len();
-        let open = self.log.links_from(self.now.saturating_sub(GREETING));
+        let open = self.log.links_open_since(self.now.saturating_sub(GREETING));
         let made = self.log.connections_since(self.failure.end).len();
-        if open == usual || !self.profile.stays() {
+        if open == usual || !self.profile.stays_connected() {
             None
         } else if open > usual {
             Some(Problem::MoreConnections { open, usual })
@@ -65,42 +73,49 @@ impl Judge<'_> {
         }
     }
 
-    fn subscriptions(&self) -> Option<Problem> {
-        let (before, present) = (&self.profile.subscriptions, self.log.subscriptions());
-        let mut new: Vec<_> = present.keys().filter(|own| !before.contains_key(own)).collect();
+    fn subscription_difference(&self) -> Option<Problem> {
+        let before = &self.profile.subscriptions;
+        let present = self.log.subscriptions();
+        let mut new: Vec<_> =
+            present.keys().filter(|filter| !before.contains_key(filter)).collect();
         let mut missing = Vec::new();
-        for old in before
-            .keys()
-            .filter(|own| !present.contains_key(own) && !self.log.unsubscribed.contains(own))
-        {
-            match new.iter().position(|own| differing_ids(old.as_str(), own.as_str()).is_some()) {
-                Some(index) => drop(new.remove(index)),
-                // It reads its own state there, which it needs only at its start.
-                None if self
-                    .log
-                    .series
-                    .iter()
-                    .any(|own| own.is_retained && own.topic.as_str() == old.as_str()) => {}
-                None => missing.push(old.clone()),
+        for old in before.keys() {
+            if present.contains_key(old) || self.log.unsubscribed.contains(old) {
+                continue;
+            }
+            let with_new_id = new
+                .iter()
+                .position(|filter| differing_ids(old.as_str(), filter.as_str()).is_some());
+            // A client needs to read its own retained state only when it starts.
+            let is_own_state =
+                |series: &Series| series.is_retained && series.topic.as_str() == old.as_str();
+            if let Some(index) = with_new_id {
+                new.remove(index);
+            } else if !self.log.series.iter().any(is_own_state) {
+                missing.push(old.clone());
             }
         }
         if missing.len() > new.len() {
             return Some(Problem::NotSubscribed(missing));
         } else if !missing.is_empty() {
-            let (new, old) = (listed(new, 3), listed(missing, 3));
+            let new = listed(new, 3);
+            let old = listed(missing, 3);
             return Some(Problem::Changed(format!("subscribes to {new} in place of {old}")));
         }
-        before.iter().find_map(|(filter, old)| {
-            let new = present.get(filter).filter(|new| *new < old)?;
-            Some(Problem::Changed(format!("subscribes to {filter} with {new} in place of {old}")))
+        before.iter().find_map(|(filter, old_qos)| {
+            let qos = present.get(filter).filter(|qos| *qos < old_qos)?;
+            Some(Problem::Changed(format!(
+                "subscribes to {filter} with {qos} in place of {old_qos}"
+            )))
         })
     }
 
     fn silent_topics(&self) -> Option<Problem> {
-        let (series, recovered) = (&self.log.series, self.recovered());
+        let series = &self.log.series;
+        let recovered = self.recovered_at();
         let silent = self.profile.rhythms.keys().filter(|index| series[**index].last() < recovered);
         let silent: Vec<_> = silent.map(|index| (*index, series[*index].topic.clone())).collect();
-        (!silent.is_empty()).then_some(Problem::StoppedPublishing(silent))
+        if silent.is_empty() { None } else { Some(Problem::StoppedPublishing(silent)) }
     }
 
     /// The series that go on since the failure, and have no messages in the `calm` times.
@@ -109,37 +124,41 @@ impl Judge<'_> {
             .log
             .series
             .iter()
-            .filter(|own| calm.iter().all(|time| own.messages(time.clone()) == 0));
-        new.filter(|own| own.beats(self.recovered()..Duration::MAX).len() > 1)
+            .filter(|series| calm.iter().all(|time| series.messages(time.clone()) == 0));
+        new.filter(|series| series.beats(self.recovered_at()..Duration::MAX).len() > 1)
     }
 
     /// The series whose messages can be counted, each with its messages per second.
-    fn countable(&self) -> impl Iterator<Item = (&Series, Rhythm, f64)> {
-        let rhythms = self.profile.rhythms.iter().filter(|_| self.profile.stays());
-        rhythms
-            .filter_map(|(index, rhythm)| Some((&self.log.series[*index], *rhythm, rhythm.rate?)))
+    fn countable_series(&self) -> impl Iterator<Item = (&Series, Rhythm, f64)> {
+        self.profile.rhythms.iter().filter_map(|(index, rhythm)| {
+            if !self.profile.stays_connected() {
+                return None;
+            }
+            Some((&self.log.series[*index], *rhythm, rhythm.rate?))
+        })
     }
 
-    /// How many more messages than usual it has published since the last one before the failure.
+    /// How many more messages than usual a series has had since its last one before the failure.
+    /// The number is negative if messages are missing.
     fn surplus(&self, series: &Series, rate: f64) -> Option<f64> {
         let before = series.beats(Duration::ZERO..self.failure.start).last()?.at;
         let usual = rate * series.last().saturating_sub(before).as_secs_f64();
         Some(f64::from(series.messages(self.failure.start..Duration::MAX)) - usual)
     }
 
-    fn faster_topic(&self) -> Option<Problem> {
-        self.countable().find_map(|(series, rhythm, rate)| {
+    fn too_frequent_topic(&self) -> Option<Problem> {
+        self.countable_series().find_map(|(series, rhythm, rate)| {
             let recent = series.messages(self.now.saturating_sub(rhythm.window())..self.now);
             let is_faster = f64::from(recent) > 1.6 * rate * rhythm.window().as_secs_f64();
-            is_faster.then(|| Problem::MoreMessages(series.topic.clone()))
+            if is_faster { Some(Problem::MoreMessages(series.topic.clone())) } else { None }
         })
     }
 
     /// Whether a difference is only a backlog that the client works off slowly.
     pub(super) fn is_backlog(&self, problem: &Problem) -> bool {
         let Problem::MoreMessages(topic) = problem else { return false };
-        let mut own = self.countable().filter(|(series, ..)| series.topic == *topic);
-        own.all(|(series, _, rate)| self.surplus(series, rate) < Some(0.5))
+        let mut on_topic = self.countable_series().filter(|(series, ..)| series.topic == *topic);
+        on_topic.all(|(series, _, rate)| self.surplus(series, rate) < Some(0.5))
     }
 
     /// The readings that were due during the failure, and have not come later.
@@ -147,26 +166,41 @@ impl Judge<'_> {
         let outage = self.failure.end.saturating_sub(self.failure.start).as_secs_f64();
         let is_status =
             |series: &Series| self.log.wills().any(|will| will.message.topic == series.topic);
-        self.countable().filter(|(series, ..)| !is_status(series)).find_map(|(series, _, rate)| {
-            let count = -self.surplus(series, rate)?;
-            (count > (rate * outage / 2.0).max(0.7)).then(|| Problem::DroppedReadings {
-                topic: series.topic.clone(),
-                count,
-                qos: series.qos,
-            })
-        })
+        self.countable_series().filter(|(series, ..)| !is_status(series)).find_map(
+            |(series, _, rate)| {
+                let count = -self.surplus(series, rate)?;
+                let tolerance = (rate * outage / 2.0).max(0.7);
+                if count > tolerance {
+                    Some(Problem::DroppedReadings {
+                        topic: series.topic.clone(),
+                        count,
+                        qos: series.qos,
+                    })
+                } else {
+                    None
+                }
+            },
+        )
     }
 
-    fn status(&self) -> Option<Problem> {
-        let mut wills = self.log.wills().filter(|_| self.profile.stays()).map(|will| &will.message);
-        let stale = wills.find(|will| self.log.retained.get(&will.topic) == Some(&will.payload));
-        let stale = stale.map(|will| Problem::StillOffline {
-            topic: will.topic.clone(),
-            payload: quoted(&will.payload),
-            why: self.why_offline(will),
-        });
-        let has_lost_will = self.log.wills().count() < self.profile.wills().count();
-        stale.or(has_lost_will.then(|| Problem::Changed("connects without its will".to_owned())))
+    /// Finds a will that is still retained although the client is back, or that its CONNECT no
+    /// longer has.
+    fn wrong_status(&self) -> Option<Problem> {
+        let mut wills = self.log.wills().map(|will| &will.message);
+        if self.profile.stays_connected()
+            && let Some(will) =
+                wills.find(|will| self.log.retained.get(&will.topic) == Some(&will.payload))
+        {
+            return Some(Problem::StillOffline {
+                topic: will.topic.clone(),
+                payload: quoted(&will.payload),
+                why: self.why_offline(will),
+            });
+        }
+        if self.log.wills().count() < self.profile.wills().count() {
+            return Some(Problem::Changed("connects without its will".to_owned()));
+        }
+        None
     }
 
     fn why_offline(&self, will: &Message) -> WhyOffline {
@@ -179,20 +213,20 @@ impl Judge<'_> {
         }
     }
 
-    fn retained(&self) -> Option<Problem> {
+    fn lost_retained(&self) -> Option<Problem> {
         let series = self.profile.retained.iter().map(|index| &self.log.series[*index]);
-        let lost =
-            series.filter(|own| own.is_retained && !self.log.retained.contains_key(&own.topic));
-        let lost: Vec<_> = lost.map(|own| own.topic.clone()).collect();
-        (!lost.is_empty()).then_some(Problem::NotRepublished(lost))
+        let lost = series
+            .filter(|series| series.is_retained && !self.log.retained.contains_key(&series.topic));
+        let lost: Vec<_> = lost.map(|series| series.topic.clone()).collect();
+        if lost.is_empty() { None } else { Some(Problem::NotRepublished(lost)) }
     }
 
-    /// Why its broker keeps no messages for it while it is away.
+    /// Why the broker queues no messages for the client while it is offline. None if it does.
     pub(super) fn missed_meanwhile(&self) -> Option<Problem> {
         let subscribers = self.log.links().filter(|link| !link.subscriptions.is_empty());
         subscribers.map(|link| (link, self.needs(link))).find_map(|(link, needs)| {
             if link.connect.keeps_session() && !link.connect.clean_start {
-                needs.contains(&Need::Qos1).then_some(Problem::Qos0Subscription)
+                if needs.contains(&Need::Qos1) { Some(Problem::Qos0Subscription) } else { None }
             } else if self.log.always_resumes(&link.connect) {
                 Some(Problem::NoExpiry(needs))
             } else {
@@ -201,7 +235,7 @@ impl Judge<'_> {
         })
     }
 
-    /// What this later connection lacks, so that it gets no messages from the time before it.
+    /// What a connection would need to receive the messages that were published before it began.
     fn needs(&self, link: &TrackedConnection) -> Vec<Need> {
         let connect = &link.connect;
         let has_mqtt5 = connect.level == ProtocolLevel::V5;
@@ -226,7 +260,8 @@ impl Judge<'_> {
         connect.keeps_session() && self.log.always_resumes(connect)
     }
 
-    /// Whether it has such a session under a new client id now, in place of one that it had at first.
+    /// Finds a lasting session that the client had at first, and has abandoned for one under a new
+    /// client id.
     pub(super) fn changed_id(&self) -> Option<Problem> {
         let present = || self.log.links().map(|link| &*link.connect);
         let is_gone = |old: &Connect| present().all(|connect| connect.client_id != old.client_id);

@@ -1,5 +1,8 @@
-//! What the trace shows of the client that is tested. It judges nothing. Its connections and their
-//! subscriptions are those of the verdict's [`Tracker`].
+//! Collects what the client under test has done: its connections, messages and processes, and what
+//! the broker retains for it. The source is the trace, which records all packets and events.
+//!
+//! The log judges nothing; `profile.rs` and `judge.rs` read it. A *link* is an open connection of
+//! the client. The state and the subscriptions of each link come from the verdict's [`Tracker`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,77 +23,95 @@ use crate::trace::{Entry, Event, PacketEvent};
 use crate::verdict::{Subscriptions, TrackedConnection, Tracker, Transition};
 use crate::world::reading::conduct::OtherProtocol;
 
-/// So many topics are followed.
+/// Topics beyond this number are ignored.
 pub(super) const MAX_TOPICS: usize = 5_000;
 
+/// What is known of the client under test, which the comments call "it".
 #[derive(Debug, Default)]
 pub(super) struct Log {
     tracker: Tracker,
-    /// The numbers of its open connections, each with the ids of the messages that it has not acknowledged there.
+    /// The numbers of its open connections, each with the ids of the messages that it has not
+    /// acknowledged there.
     links: BTreeMap<u64, BTreeSet<PacketId>>,
-    /// When each connection began that the broker has accepted, and the CONNECT of the last one.
+    /// When each connection began that the broker has accepted, in ascending order.
     accepted: Vec<Duration>,
+    /// The CONNECT of the last accepted connection.
     pub last_connect: Option<Connect>,
     /// The persistent sessions that the broker has for it.
     pub sessions: BTreeSet<ClientId>,
-    /// The client ids with which it has asked for a clean start. paho does that only in its first CONNECT.
+    /// The client ids with which it has asked for a clean start. paho does that only in its first
+    /// CONNECT.
     clean_ids: BTreeSet<ClientId>,
-    /// The number of filters in all its SUBSCRIBE packets, and when it has last asked for a new one.
+    /// The number of filters in all its SUBSCRIBE packets, and when it has last asked for a new
+    /// one.
     pub subscribes: u32,
     pub last_new_filter: Duration,
     /// The filters that it has given up by itself.
     pub unsubscribed: BTreeSet<Filter>,
-    /// A series keeps its index.
+    /// When it has published, topic by topic. Others refer to a series by its index, which never
+    /// changes.
     pub series: Vec<Series>,
+    /// The index in `series` of each topic.
     indexes: BTreeMap<Topic, usize>,
     /// The last message of this process with each packet id, to recognize a retransmission.
     sent: BTreeMap<PacketId, (Topic, PayloadDigest)>,
     /// What the broker retains on its topics and those of its wills.
     pub retained: BTreeMap<Topic, Bytes>,
-    /// The payloads that the broker retains when it reports the next message or will on a topic.
+    /// The last payload that was sent with the retain flag on each of those topics. It is copied to
+    /// `retained` when the broker reports the message, because that report has no payload.
     offered: BTreeMap<Topic, Bytes>,
+    /// The payloads of its wills, which are kept for the same purpose.
     wills: BTreeMap<Topic, Bytes>,
+    /// The number of messages that the broker has delivered to it.
     pub received: usize,
     /// Its attempts to connect during failures.
     pub attempts: u64,
+    /// How often a CONNACK has refused it.
     pub refusals: u64,
-    /// When it has last made such an attempt, and when it has last sent PINGREQ.
+    /// When it has last tried to connect during a failure.
     pub last_attempt: Option<Duration>,
+    /// When it has last sent PINGREQ.
     pub last_ping: Option<Duration>,
     /// How often it has connected with the id of one of its open connections.
     pub takeovers: usize,
-    /// When it has last closed a connection, and when it has last sent DISCONNECT.
+    /// When it has last closed a connection.
     closed_at: Duration,
+    /// When it has last sent DISCONNECT.
     pub left_at: Duration,
     /// Its last message on a new topic.
     newest_topic: Option<(Topic, Duration)>,
     pub processes: Vec<Process>,
     /// How often its program has ended by itself.
     pub exits: usize,
-    /// The time of the last failure or start, after which a random id may be another one.
+    /// The time of the last failure or start. After that, a random id in its topics may change.
     last_break: Duration,
+    /// What it speaks, if that is not plain MQTT.
     pub other_protocol: Option<OtherProtocol>,
     /// Whether it has used a connection whose CONNECT is not in the entries.
     pub has_unknown_link: bool,
-    /// How often entries were missing.
+    /// How often entries were missing in the trace.
     pub gaps: usize,
     last_entry: Option<u64>,
 }
 
+/// One run of the client's program.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Process {
     pub started: Duration,
     pub ended: Option<Duration>,
-    /// Whether it has reported success, if it has ended by itself and no step has ended it since.
+    /// Whether its exit status was 0. None while it runs, and once the test has killed or stopped
+    /// it.
     pub is_success: Option<bool>,
 }
 
 impl Log {
     pub(super) fn record(&mut self, subject: &Subject, entry: &Arc<Entry>) {
         let transition = self.tracker.record(entry);
-        let is_next =
+        let follows_last_entry =
             self.last_entry.replace(entry.number).is_none_or(|last| last + 1 == entry.number);
-        self.gaps += usize::from(!is_next || matches!(entry.event, Event::Missed { .. }));
+        if !follows_last_entry || matches!(entry.event, Event::Missed { .. }) {
+            self.gaps += 1;
+        }
         if entry.event.is_command() {
             self.last_break = entry.at;
         }
@@ -112,7 +133,9 @@ impl Log {
                 board,
                 event: broker::Event::Published { packet, topic, retain: true, .. },
             } if *board == subject.board => {
-                match if packet.is_some() { &self.offered } else { &self.wills }.get(topic) {
+                let is_will = packet.is_none();
+                let payloads = if is_will { &self.wills } else { &self.offered };
+                match payloads.get(topic) {
                     Some(payload) if !payload.is_empty() => {
                         self.retained.insert(topic.clone(), payload.clone())
                     }
@@ -153,11 +176,12 @@ impl Log {
             Fact::Broker { board, change: StateChange::Restored(state) }
                 if board == subject.board && state.retained.is_complete() =>
             {
-                let kept: BTreeSet<_> = state.retained.items.iter().map(|own| &own.topic).collect();
+                let kept: BTreeSet<_> =
+                    state.retained.items.iter().map(|message| &message.topic).collect();
                 self.retained.retain(|topic, _| kept.contains(topic));
                 self.sessions.retain(|id| {
                     !state.sessions.is_complete()
-                        || state.sessions.items.iter().any(|own| own.client == *id)
+                        || state.sessions.items.iter().any(|session| session.client == *id)
                 });
             }
             _ => {}
@@ -171,16 +195,19 @@ impl Log {
         event: &PacketEvent,
         transition: Option<&Transition>,
     ) {
-        let (number, is_sent) = (event.connection.number, event.direction == Direction::Out);
+        let number = event.connection.number;
+        let is_sent = event.direction == Direction::Out;
         match event.packet() {
             Some(packet) if self.links.contains_key(&number) => {
-                self.follow_link(at, event, packet, transition);
+                self.record_packet_of_link(at, event, packet, transition);
             }
             _ if !subject.has(&event.connection) => {}
             Some(Packet::Connect(connect)) => {
-                let id = Some(&connect.client_id).filter(|id| !id.as_str().is_empty());
-                let is_taken = self.links().any(|link| Some(&link.connect.client_id) == id);
-                self.takeovers += usize::from(is_taken);
+                let id = &connect.client_id;
+                if !id.as_str().is_empty() && self.links().any(|link| link.connect.client_id == *id)
+                {
+                    self.takeovers += 1;
+                }
                 self.links.insert(number, BTreeSet::new());
             }
             Some(_) => self.has_unknown_link |= self.accepted.is_empty(),
@@ -196,7 +223,7 @@ impl Log {
         }
     }
 
-    fn follow_link(
+    fn record_packet_of_link(
         &mut self,
         at: Duration,
         event: &PacketEvent,
@@ -210,7 +237,7 @@ impl Log {
         match packet {
             Packet::ConnAck(_) if !link.is_accepted => self.refusals += 1,
             Packet::ConnAck(_) if matches!(transition, Some(Transition::ConnAck)) => {
-                self.accept(number);
+                self.record_accepted(number);
             }
             Packet::Subscribe(request) => {
                 for (filter, _) in &request.filters {
@@ -245,7 +272,7 @@ impl Log {
         }
     }
 
-    fn accept(&mut self, number: u64) {
+    fn record_accepted(&mut self, number: u64) {
         let Some(link) = self.tracker.connection(number) else { return };
         if link.connect.keeps_session() {
             self.sessions.insert(link.session.client.clone());
@@ -264,7 +291,8 @@ impl Log {
 
     fn end_process(&mut self, at: Duration, is_success: Option<bool>) {
         if let Some(process) = self.processes.last_mut() {
-            (process.ended, process.is_success) = (process.ended.or(Some(at)), is_success);
+            process.ended.get_or_insert(at);
+            process.is_success = is_success;
         }
     }
 
@@ -282,7 +310,8 @@ impl Log {
         }
     }
 
-    /// Topics with an id for each message are together one series.
+    /// Counts topics with a new id for each message (`event/17`, `event/18`) together as one more
+    /// series.
     fn note_new_topic(&mut self, at: Duration, topic: &Topic) {
         let Some((last, since)) = self.newest_topic.replace((topic.clone(), at)) else { return };
         if at >= since + BEAT / 4 && differing_ids(last.as_str(), topic.as_str()).is_some() {
@@ -294,11 +323,13 @@ impl Log {
         }
     }
 
-    /// A new topic continues a series from before the last failure, if the two differ only in random ids.
+    /// Returns the index of the series for a new topic, or None if there are too many. The topic
+    /// continues a series from before the last failure if the two differ only in random ids.
     fn add_topic(&mut self, topic: &Topic) -> Option<usize> {
-        let old = self.series.iter().enumerate().filter(|(_, own)| own.last() <= self.last_break);
-        let alike = old.filter_map(|(index, own)| {
-            Some((differing_ids(own.topic.as_str(), topic.as_str())?, index))
+        let old =
+            self.series.iter().enumerate().filter(|(_, series)| series.last() <= self.last_break);
+        let alike = old.filter_map(|(index, series)| {
+            Some((differing_ids(series.topic.as_str(), topic.as_str())?, index))
         });
         let index = alike.min().map_or(self.series.len(), |(_, index)| index);
         match self.series.get_mut(index) {
@@ -312,19 +343,19 @@ impl Log {
         Some(index)
     }
 
-    /// Its accepted connections, oldest first.
+    /// The client's open and accepted connections, oldest first.
     pub(super) fn links(&self) -> impl Iterator<Item = &TrackedConnection> {
         let open = self.links.keys().filter_map(|number| self.tracker.connection(*number));
         open.filter(|link| link.is_accepted && !link.replaced)
     }
 
-    /// How many messages it has not acknowledged on these connections.
+    /// How many messages the client has not acknowledged on its open connections.
     pub(super) fn unacknowledged(&self) -> usize {
         self.links().map(|link| self.links[&link.ends.number].len()).sum()
     }
 
-    /// How many of them it has had since this time or longer.
-    pub(super) fn links_from(&self, time: Duration) -> usize {
+    /// How many of the open connections began at this time or earlier.
+    pub(super) fn links_open_since(&self, time: Duration) -> usize {
         self.links().filter(|link| link.began <= time).count()
     }
 
@@ -332,7 +363,7 @@ impl Log {
         self.links().next().is_some()
     }
 
-    /// When it has connected, from this time on.
+    /// When the client has connected, from this time on.
     pub(super) fn connections_since(&self, time: Duration) -> &[Duration] {
         &self.accepted[self.accepted.partition_point(|at| *at < time)..]
     }
@@ -363,17 +394,18 @@ impl Log {
         self.processes.last().is_some_and(|process| process.ended.is_none())
     }
 
-    /// Whether its last process has reported success, if that has ended by itself.
-    pub(super) fn exit(&self) -> Option<bool> {
+    /// Whether the last process had the exit status 0. None unless it has ended by itself.
+    pub(super) fn exit_success(&self) -> Option<bool> {
         self.processes.last()?.is_success
     }
 
-    /// Whether one of its processes still published on a series this long after its first connection.
+    /// Whether one of its processes still published on a series this long after its first
+    /// connection.
     pub(super) fn has_published_at_age(&self, series: usize, age: Duration) -> bool {
         self.processes.iter().any(|process| {
             self.connections_since(process.started).first().is_some_and(|first| {
-                self.series[series].messages(*first + age..process.ended.unwrap_or(Duration::MAX))
-                    > 0
+                let ended = process.ended.unwrap_or(Duration::MAX);
+                self.series[series].messages(*first + age..ended) > 0
             })
         })
     }

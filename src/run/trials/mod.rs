@@ -1,4 +1,8 @@
-//! Tests whether one of the user's clients survives failures: `twinboard test`, and the button *Test* in the Lab.
+//! Tests whether one of the user's clients survives failures: `twinboard test`, and the button
+//! *Test* in the Lab window.
+//!
+//! A test first learns what the client does while nothing fails. Then it plays *trials*: each
+//! causes one failure, such as a restart of the broker, and checks that the client recovers.
 //!
 //! ```text
 //! trace ---> Tester ---> Player ---> a Step, such as "cut the cable" ---> the world
@@ -6,8 +10,9 @@
 //!                         Log ---> Profile: what it does undisturbed ---> Judge ---> Results
 //! ```
 //!
-//! Each grade follows from the trace; an error in the program's output can only shorten a wait. The tester reads no clock and owns no world: its caller passes the entries and the
-//! time in, and carries out the steps.
+//! Each grade follows from the trace of packets and events; an error in the program's output can
+//! only shorten a wait. The tester reads no clock and does not own the world, which runs the broker
+//! and the program. Its caller passes the trace and the time in, and carries out the steps.
 
 mod advice;
 #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only the command has a report"))]
@@ -54,7 +59,7 @@ pub(crate) struct Plan {
     pub is_in_lab: bool,
     /// Whether the world notices an attempt to connect while the broker is down.
     pub sees_closed_ports: bool,
-    /// No wait that ends in a failure is shorter.
+    /// `--patience`: the client gets at least this time before it fails for being late.
     pub patience: Duration,
     /// A message that the client should answer.
     pub command: Option<Message>,
@@ -64,12 +69,16 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    /// Those trials are left out that need a program, if the subject is none.
+    /// A plan with default options. If the subject is not a program that Twinboard runs, the trials
+    /// that would have to start or end it are left out.
     pub(crate) fn new(subject: Subject, trials: impl IntoIterator<Item = Trial>) -> Self {
         let is_program = subject.program().is_some();
         Self {
             subject,
-            trials: trials.into_iter().filter(|own| is_program || !own.needs_program()).collect(),
+            trials: trials
+                .into_iter()
+                .filter(|trial| is_program || !trial.needs_program())
+                .collect(),
             is_thorough: false,
             is_supervised: false,
             is_in_lab: false,
@@ -82,6 +91,7 @@ impl Plan {
     }
 }
 
+/// A failure that the client must survive. Its `Display` text says what happens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trial {
     LateBroker,
@@ -97,7 +107,7 @@ pub(crate) enum Trial {
 }
 
 impl Trial {
-    /// In the order in which they are played.
+    /// All trials, in the order in which they are played.
     pub(crate) const ALL: [Self; 10] = [
         Self::LateBroker,
         Self::Reset,

@@ -1,4 +1,6 @@
-//! The payloads that a client does not expect.
+//! The unexpected payloads that `twinboard test` publishes on a client's subscriptions, to see
+//! whether its message handler survives them. `player/payloads.rs` sends them and judges the
+//! effect.
 
 use std::fmt;
 
@@ -16,7 +18,7 @@ pub(super) enum Payload {
     Json(&'static str),
     /// A request of MQTT 5, with a response topic and correlation data.
     Request,
-    /// The same without the correlation data, which is optional.
+    /// A request without the correlation data, which is optional.
     BareRequest,
     /// A request with one of the other payloads.
     BrokenRequest(&'static Self),
@@ -45,7 +47,8 @@ impl Payload {
         matches!(self, Self::Request | Self::BareRequest | Self::BrokenRequest(_))
     }
 
-    /// Whether it would only show again that the `harmful` payloads do harm.
+    /// Whether this payload can be left out, because it would only repeat the harm of the `harmful`
+    /// ones.
     pub(super) fn repeats(self, harmful: &[Self]) -> bool {
         match self {
             Self::BareRequest => harmful.contains(&Self::Request),
@@ -68,6 +71,7 @@ impl Payload {
         }
     }
 
+    /// The messages that carry this payload to `topics`.
     pub(super) fn messages(self, topics: &[Topic]) -> Vec<Message> {
         let payload = self.bytes();
         let request =
@@ -82,7 +86,8 @@ impl Payload {
             ..Message::new(topic.clone(), payload.clone(), QoS::AtLeastOnce, false)
         };
         // A limit on the size is that of the library, and so the same for all topics.
-        topics.iter().take(if self == Self::Large { 1 } else { usize::MAX }).map(message).collect()
+        let count = if self == Self::Large { 1 } else { topics.len() };
+        topics.iter().take(count).map(message).collect()
     }
 }
 

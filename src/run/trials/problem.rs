@@ -1,4 +1,6 @@
-//! What a trial can find, how bad that is, and its words.
+//! Lists the problems that `twinboard test` can find in a client, says how bad each is, and words
+//! it for the report. A *trial* is one failure that the test causes, such as a restart of the
+//! broker. The fixes are in `advice.rs`.
 
 use std::fmt;
 use std::mem::discriminant;
@@ -9,25 +11,28 @@ use super::{Grade, Trial};
 use crate::mqtt::{ClientId, Filter, QoS, Topic};
 use crate::text::{counted, joined, listed};
 
-/// The payloads in its fields are quotations.
+/// Something that the client under test ("it") has done wrong. Payloads in the fields are already
+/// quoted for the report.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Problem {
-    /// How the program has ended.
+    /// The program has ended. The text says how: "ended with exit status 1".
     Ended(String),
-    /// The same before it had a connection.
+    /// The program has ended because the broker was down when it started.
     EndedWithoutBroker(String),
     /// A program that runs once has not connected, but has reported success.
     FalseSuccess,
+    /// It has not reconnected within this time.
     NotBack(Duration),
-    /// The same before it had a connection.
+    /// It started while the broker was down, and has not connected within this time.
     NoFirstConnection(Duration),
-    /// What it did after a refused CONNECT.
+    /// It has stayed away after a refused CONNECT. The inner problem says how.
     GaveUp(Box<Self>),
+    /// It tries to connect without a pause.
     NoPause {
         attempts: u64,
         within: Duration,
     },
-    /// Fewer attempts than that. A busy machine may have slowed them down.
+    /// Its attempts are quick, but too few for `NoPause`. A busy machine may have slowed them down.
     ShortPause {
         attempts: u64,
         within: Duration,
@@ -42,12 +47,13 @@ pub(super) enum Problem {
     },
     KeepsReconnecting(usize),
     NotSubscribed(Vec<Filter>),
-    /// The topics, each with the index of its series.
+    /// It no longer publishes on these regular topics. Each has its index in `Log::series`.
     StoppedPublishing(Vec<(usize, Topic)>),
     MoreMessages(Topic),
-    /// What it has sent after its last three connections, and how many of that.
+    /// It sends more "subscriptions" or "messages" after each connection. These are the last
+    /// counts.
     Growing(&'static str, [u32; 3]),
-    /// What it does now, after "it".
+    /// It behaves differently in another way. The text follows "it": "connects without its will".
     Changed(String),
     DroppedReadings {
         topic: Topic,
@@ -65,9 +71,10 @@ pub(super) enum Problem {
     Qos0Subscription,
     NotRepublished(Vec<Topic>),
     NoKeepAlive,
-    /// A client that publishes often need not ping, and TCP ends its connection after some minutes.
+    /// It has not noticed that the network went silent.
     NotNoticed {
         within: Duration,
+        /// It publishes so often that it need not ping. TCP ends its connection after some minutes.
         relies_on_tcp: bool,
         has_pinged: bool,
     },
@@ -90,31 +97,34 @@ pub(super) enum Problem {
         payload: String,
         why: WhyOffline,
     },
-    /// Its other payload on that topic is retained after its end.
+    /// After its end, a status such as `online` is still retained on the topic of its will.
     StillOnline {
         topic: Topic,
         payload: String,
         why: WhyOnline,
     },
+    /// It publishes a status such as `online`, but has no will that replaces it.
     NoWill {
         topic: Topic,
         payload: String,
         is_retained: bool,
     },
     NotStopped(Duration),
-    /// The harmful payloads, and the effect of the first one. None is named if only all together do harm.
+    /// The harmful payloads, and the effect of the first one. None is named if only all together do
+    /// harm.
     BadPayload(Vec<Payload>, Box<Self>),
     LostConnection,
     Unacknowledged(usize),
+    /// After the payloads it no longer reconnects, so its network loop must have ended.
     LoopEnded,
-    /// The same, and its traceback says so.
+    /// A traceback says that its network thread has ended.
     NetworkThreadEnded,
     /// The failure has not reached a client that is not connected.
     NoAttempt(Duration),
     Undecided(String),
 }
 
-/// What a client lacks, so that its broker keeps no messages for it.
+/// What a client must change so that its broker queues messages for it while it is offline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Need {
     FixedId,
@@ -136,6 +146,7 @@ pub(super) enum WhyOffline {
     LateWill,
 }
 
+/// Why the status of a client that has ended still says that it is online.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum WhyOnline {
     WillNotRetained,
@@ -157,7 +168,7 @@ pub(super) enum Severity {
 }
 
 impl Severity {
-    /// Whether such a problem has an entry of its own there.
+    /// Whether such a problem gets an entry of its own in the list at the end of a report.
     pub(super) fn is_listed(self) -> bool {
         self >= Self::LikelyMistake
     }
@@ -238,8 +249,8 @@ impl Problem {
         self.grade() == Grade::Failed
     }
 
-    /// Whether it is only known because a wait has run out.
-    pub(super) fn is_lateness(&self) -> bool {
+    /// Whether the only evidence is that a wait has run out, so the client may just be slow.
+    pub(super) fn is_timeout(&self) -> bool {
         self.is_slow_to_find()
             || matches!(
                 self,
@@ -261,8 +272,9 @@ impl Problem {
         )
     }
 
-    /// Whether the client is no longer its usual self, so that the next trial needs a new process.
-    pub(super) fn lasts(&self) -> bool {
+    /// Whether the problem leaves the client in a bad state, so that the next trial needs a new
+    /// process.
+    pub(super) fn outlasts_trial(&self) -> bool {
         !matches!(
             self,
             Self::NoPause { .. }
@@ -280,6 +292,7 @@ impl Problem {
 }
 
 impl fmt::Display for Problem {
+    #[expect(clippy::too_many_lines, reason = "it is a table with one text for each problem")]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const MISSES: &str = "misses the messages that are published meanwhile";
         f.write_str(&match self {
@@ -297,7 +310,8 @@ impl fmt::Display for Problem {
                 format!("it tried to connect {attempts} times in {} s", within.as_secs())
             }
             Self::ShortPause { attempts, within } => format!(
-                "it tried to connect {attempts} times in {} s, with a very short pause or with none on a busy machine",
+                "it tried to connect {attempts} times in {} s, with a very short pause or with \
+                 none on a busy machine",
                 within.as_secs()
             ),
             Self::FewerConnections { open: 0, .. } => "it lost its connection again".to_owned(),
@@ -313,8 +327,9 @@ impl fmt::Display for Problem {
             Self::NotSubscribed(filters) => {
                 format!("it did not subscribe to {} again", listed(filters, 3))
             }
-            Self::StoppedPublishing(all) => {
-                format!("it no longer publishes on {}", listed(all.iter().map(|own| &own.1), 3))
+            Self::StoppedPublishing(silent) => {
+                let topics = silent.iter().map(|(_, topic)| topic);
+                format!("it no longer publishes on {}", listed(topics, 3))
             }
             Self::MoreMessages(topic) => format!("it publishes more often on {topic} than before"),
             Self::Growing(what, counts) => {
@@ -325,13 +340,21 @@ impl fmt::Display for Problem {
                 format!("about {readings} on {topic} from the outage never arrived")
             }
             Self::CleanSession(_) => format!("its clean session {MISSES}"),
-            Self::NoExpiry(_) => format!("its session has no expiry interval, so it ends with the connection and {MISSES}"),
-            Self::ChangedId { old, new } => format!("its client id changed from `{old}` to `{new}`, so it abandoned its persistent session"),
+            Self::NoExpiry(_) => format!(
+                "its session has no expiry interval, so it ends with the connection and \
+                 {MISSES}"
+            ),
+            Self::ChangedId { old, new } => format!(
+                "its client id changed from `{old}` to `{new}`, so it abandoned its persistent \
+                 session"
+            ),
             Self::Qos0Subscription => format!("its subscription with QoS 0 {MISSES}"),
             Self::NotRepublished(topics) => {
                 format!("its retained state on {} was not published again", listed(topics, 2))
             }
-            Self::NoKeepAlive => "with a keep-alive of 0, it cannot notice a silent link".to_owned(),
+            Self::NoKeepAlive => {
+                "with a keep-alive of 0, it cannot notice a silent link".to_owned()
+            }
             Self::NotNoticed { within, .. } => {
                 format!("it did not notice the silent link within {} s", within.as_secs())
             }
@@ -354,19 +377,25 @@ impl fmt::Display for Problem {
                 format!("its status on {topic} still says {payload} after its end, because {why}")
             }
             Self::NoWill { topic, payload, is_retained: true } => {
-                format!("its status on {topic} still says {payload} after its end, because it has no will there")
+                format!(
+                    "its status on {topic} still says {payload} after its end, because it has no \
+                     will there"
+                )
             }
             Self::NoWill { topic, payload, is_retained: false } => {
-                format!("its last message on {topic} is still {payload} after its end, because it has no will there")
+                format!(
+                    "its last message on {topic} is still {payload} after its end, because it has \
+                     no will there"
+                )
             }
             Self::NotStopped(time) => {
                 format!("it had to be killed {} s after SIGTERM", time.as_secs())
             }
             Self::BadPayload(payloads, harm) => match &payloads[..] {
                 [] => format!("after all payloads together, {harm}"),
-                [one] => format!("after {one}, {harm}"),
-                [one, more @ ..] => {
-                    format!("after {one}, {harm}; also harmful: {}", joined(more, "and"))
+                [first] => format!("after {first}, {harm}"),
+                [first, more @ ..] => {
+                    format!("after {first}, {harm}; also harmful: {}", joined(more, "and"))
                 }
             },
             Self::LostConnection => "it lost its connection".to_owned(),

@@ -1,4 +1,8 @@
-//! What a client does while nothing fails. The trials expect the same of it after each failure.
+//! Describes what the client under test does while nothing fails: its connections, its
+//! subscriptions, and the topics on which it publishes regularly or retains a state.
+//!
+//! The profile is learned from the [`Log`] of the client's packets. After each failure that the
+//! test causes (a *trial*), `judge.rs` expects the client to fit its profile again.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -15,23 +19,26 @@ use crate::verdict::Subscriptions;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Profile {
     pub style: Style,
-    /// Whether the broker has ended the only connection of its program. Then it does not sleep by choice.
+    /// Whether the broker has ended the program's only connection, so that it is not offline by
+    /// choice.
     pub was_dropped: bool,
-    /// The CONNECT of each connection that it keeps open.
+    /// The CONNECT of each connection that the client keeps open.
     pub connections: Vec<Connect>,
-    /// The same before the first trial.
+    /// What `connections` was before the first trial.
     pub first_connections: Vec<Connect>,
     pub subscriptions: Subscriptions,
-    /// By the indexes of their series.
+    /// The rhythms of its regular topics, by their indexes in [`Log::series`].
     pub rhythms: BTreeMap<usize, Rhythm>,
-    /// The series whose last messages the broker retains.
+    /// The indexes of the series whose last messages the broker retains.
     pub retained: Vec<usize>,
 
-    /// The time from the start of its process to its first connection, and from there to its last subscription.
+    /// The time from the start of its process to its first connection.
     pub start_time: Duration,
+    /// The time from its first connection to its last new subscription.
     pub setup_time: Duration,
 }
 
+/// How a client uses its connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum Style {
     #[default]
@@ -43,23 +50,25 @@ pub(super) enum Style {
 }
 
 impl Profile {
-    /// Takes over what it does now. Nothing has failed in the `calm` times.
+    /// Updates the profile to what the client does now. Nothing has failed in the `calm` times.
     pub(super) fn learn(&mut self, log: &Log, calm: &[Range<Duration>], now: Duration) {
         /// A younger connection may be for one message only.
         const LASTING: Duration = Duration::from_secs(3);
 
-        let series = || log.series.iter().enumerate();
-        let rhythms = series().filter_map(|(index, own)| {
-            let rhythm = Rhythm::of(own, calm)?;
-            rhythm.allows(now.saturating_sub(own.last())).then_some((index, rhythm))
+        let all_series = || log.series.iter().enumerate();
+        let rhythms = all_series().filter_map(|(index, series)| {
+            let rhythm = Rhythm::of(series, calm)?;
+            let silence = now.saturating_sub(series.last());
+            if rhythm.allows(silence) { Some((index, rhythm)) } else { None }
         });
         self.rhythms = rhythms.collect();
-        let retained =
-            series().filter(|(_, own)| own.is_retained && log.retained.contains_key(&own.topic));
+        let retained = all_series()
+            .filter(|(_, series)| series.is_retained && log.retained.contains_key(&series.topic));
         self.retained = retained.map(|(index, _)| index).collect();
 
-        if self.stays() {
-            let count = log.links_from(now.saturating_sub(LASTING)).max(self.connections.len());
+        if self.stays_connected() {
+            let count =
+                log.links_open_since(now.saturating_sub(LASTING)).max(self.connections.len());
             self.connections =
                 log.links().take(count).map(|link| Connect::clone(&link.connect)).collect();
             self.subscriptions = log
@@ -70,7 +79,7 @@ impl Profile {
         }
     }
 
-    pub(super) fn stays(&self) -> bool {
+    pub(super) fn stays_connected(&self) -> bool {
         self.style == Style::StaysConnected
     }
 
@@ -79,14 +88,15 @@ impl Profile {
         self.first_connections.iter().any(|first| first.client_id == *id)
     }
 
-    /// The longest of its connections.
+    /// The longest keep-alive of the client's connections.
     pub(super) fn keep_alive(&self) -> Duration {
         Duration::from_secs(
-            self.connections.iter().map(|own| own.keep_alive_s).max().unwrap_or(0).into(),
+            self.connections.iter().map(|connect| connect.keep_alive_s).max().unwrap_or(0).into(),
         )
     }
 
-    /// The slowest libraries need so long to notice a silent link: paho C takes two and a half keep-alives.
+    /// The slowest libraries need so long to notice a silent link: paho C takes two and a half
+    /// keep-alives.
     pub(super) fn time_to_notice(&self) -> Duration {
         self.keep_alive() * 5 / 2
     }
@@ -102,50 +112,47 @@ impl Profile {
     /// A will is due after its delay, or when its session ends. [MQTT 5.0, section 3.1.3.2.2]
     pub(super) fn will_delay(&self) -> Duration {
         let delays = self.connections.iter().filter_map(|connect| {
-            Some(
-                connect
-                    .will
-                    .as_ref()?
-                    .delay_s
-                    .min(connect.properties.session_expiry_s().unwrap_or(0)),
-            )
+            let will = connect.will.as_ref()?;
+            Some(will.delay_s.min(connect.properties.session_expiry_s().unwrap_or(0)))
         });
         Duration::from_secs(delays.max().unwrap_or(0).into())
     }
 
-    /// A sentence.
+    /// The profile as one sentence for the report: "It connects as … and subscribes to …".
     pub(super) fn describe(&self, log: &Log) -> String {
-        let connects = self.connections.first().or(log.last_connect.as_ref()).map(|connect| {
+        let mut parts = Vec::new();
+        if let Some(connect) = self.connections.first().or(log.last_connect.as_ref()) {
             let name = match connect.client_id.as_str() {
                 "" => "without an id".to_owned(),
                 id => format!("as `{id}`"),
             };
-            format!("connects {name} (keep-alive {} s)", connect.keep_alive_s)
-        });
-        let regular = self.rhythms.keys().map(|index| &log.series[*index].topic);
-        let parts = [
-            connects,
-            (self.connections.len() > 1)
-                .then(|| format!("has {} connections", self.connections.len())),
-            (!self.subscriptions.is_empty())
-                .then(|| format!("subscribes to {}", listed(self.subscriptions.keys(), 3))),
-            (!self.rhythms.is_empty())
-                .then(|| format!("publishes regularly on {}", listed(regular, 3))),
-            self.wills().next().map(|Will { message, .. }| {
-                if message.payload.is_empty() {
-                    return format!("has an empty will on {}", message.topic);
-                }
+            parts.push(format!("connects {name} (keep-alive {} s)", connect.keep_alive_s));
+        }
+        if self.connections.len() > 1 {
+            parts.push(format!("has {} connections", self.connections.len()));
+        }
+        if !self.subscriptions.is_empty() {
+            parts.push(format!("subscribes to {}", listed(self.subscriptions.keys(), 3)));
+        }
+        if !self.rhythms.is_empty() {
+            let topics = self.rhythms.keys().map(|index| &log.series[*index].topic);
+            parts.push(format!("publishes regularly on {}", listed(topics, 3)));
+        }
+        if let Some(Will { message, .. }) = self.wills().next() {
+            parts.push(if message.payload.is_empty() {
+                format!("has an empty will on {}", message.topic)
+            } else {
                 format!("has the will {} on {}", quoted(&message.payload), message.topic)
-            }),
-            match self.style {
-                Style::StaysConnected if self.subscriptions.is_empty() && log.series.is_empty() => {
-                    Some("neither subscribes nor publishes".to_owned())
-                }
-                Style::StaysConnected => None,
-                Style::ComesAndGoes => Some("does not stay connected".to_owned()),
-                Style::RunsOnce => Some("ends when it has done its work".to_owned()),
-            },
-        ];
-        format!("It {}.", joined(parts.into_iter().flatten(), "and"))
+            });
+        }
+        match self.style {
+            Style::StaysConnected if self.subscriptions.is_empty() && log.series.is_empty() => {
+                parts.push("neither subscribes nor publishes".to_owned());
+            }
+            Style::StaysConnected => {}
+            Style::ComesAndGoes => parts.push("does not stay connected".to_owned()),
+            Style::RunsOnce => parts.push("ends when it has done its work".to_owned()),
+        }
+        format!("It {}.", joined(parts, "and"))
     }
 }

@@ -1,4 +1,5 @@
-//! How a report quotes payloads.
+//! Quotes payloads for the report of `twinboard test`, so that they fit into a sentence. Of two
+//! payloads that are compared, it shows the parts that differ, such as one field of a JSON object.
 
 use serde_json::{Map, Value};
 
@@ -60,7 +61,7 @@ fn from_first_difference(old: &str, new: &str) -> [String; 2] {
     })
 }
 
-/// None for a payload that is no text.
+/// A payload with each run of white space as one space. None if it is not text.
 fn one_line(payload: &[u8]) -> Option<String> {
     let words: Vec<_> = str::from_utf8(payload).ok()?.split_whitespace().collect();
     Some(words.join(" ")).filter(|text| !text.contains(char::is_control))

@@ -1,4 +1,6 @@
-//! The results of a test, and the one ruling that all its reports show.
+//! The results of `twinboard test`. Each *trial*, which exposes the client to one failure, has an
+//! [`Outcome`] with a [`Grade`]. The [`TestRuling`] on the whole test is made here, so that all
+//! reports and the exit status agree.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,13 +10,13 @@ use super::problem::Problem;
 use crate::text::{counted, joined};
 use crate::verdict::Diagnosis;
 
-/// From the best to the worst.
+/// How a client has done in one trial, from the best grade to the worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Grade {
     /// The trial does not apply to this client.
     Skipped,
     Ok,
-    /// It may be a choice of the client's author.
+    /// The trial has found something that the client's author may have intended.
     Warning,
     Undecided,
     Failed,
@@ -32,13 +34,15 @@ impl fmt::Display for Grade {
     }
 }
 
+/// The result of one trial.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Outcome {
     pub trial: Trial,
     pub grade: Grade,
     /// What was observed, in a few words.
     pub text: String,
-    /// An error that the program has printed during a trial that it has failed or after a payload, or that has ended a thread.
+    /// An error that the program has printed. It is given only if the trial has failed, if the
+    /// trial is `payloads`, or if the error has ended a thread.
     pub error: Option<String>,
     /// The fixes that no earlier outcome has.
     pub fixes: Vec<String>,
@@ -73,8 +77,9 @@ pub(crate) struct Results {
     pub failure: Option<String>,
     /// Why the test could not go on, although the client is not at fault.
     pub error: Option<String>,
-    /// What the verdict has found in its packets, ordered by the causes.
+    /// What `crate::verdict` has found in the client's packets, ordered by cause.
     pub diagnoses: Arc<[Diagnosis]>,
+    /// Whether packets are missing in the trace.
     pub(super) has_gaps: bool,
     pub(super) is_done: bool,
 }
@@ -125,7 +130,8 @@ impl Results {
         }
     }
 
-    /// "FAILED: 3 of 8 trials, 1 warning". It counts the trials that have failed, or else those that have passed.
+    /// The last line of a report: "FAILED: 3 of 8 trials, 1 warning". It counts the trials that
+    /// have failed, or else those that have passed.
     pub(crate) fn summary(&self) -> String {
         let [skipped, ok, warnings, failed] =
             [Grade::Skipped, Grade::Ok, Grade::Warning, Grade::Failed]
@@ -141,23 +147,28 @@ impl Results {
             _ if self.outcomes.is_empty() => return "FAILED: no trial could be played".to_owned(),
             ruling => ruling.words().to_uppercase(),
         };
-        let undecided = self.outcomes.iter().filter(|own| own.grade == Grade::Undecided);
-        let undecided = joined(undecided.map(|own| own.trial.name()), "and");
+        let undecided = self.outcomes.iter().filter(|outcome| outcome.grade == Grade::Undecided);
+        let undecided = joined(undecided.map(|outcome| outcome.trial.name()), "and");
         let played = counted(self.outcomes.len() - skipped, "trial");
-        let parts = [
-            Some(format!(
-                "{ruling}: {} of {played}",
-                if failed > 0 { failed } else { ok + warnings }
-            )),
-            (warnings > 0).then(|| counted(warnings, "warning")),
-            (skipped > 0).then(|| format!("{skipped} skipped")),
-            (!undecided.is_empty()).then(|| format!("not decided: {undecided}")),
-        ];
-        parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
+        let count = if failed > 0 { failed } else { ok + warnings };
+        let mut parts = vec![format!("{ruling}: {count} of {played}")];
+        if warnings > 0 {
+            parts.push(counted(warnings, "warning"));
+        }
+        if skipped > 0 {
+            parts.push(format!("{skipped} skipped"));
+        }
+        if !undecided.is_empty() {
+            parts.push(format!("not decided: {undecided}"));
+        }
+        parts.join(", ")
     }
 
-    /// A sentence about what the test says nothing about.
+    /// A sentence that lists what the test has not checked.
     pub(crate) fn not_checked(&self) -> Option<String> {
-        (!self.unchecked.is_empty()).then(|| format!("Not checked: {}.", self.unchecked.join("; ")))
+        if self.unchecked.is_empty() {
+            return None;
+        }
+        Some(format!("Not checked: {}.", self.unchecked.join("; ")))
     }
 }

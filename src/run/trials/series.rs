@@ -1,4 +1,11 @@
-//! When a client has published on a topic, and whether it does so regularly.
+//! Records when the client under test has published on a topic (a [`Series`]), and finds out
+//! whether it does so regularly (a [`Rhythm`]).
+//!
+//! A thermometer that publishes every five seconds must go on doing that after a failure. Its
+//! rhythm says how long a test has to wait for the next reading, and which messages are extra.
+//!
+//! Messages that follow each other closely count as one *beat*. Rhythms are learned only from the
+//! *calm* times, in which the test did not disturb the client.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -10,14 +17,16 @@ use crate::mqtt::{QoS, Topic};
 
 /// Messages within this time are one beat.
 pub(super) const BEAT: Duration = Duration::from_millis(200);
-/// What a client publishes within this time after it has connected may be a backlog, or come from its connect callback.
+/// What a client publishes within this time after it has connected may be a backlog, or come from
+/// its connect callback.
 pub(super) const GREETING: Duration = Duration::from_secs(1);
-/// A longer payload is no status.
+/// Only this many bytes of a payload are kept, which is enough for a status such as `online`.
 const MAX_PAYLOAD: usize = 1_024;
 
+/// The messages that the client has published on one topic.
 #[derive(Debug, Clone)]
 pub(super) struct Series {
-    /// The newest one, if it has a random id.
+    /// If the topic contains a random id that changes, this is its newest form.
     pub topic: Topic,
     beats: Vec<Beat>,
     /// Whether the last message is to be retained.
@@ -59,6 +68,7 @@ impl Series {
         }
     }
 
+    /// The time of the last beat.
     pub(super) fn last(&self) -> Duration {
         self.beats.last().map_or(Duration::ZERO, |beat| beat.at)
     }
@@ -72,7 +82,7 @@ impl Series {
         self.beats(time).iter().map(|beat| beat.messages).sum()
     }
 
-    /// Whether it has had several messages that neither a connection nor the test has caused.
+    /// Whether the series has had several beats that neither a connection nor the test has caused.
     pub(super) fn is_spontaneous(&self, calm: &[Range<Duration>]) -> bool {
         calm.iter().any(|time| self.beats(time.start + GREETING..time.end).len() > 1)
     }
@@ -91,15 +101,19 @@ pub(super) struct Rhythm {
 }
 
 impl Rhythm {
-    /// What the `calm` times show, in which nothing has failed. None if the messages are irregular, or have ended by
-    /// themselves.
+    /// The rhythm of a series in the `calm` times. None if its messages are irregular, or have
+    /// ended by themselves.
     pub(super) fn of(series: &Series, calm: &[Range<Duration>]) -> Option<Self> {
         /// So many gaps show a rhythm even if they are uneven.
         const MANY: usize = 10;
         /// A busy machine may delay a beat by so much.
         const DELAY: Duration = Duration::from_secs(3);
 
-        let (mut gaps, mut lead, mut tail) = (Vec::new(), Duration::ZERO, Duration::ZERO);
+        // For each beat, the time since the previous one, and the number of its messages.
+        let mut gaps = Vec::new();
+        // The longest silences at the start and at the end of a calm time.
+        let mut lead = Duration::ZERO;
+        let mut tail = Duration::ZERO;
         for time in calm {
             let beats = series.beats(time.clone());
             let Some((first, last)) = beats.first().zip(beats.last()) else { continue };
@@ -116,7 +130,8 @@ impl Rhythm {
             gaps.push((lead, messages));
         }
         gaps.sort_unstable();
-        let (period, longest) = (gaps.get(gaps.len() / 2)?.0, gaps.last()?.0);
+        let &(period, _) = gaps.get(gaps.len() / 2)?;
+        let &(longest, _) = gaps.last()?;
         // A few gaps are easily alike by chance.
         let tolerance = BEAT + period / if gaps.len() < 4 { 20 } else { 7 };
         let even: Vec<_> =
@@ -125,12 +140,12 @@ impl Rhythm {
         let time: Duration = even.iter().map(|(gap, _)| *gap).sum();
         let messages: f64 = even.iter().map(|(_, messages)| f64::from(*messages)).sum();
         let is_regular = (is_even || gaps.len() >= MANY) && longest <= 3 * period + DELAY;
-        let rhythm =
-            Self { period, longest, lead, rate: is_even.then(|| messages / time.as_secs_f64()) };
-        (is_regular && rhythm.allows(tail)).then_some(rhythm)
+        let rate = if is_even { Some(messages / time.as_secs_f64()) } else { None };
+        let rhythm = Self { period, longest, lead, rate };
+        if is_regular && rhythm.allows(tail) { Some(rhythm) } else { None }
     }
 
-    /// Whether a time without a message is no sign of an end.
+    /// Whether this time without a message still fits the rhythm.
     pub(super) fn allows(self, silence: Duration) -> bool {
         silence <= self.longest * 3 / 2 + GREETING
     }
@@ -145,7 +160,8 @@ impl Rhythm {
         self.period * 7 / 10
     }
 
-    /// Whether a series has messages out of this rhythm in a time: a beat that comes early, or has more messages.
+    /// Whether a series has messages out of this rhythm in a time: a beat that comes early, or has
+    /// more messages.
     pub(super) fn has_extra(self, series: &Series, time: Range<Duration>) -> bool {
         let usual = (self.rate.unwrap_or_default() * self.period.as_secs_f64()).round();
         let beats = series.beats(Duration::ZERO..time.end);
@@ -164,13 +180,14 @@ impl Rhythm {
             && !self.has_extra(series, series.last()..Duration::MAX)
     }
 
-    /// The whole periods in which its rate is measured: at least a second.
+    /// The time over which the rate is measured: whole periods, and at least a second.
     pub(super) fn window(self) -> Duration {
         self.period.mul_f64(self.period.as_secs_f64().recip().ceil())
     }
 }
 
-/// In how many levels two topics or filters differ, if all of those look like random ids.
+/// The number of levels in which two topics or filters differ, if all of those look like random
+/// ids. It is 1 for `lamp/a3f9/state` and `lamp/77c0/state`, and None for `lamp/in` and `lamp/out`.
 pub(super) fn differing_ids(one: &str, other: &str) -> Option<usize> {
     /// A shorter level without a digit is a word.
     const MIN_LETTERS: usize = 6;
@@ -183,6 +200,9 @@ pub(super) fn differing_ids(one: &str, other: &str) -> Option<usize> {
         }
     };
     let pairs = || one.split('/').zip(other.split('/')).filter(|(one, other)| one != other);
-    (pairs().all(are_ids) && one.split('/').count() == other.split('/').count())
-        .then(|| pairs().count())
+    if pairs().all(are_ids) && one.split('/').count() == other.split('/').count() {
+        Some(pairs().count())
+    } else {
+        None
+    }
 }

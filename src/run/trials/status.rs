@@ -1,17 +1,21 @@
-//! Recognizes the messages with which a program says that it is there. Packets do not mark them, so conventions must.
+//! Recognizes a *status*: a message with which a program says that it is online, such as `Online`
+//! on `tele/plug/LWT`. MQTT does not mark such messages, so this file knows the usual conventions.
+//!
+//! `twinboard test` uses it to warn of a program that has a status but no will, and so seems to be
+//! online after it was killed.
 
 use serde_json::Value;
 
 use crate::mqtt::Topic;
 
-/// These payloads say it on any topic.
+/// These payloads mean "online" on any topic.
 const ONLINE: [&str; 4] = ["online", "connected", "alive", "available"];
 /// These names of a topic's last level or of a JSON key are only used for a status.
 const STATUS_NAMES: [&str; 8] =
     ["lwt", "will", "lastwill", "last_will", "availability", "avail", "avty", "liveness"];
-/// These payloads say it under such a name, or under one of [`ONLINE`].
+/// These payloads mean "online" under a name from [`STATUS_NAMES`] or [`ONLINE`].
 const YES: [&str; 5] = ["true", "1", "on", "yes", "ok"];
-/// These payloads also say it under `status`, and under Homie's `$state`.
+/// These payloads mean "online" under those names, under `status`, and under Homie's `$state`.
 const RUNNING: [&str; 4] = ["ready", "running", "up", "started"];
 
 /// Whether a retained message follows one of the usual conventions for a status.
@@ -26,7 +30,8 @@ pub(super) fn says_online(topic: &Topic, payload: &[u8]) -> bool {
     is_online_under(last_level(topic), String::from_utf8_lossy(payload).trim().trim_matches('"'))
 }
 
-/// The same for a message without the retain flag. On another topic, such as `log`, that is an event.
+/// Whether a message without the retain flag is a status. Its topic must be named like one: on a
+/// topic such as `log`, "connected" is only an event.
 pub(super) fn announces_online(topic: &Topic, payload: &[u8]) -> bool {
     let name = last_level(topic);
     (is_status_name(name) || is_one_of(name, &["state"])) && says_online(topic, payload)

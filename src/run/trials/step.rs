@@ -1,4 +1,7 @@
-//! What a test does to its world.
+//! The steps with which `twinboard test` causes and repairs failures, and their translation into
+//! requests to the *world*, which runs the broker and the program.
+//!
+//! The client's connections pass a *cable*: a link on which Twinboard can set faults.
 
 use std::fmt;
 
@@ -19,22 +22,29 @@ pub(crate) enum Step {
     StartBroker,
     StopBroker,
     EraseDisk,
+    /// Counts the program's attempts to connect while the broker is down.
     WatchClosedPorts,
     EndSession(ClientId),
+    /// Ends the client's connections, and lets new ones pass.
     Reset,
+    /// Ends the client's connections, and lets no new one pass.
     Cut,
+    /// Lets no packet pass, but closes no connection.
     Silence,
+    /// Ends the client's connections, and answers CONNECT with "server unavailable".
     Refuse,
-    /// Ends the last three.
+    /// Ends `Cut`, `Silence` and `Refuse`.
     Mend,
     Publish(Vec<Message>),
 }
 
 impl Step {
     pub(crate) fn request(self, subject: &Subject) -> Request {
-        let (board, cable) = (subject.board.clone(), subject.cable());
+        let board = subject.board.clone();
+        let cable = subject.cable();
         // A program has the name of its cable, and a broker that of its board.
-        let (program, broker) = (NodeName::new(cable.as_str()), NodeName::new(board.as_str()));
+        let program = NodeName::new(cable.as_str());
+        let broker = NodeName::new(board.as_str());
         let on_cable = |command| Command::Cable { cable: subject.cable(), command }.into();
         match self {
             Self::StartProgram => Command::Node { node: program, action: Action::Start }.into(),
@@ -72,11 +82,8 @@ impl fmt::Display for Step {
             Self::Refuse => "refuse CONNECT",
             Self::Mend => "mend the cable",
             Self::Publish(messages) => {
-                return write!(
-                    f,
-                    "publish on {}",
-                    listed(messages.iter().map(|own| &own.topic), 3)
-                );
+                let topics = messages.iter().map(|message| &message.topic);
+                return write!(f, "publish on {}", listed(topics, 3));
             }
         })
     }

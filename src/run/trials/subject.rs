@@ -1,4 +1,6 @@
-//! The client that is tested. A program may have several connections.
+//! Names the client that `twinboard test` or the Lab window tests, and recognizes its connections
+//! in the trace. It is a program that Twinboard starts, or a client from outside, such as a device.
+//! Either may have several connections.
 
 use crate::mqtt::ClientId;
 use crate::system::{CableName, HostName, NodeName};
@@ -7,7 +9,7 @@ use crate::world::request::TrialRequest;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Subject {
-    /// The board whose broker it connects to.
+    /// The host whose broker the client connects to.
     pub board: HostName,
     pub who: Who,
 }
@@ -28,18 +30,19 @@ impl Subject {
         }
     }
 
-    /// The cable that its connections pass.
+    /// The cable that the client's connections pass: the link on which the test sets its faults.
     pub(super) fn cable(&self) -> CableName {
         CableName::new(self.program().map_or(self.board.as_str(), NodeName::as_str))
     }
 
-    /// Whether a connection that begins with this CONNECT is one of its own.
+    /// Whether a connection belongs to the client under test.
     pub(super) fn has(&self, connection: &Connection) -> bool {
         let id = connection.client.as_ref().map_or("", ClientId::as_str);
         match (&self.who, &connection.dialer) {
-            (Who::Program(own), Endpoint::Program(name)) => own == name,
-            (Who::Outside(own), Endpoint::Client(_) | Endpoint::Outside(_)) => {
-                id != TrialRequest::PUBLISHER && own.as_ref().is_none_or(|own| own.as_str() == id)
+            (Who::Program(tested), Endpoint::Program(name)) => tested == name,
+            (Who::Outside(tested), Endpoint::Client(_) | Endpoint::Outside(_)) => {
+                id != TrialRequest::PUBLISHER
+                    && tested.as_ref().is_none_or(|tested| tested.as_str() == id)
             }
             _ => false,
         }

@@ -1,5 +1,11 @@
-//! Connects a [`Player`] with the caller that owns the world. The player is a future, so that a trial reads from top to
-//! bottom. It needs no runtime: it is polled once for each look at the world.
+//! The interface through which `twinboard test` and the Lab window run the test of a client.
+//!
+//! The caller owns the *world*, which runs the broker and the program. It calls [`Tester::next`]
+//! with each snapshot of that world, and carries out the steps that it gets back.
+//!
+//! The test itself is in the [`Player`]. That is a future, so that each trial (one failure and the
+//! recovery from it) reads from top to bottom. It needs no runtime: the tester sends it a [`Look`]
+//! at the world, polls it once, and collects its [`Update`]s.
 
 use std::fmt;
 use std::pin::Pin;
@@ -25,10 +31,11 @@ pub(crate) enum Next {
 pub(crate) struct Tester {
     pub plan: Plan,
     pub results: Results,
-    /// The mutex keeps the released windows `Sync`.
+    /// The mutex is never locked. It only keeps the public window types that hold a tester `Sync`.
     player: Mutex<Pin<Box<dyn Future<Output = ()> + Send>>>,
     looks: Sender<Look>,
     updates: Receiver<Update>,
+    /// The number of the first trace entry that the player has not seen.
     next_entry: u64,
     /// The step that the world carries out, and its `commands_done` before that.
     step: Option<(Step, u64)>,
@@ -47,7 +54,8 @@ impl Tester {
     pub(crate) const TICK: Duration = Duration::from_millis(100);
 
     pub(crate) fn new(plan: Plan) -> Self {
-        let ((looks, from_tester), (to_tester, updates)) = (unbounded(), unbounded());
+        let (looks, from_tester) = unbounded();
+        let (to_tester, updates) = unbounded();
         let player = Player::new(plan.clone(), from_tester, to_tester);
         Self {
             plan,
@@ -77,28 +85,35 @@ impl Tester {
 
     /// The steps that end all failures of a test, and start its program again.
     pub(crate) fn repairs(&self) -> impl Iterator<Item = Step> {
-        let start = self.plan.subject.program().map(|_| Step::StartProgram);
-        [Step::Mend, Step::StartBroker].into_iter().chain(start).filter(|_| self.trial.is_some())
+        let mut steps = Vec::new();
+        if self.trial.is_some() {
+            steps.extend([Step::Mend, Step::StartBroker]);
+            if self.plan.subject.program().is_some() {
+                steps.push(Step::StartProgram);
+            }
+        }
+        steps.into_iter()
     }
 
     /// Notes that the present trial gets no result.
     #[cfg(feature = "live")]
     pub(crate) fn interrupt(&mut self) {
+        let Some(trial) = self.trial else { return };
         let wait =
             self.wait.map(|(goal, _)| format!(", while waiting until {goal}")).unwrap_or_default();
-        let outcome = |trial| {
-            super::Outcome::new(trial, super::Grade::Undecided, &format!("interrupted{wait}"))
-        };
-        self.results.outcomes.extend(self.trial.map(outcome));
+        let text = format!("interrupted{wait}");
+        self.results.outcomes.push(super::Outcome::new(trial, super::Grade::Undecided, &text));
     }
 
-    /// `now` is in the time of the snapshots.
+    /// Advances the test to this snapshot. `now` is on the clock of the snapshots.
     pub(crate) fn next(&mut self, snapshot: &Snapshot, now: Duration) -> Next {
         let done = self.step.take_if(|(_, before)| snapshot.commands_done > *before);
         if self.step.is_some() {
             return Next::Wait;
         }
-        if let Some(((step, _), why)) = done.zip(snapshot.last_error.as_ref()) {
+        if let Some((step, _)) = done
+            && let Some(why) = &snapshot.last_error
+        {
             match step {
                 Step::StartProgram => self.results.failure = Some(why.clone()),
                 _ => self.results.error = Some(format!("Twinboard could not {step}: {why}")),
@@ -116,7 +131,7 @@ impl Tester {
         next
     }
 
-    /// The last step must have been carried out.
+    /// Lets the player run until it needs another look. The last step must have been carried out.
     pub(super) fn advance(&mut self, look: Look) -> Next {
         if self.is_done() || self.looks.send(look).is_err() {
             return Next::Done;
@@ -127,7 +142,10 @@ impl Tester {
         for update in self.updates.try_iter() {
             match update {
                 Update::Step(step) => return Next::Send(step),
-                Update::Trial(trial) => (self.trial, self.wait) = (Some(trial), None),
+                Update::Trial(trial) => {
+                    self.trial = Some(trial);
+                    self.wait = None;
+                }
                 Update::Wait(goal, end) => self.wait = Some((goal, end)),
                 Update::Sentence(text) => self.results.introduction.push(text),
                 Update::Outcome(outcome) => self.results.outcomes.push(outcome),

@@ -1,4 +1,7 @@
-//! The errors with a stack trace that the program has printed, and when. The world keeps only the end of its output.
+//! Collects the errors with a stack trace that the program under test prints, and notes when each
+//! appeared. So a report can show the exception that belongs to a failed trial.
+//!
+//! Twinboard keeps only the end of a program's output, so that is read again whenever it has grown.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -8,14 +11,14 @@ use std::time::Duration;
 use crate::world::lab_view::CommandView;
 use crate::world::printed_error::{ErrorKind, PrintedError, printed_errors};
 
-/// So many of the last ones are kept.
+/// Beyond this number, the oldest errors are forgotten.
 const MAX_TRACEBACKS: usize = 1_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Tracebacks {
     /// The number of lines that have been read.
     lines: usize,
-    /// By the numbers of their lines, each with the time when it was first seen.
+    /// The errors by the numbers of their lines, each with the time when it was first seen.
     all: BTreeMap<usize, (Duration, PrintedError)>,
 }
 
@@ -30,9 +33,9 @@ impl Tracebacks {
         let oldest = self.all.keys().next().copied().unwrap_or_default();
         for error in printed_errors(whole_lines) {
             let line = first_line + error.line;
-            if let Some((_, known)) = self.all.get_mut(&line) {
+            if let Some((_, recorded)) = self.all.get_mut(&line) {
                 // Its frames may come later than its message.
-                known.place = known.place.take().or(error.place);
+                recorded.place = recorded.place.take().or(error.place);
             } else if error.kind > ErrorKind::Line && line >= oldest {
                 self.all.insert(line, (now, error));
             }
@@ -42,7 +45,11 @@ impl Tracebacks {
         }
     }
 
-    /// The first of the most telling errors that were seen after the start of a time, and until its end. One that the program has also caught in the `calm` times is routine.
+    /// The most serious error that appeared in `time`, which excludes its start and includes its
+    /// end. Of equally serious errors, the first is chosen.
+    ///
+    /// A caught error is routine, and does not count, if the program has also printed it earlier in
+    /// the `calm` times, when nothing failed.
     pub(super) fn worst(
         &self,
         time: &Range<Duration>,

@@ -1,4 +1,11 @@
-//! The user's command: how the client answers it, and whether it keeps the state that the command has set.
+//! Uses the *command* of `twinboard test --send`, a message such as `ON` on `lamp/set`, to check
+//! that the client under test still acts on messages.
+//!
+//! Before the first failure, the player learns on which topics the client answers. After a failure,
+//! it sends the command again and expects the same answers. If an answer is a retained state, the
+//! trial `restore` checks that a restart of the program does not overwrite it.
+//!
+//! A *series* is the client's messages on one topic, and a regular series has a [`Rhythm`].
 
 use std::ops::Range;
 use std::time::Duration;
@@ -7,7 +14,7 @@ use bytes::Bytes;
 use serde_json::{Map, Value};
 
 use super::waits::{SHORT_SLACK, SLACK};
-use super::{Findings, Player, Update, undecided};
+use super::{Findings, Player, Update};
 use crate::run::trials::Step;
 use crate::run::trials::problem::Problem;
 use crate::run::trials::quotation::{differences, quoted};
@@ -16,26 +23,29 @@ use crate::text::listed;
 
 /// How long the first answers may take.
 const ANSWER_TIME: Duration = Duration::from_secs(8);
-/// The same on a regular topic. A later message out of its rhythm may be chance.
+/// How long they may take on a regular topic. A later message out of its rhythm may be chance.
 const PROMPT_TIME: Duration = Duration::from_secs(2);
 
 /// A topic on which the client answers.
 #[derive(Debug, Clone)]
 pub(super) struct Answer {
+    /// The index of the topic in `Log::series`.
     series: usize,
+    /// How many messages usually answer one command.
     messages: u32,
-    /// If it also publishes there regularly, the answer is a message out of this rhythm.
+    /// If the client also publishes there regularly, the answer is a message out of this rhythm.
     pub rhythm: Option<Rhythm>,
-    /// Whether it is retained.
+    /// Whether the answer is retained.
     pub is_state: bool,
     /// What was retained there before the first command.
     first_state: Option<Bytes>,
 }
 
 impl Player {
-    /// Sends the command twice. The answer is what follows both times, and is not published anyway at that time.
+    /// Sends the command twice. The answer is what follows both times, and is not published anyway
+    /// at that time.
     pub(super) async fn learn_answers(&mut self) -> Result<(), String> {
-        let Some(topic) = self.plan.command.as_ref().map(|own| own.topic.clone()) else {
+        let Some(topic) = self.plan.command.as_ref().map(|command| command.topic.clone()) else {
             return Ok(());
         };
         if !self.profile.subscriptions.keys().any(|filter| filter.matches(&topic)) {
@@ -44,44 +54,43 @@ impl Player {
             )));
             return Ok(());
         }
-        let (states, limit) = (self.log.retained.clone(), ANSWER_TIME.max(self.plan.patience));
-        let candidates = |own: &Self, sent: Duration| -> Vec<usize> {
-            let series = own.log.series.iter().enumerate();
-            let new = series
-                .filter(|(_, series)| series.last() >= sent && !series.is_spontaneous(&own.calm));
-            new.map(|(index, _)| index).collect()
-        };
+        let first_states = self.log.retained.clone();
+        let limit = ANSWER_TIME.max(self.plan.patience);
         let regular = self.steady_rhythms();
         let has_extra = |player: &Self, (index, rhythm): (usize, Rhythm), sent: Duration| {
             rhythm.has_extra(&player.log.series[index], sent..sent + PROMPT_TIME)
         };
         let has_answered = |player: &Self, sent| {
-            !candidates(player, sent).is_empty()
+            !player.possible_answers(sent).is_empty()
                 || regular.iter().any(|series| has_extra(player, *series, sent))
         };
-        let first = self.send_command(&regular, limit, has_answered).await;
-        let second = self.send_command(&regular, limit, has_answered).await;
+        let first_sent = self.send_command(&regular, limit, has_answered).await;
+        let second_sent = self.send_command(&regular, limit, has_answered).await;
         if self.has_ended() {
             return Err(format!(
                 "After the command, and before any failure, it {}",
                 self.how_it_ended()
             ));
         }
-        for index in candidates(self, second) {
+        for index in self.possible_answers(second_sent) {
             let series = &self.log.series[index];
-            if let before @ 1.. = series.messages(first..second) {
+            let first_count = series.messages(first_sent..second_sent);
+            if first_count > 0 {
                 self.answers.push(Answer {
                     series: index,
-                    messages: before.max(series.messages(second..Duration::MAX)),
+                    messages: first_count.max(series.messages(second_sent..Duration::MAX)),
                     rhythm: None,
                     is_state: series.is_retained,
-                    first_state: states.get(&series.topic).cloned(),
+                    first_state: first_states.get(&series.topic).cloned(),
                 });
             }
         }
         if self.answers.is_empty() {
             for &(series, rhythm) in &regular {
-                if [first, second].into_iter().all(|sent| has_extra(self, (series, rhythm), sent)) {
+                if [first_sent, second_sent]
+                    .into_iter()
+                    .all(|sent| has_extra(self, (series, rhythm), sent))
+                {
                     self.answers.push(Answer {
                         series,
                         messages: 1,
@@ -92,13 +101,26 @@ impl Player {
                 }
             }
         }
-        let topics = listed(self.answers.iter().map(|own| &self.log.series[own.series].topic), 3);
+        let topics =
+            listed(self.answers.iter().map(|answer| &self.log.series[answer.series].topic), 3);
         self.report(Update::Sentence(if topics.is_empty() {
             "The command has no answer that can be told from its other messages.".to_owned()
         } else {
             format!("It answers the command on {topics}.")
         }));
         Ok(())
+    }
+
+    /// The indexes of the series that have had a message since the command was `sent`, and on which
+    /// the client does not publish by itself.
+    fn possible_answers(&self, sent: Duration) -> Vec<usize> {
+        self.log
+            .series
+            .iter()
+            .enumerate()
+            .filter(|(_, series)| series.last() >= sent && !series.is_spontaneous(&self.calm))
+            .map(|(index, _)| index)
+            .collect()
     }
 
     /// The regular series in which no message has been out of the rhythm so far, by their indexes.
@@ -119,7 +141,8 @@ impl Player {
             .collect()
     }
 
-    /// Sends the command between the messages of the `regular` series. Returns the time of that, which `has_answered` gets, too.
+    /// Sends the command between the messages of the `regular` series, and waits at most `limit`
+    /// for an answer. Returns when the command was sent. `has_answered` gets that time, too.
     async fn send_command(
         &mut self,
         regular: &[(usize, Rhythm)],
@@ -135,14 +158,15 @@ impl Player {
         .await;
         let sent = self.now;
         self.send(Step::Publish(self.plan.command.iter().cloned().collect())).await;
-        if self.until("it answers the command", limit, |own| has_answered(own, sent)).await {
+        if self.until("it answers the command", limit, |player| has_answered(player, sent)).await {
             // A second handler may take as long as the first one.
             self.pause("its answer is complete", GREETING + self.now.saturating_sub(sent)).await;
         }
         sent
     }
 
-    /// Sends the command again, if it has an answer.
+    /// Sends the command again, and returns how the answers differ from the usual ones. It does
+    /// nothing if no answer is known.
     pub(super) async fn check_answers(&mut self) -> Option<Problem> {
         let first = self.answers.first()?.series;
         let count = |player: &Self, answer: &Answer, sent| {
@@ -160,7 +184,8 @@ impl Player {
             .iter()
             .filter_map(|answer| Some((answer.series, answer.rhythm?)))
             .collect();
-        // A late answer may take the place of a regular message, so such an answer has a second chance.
+        // A late answer may take the place of a regular message, so such an answer has a second
+        // chance.
         let chances = if regular.is_empty() { 1 } else { 2 };
         let limit = SLACK.max(self.plan.patience) / chances;
         let sent = self.send_command(&regular, limit, is_complete).await;
@@ -171,14 +196,18 @@ impl Player {
             return Some(Problem::NoAnswer(self.log.series[first].topic.clone()));
         }
         self.answers.iter().find_map(|answer| {
-            let (topic, usual) = (self.log.series[answer.series].topic.clone(), answer.messages);
+            let topic = self.log.series[answer.series].topic.clone();
+            let usual = answer.messages;
             match count(self, answer, sent) {
                 0 => Some(Problem::Changed(format!("answers the command, but not on {topic}"))),
-                count => (count > usual).then_some(Problem::MoreAnswers { topic, count, usual }),
+                count if count > usual => Some(Problem::MoreAnswers { topic, count, usual }),
+                _ => None,
             }
         })
     }
 
+    /// Changes the program's state with the command, restarts it, and checks that the state is
+    /// kept.
     pub(super) async fn play_restore(&mut self) -> Findings {
         self.check_answers().await;
         // A command may toggle the state.
@@ -190,30 +219,29 @@ impl Player {
         self.restart().await;
         self.pause("it has published its state", SHORT_SLACK).await;
         if !self.log.is_connected() {
-            return undecided("it did not connect after its restart");
+            return Findings::undecided("it did not connect after its restart");
         }
         self.judge_states(states)
     }
 
     /// Whether these earlier states are still retained.
     pub(super) fn judge_states(&self, states: Vec<(Answer, Bytes)>) -> Findings {
-        let mut findings = undecided("the command leads to the state with which it starts");
+        let mut findings =
+            Findings::undecided("the command leads to the state with which it starts");
         for (answer, state) in states {
             let topic = self.log.series[answer.series].topic.clone();
             let Some(present) = self.log.retained.get(&topic).cloned() else { continue };
             let shown = quoted(&present);
             findings = match is_kept(&answer.first_state.unwrap_or_default(), &state, &present) {
-                Some(true) => (Some(format!("{topic} still says {shown}")), Vec::new()),
+                Some(true) => Findings::success(format!("{topic} still says {shown}")),
                 Some(false) => {
                     let [state, first] = differences(&state, &present);
                     let is_subscribed =
                         self.log.subscriptions().keys().any(|filter| filter.matches(&topic));
-                    return (
-                        None,
-                        vec![Problem::StateOverwritten { topic, state, first, is_subscribed }],
-                    );
+                    let problem = Problem::StateOverwritten { topic, state, first, is_subscribed };
+                    return Findings::problem(problem);
                 }
-                None => undecided(&format!(
+                None => Findings::undecided(&format!(
                     "{shown} on {topic} is neither its first state nor its last"
                 )),
             };
@@ -223,25 +251,32 @@ impl Player {
 
     /// The retained answers that differ from the first state.
     pub(super) fn changed_states(&self) -> Vec<(Answer, Bytes)> {
-        let states = self.answers.iter().filter(|own| own.is_state).filter_map(|answer| {
+        let states = self.answers.iter().filter(|answer| answer.is_state).filter_map(|answer| {
             let state = self.log.retained.get(&self.log.series[answer.series].topic)?;
-            (answer.first_state.as_ref() != Some(state)).then(|| (answer.clone(), state.clone()))
+            if answer.first_state.as_ref() == Some(state) {
+                return None;
+            }
+            Some((answer.clone(), state.clone()))
         });
         states.collect()
     }
 }
 
-/// Whether the `present` payload is the `last` state or the `first` one. Of JSON objects, a value such as a time is neither,
-/// and the other values decide.
+/// Whether the `present` payload is still the `last` state (true), or the `first` one again
+/// (false). None if it is neither.
+///
+/// JSON objects are compared in the fields that have changed from `first` to `last`. A field with a
+/// third value, such as a timestamp, is ignored, and one kept field is enough.
 fn is_kept(first: &[u8], last: &[u8], present: &[u8]) -> Option<bool> {
     if present == last || present == first {
         return Some(present == last);
     }
-    let [first, last, present] =
-        [first, last, present].map(|own| serde_json::from_slice::<Map<String, Value>>(own).ok());
-    let (first, last, present) = (first?, last?, present?);
+    let parse = |payload| serde_json::from_slice::<Map<String, Value>>(payload).ok();
+    let first = parse(first)?;
+    let last = parse(last)?;
+    let present = parse(present)?;
     let changed = last.keys().filter(|key| first.get(*key) != last.get(*key));
-    let known =
+    let deciding =
         changed.filter(|key| [first.get(*key), last.get(*key)].contains(&present.get(*key)));
-    known.map(|key| present.get(key) == last.get(key)).max()
+    deciding.map(|key| present.get(key) == last.get(key)).max()
 }

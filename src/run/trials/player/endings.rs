@@ -1,4 +1,8 @@
-//! The trials in which the program ends, and must leave a true status behind.
+//! The trials `kill` and `stop` of `twinboard test`: the program gets SIGKILL or SIGTERM, and must
+//! not seem to be online afterwards.
+//!
+//! A *status* is a message such as `online` on `lamp/status`. It is *stale* if neither a will nor a
+//! last message of the program has replaced it after the program's end.
 
 use std::time::Duration;
 
@@ -17,12 +21,12 @@ use crate::run::trials::{Step, Trial};
 /// Docker waits so long after SIGTERM.
 const STOP_TIME: Duration = Duration::from_secs(10);
 
-/// A message that says that the program is there.
+/// A message that says that the program is online.
 struct Status {
     topic: Topic,
     payload: Bytes,
     is_retained: bool,
-    /// None if it has no will on that topic.
+    /// Whether the will on this topic has the retain flag. None if there is no such will.
     is_will_retained: Option<bool>,
 }
 
@@ -31,10 +35,16 @@ impl Player {
         self.profile.wills().next().is_some() || !self.statuses().is_empty()
     }
 
+    /// The program's present statuses: what is retained on the topics of its wills, or else one
+    /// message that looks like a status.
     fn statuses(&self) -> Vec<Status> {
         let with_wills = self.profile.wills().map(|will| &will.message).filter_map(|will| {
-            let payload =
-                self.log.retained.get(&will.topic).filter(|own| **own != will.payload)?.clone();
+            let payload = self
+                .log
+                .retained
+                .get(&will.topic)
+                .filter(|retained| **retained != will.payload)?
+                .clone();
             Some(Status {
                 topic: will.topic.clone(),
                 payload,
@@ -42,29 +52,39 @@ impl Player {
                 is_will_retained: Some(will.retain),
             })
         });
-        let mut all: Vec<_> = with_wills.collect();
+        let with_wills: Vec<_> = with_wills.collect();
         // A gateway has one will, and may retain `online` for each of its devices.
-        if all.is_empty() {
-            let online = self
-                .log
-                .series
-                .iter()
-                .filter_map(|own| self.log.retained.get_key_value(&own.topic));
-            let online = online.filter(|(topic, payload)| says_online(topic, payload)).take(1);
-            all.extend(online.map(|(topic, payload)| Status {
-                topic: topic.clone(),
-                payload: payload.clone(),
-                is_retained: true,
-                is_will_retained: None,
-            }));
+        if !with_wills.is_empty() {
+            with_wills
+        } else if let Some(status) = self.retained_status() {
+            vec![status]
+        } else if self.profile.wills().next().is_none()
+            && let Some(status) = self.unretained_status()
+        {
+            vec![status]
+        } else {
+            Vec::new()
         }
-        if all.is_empty() && self.profile.wills().next().is_none() {
-            all.extend(self.unretained_status());
-        }
-        all
     }
 
-    /// A status without the retain flag. One that is repeated is a heartbeat, whose end says that the program is gone.
+    /// The first retained message on the program's topics that looks like a status.
+    fn retained_status(&self) -> Option<Status> {
+        let (topic, payload) = self
+            .log
+            .series
+            .iter()
+            .filter_map(|series| self.log.retained.get_key_value(&series.topic))
+            .find(|(topic, payload)| says_online(topic, payload))?;
+        Some(Status {
+            topic: topic.clone(),
+            payload: payload.clone(),
+            is_retained: true,
+            is_will_retained: None,
+        })
+    }
+
+    /// A status without the retain flag. One that is repeated is a heartbeat, whose end says that
+    /// the program is gone.
     fn unretained_status(&self) -> Option<Status> {
         let series = self.log.series.iter().find(|series| {
             !series.is_retained
@@ -80,7 +100,7 @@ impl Player {
         })
     }
 
-    /// Whether it is still the last that a subscriber knows of the program.
+    /// Whether this status is still the last thing that a subscriber knows of the program.
     fn is_stale(&self, status: &Status) -> bool {
         if status.is_retained {
             self.log.retained.get(&status.topic) == Some(&status.payload)
@@ -89,7 +109,7 @@ impl Player {
         }
     }
 
-    /// What is wrong with a stale status, after the end of the program `began`.
+    /// The mistake that has left a status stale. `began` is when the program was told to end.
     fn staleness(&self, status: &Status, began: Duration) -> Problem {
         let topic = status.topic.clone();
         let payload = quoted(&status.payload);
@@ -111,30 +131,36 @@ impl Player {
     }
 
     pub(super) async fn play_ending(&mut self, trial: Trial) -> Findings {
-        let (statuses, began, mut problems) = (self.statuses(), self.now, Vec::new());
+        let statuses = self.statuses();
+        let began = self.now;
+        let mut problems = Vec::new();
         if trial == Trial::Stop {
             self.send(Step::AskToStop).await;
-            if !self.wait("it ends", STOP_TIME, |own| !own.log.runs()).await {
+            if !self.wait("it ends", STOP_TIME, |player| !player.log.runs()).await {
                 problems.push(Problem::NotStopped(STOP_TIME));
             }
         }
         let took = self.now.saturating_sub(began);
         self.kill().await;
         let limit = self.profile.will_delay() + SHORT_SLACK;
-        self.wait("its status says that it is gone", limit, |own| {
-            own.now >= began + took + STEADY_TIME
-                && !statuses.iter().any(|status| own.is_stale(status))
+        self.wait("its status says that it is gone", limit, |player| {
+            player.now >= began + took + STEADY_TIME
+                && !statuses.iter().any(|status| player.is_stale(status))
         })
         .await;
-        let stale = statuses.iter().find(|status| self.is_stale(status));
-        problems.extend(stale.map(|status| self.staleness(status, began)));
+        if let Some(stale) = statuses.iter().find(|status| self.is_stale(status)) {
+            problems.push(self.staleness(stale, began));
+        }
+        if !problems.is_empty() {
+            return Findings { success: None, problems };
+        }
         let will = self.profile.wills().next().map(|will| &will.message.topic);
-        let topic = statuses.first().map(|own| &own.topic).or(will);
-        let fact = match topic.map(|topic| (topic, self.log.retained.get(topic))) {
+        let topic = statuses.first().map(|status| &status.topic).or(will);
+        let success = match topic.map(|topic| (topic, self.log.retained.get(topic))) {
             Some((topic, Some(payload))) => format!("{topic} says {}", quoted(payload)),
             Some((topic, None)) => format!("nothing is retained on {topic}"),
             None => format!("ended after {:.1} s", took.as_secs_f32()),
         };
-        (problems.is_empty().then_some(fact), problems)
+        Findings::success(success)
     }
 }

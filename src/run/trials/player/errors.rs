@@ -1,5 +1,7 @@
-//! What the program's own errors mean for a trial. An error alone is no fault: the program may have caught it, or may
-//! start its thread again.
+//! Uses the errors that the program under test prints: to show the cause of a failed trial, and to
+//! shorten a wait when the network thread of its MQTT library has died.
+//!
+//! An error alone fails no trial. The program may have caught it, or may start its thread again.
 
 use std::time::Duration;
 
@@ -13,7 +15,8 @@ impl Player {
         last_error(&self.program.as_ref()?.output)
     }
 
-    /// The error that says most about the trial that `began` then. `old` is the last error before it.
+    /// The error that says most about the trial that `began` then. `old` is the last error before
+    /// it.
     pub(super) fn error_of_trial(
         &mut self,
         began: Duration,
@@ -30,7 +33,8 @@ impl Player {
         traceback.cloned().or_else(|| self.last_error().filter(is_new_line))
     }
 
-    /// The error that has ended the network thread of its present process, with its time. None if a thread works again.
+    /// The error that has ended the network thread of the present process, with its time. None if
+    /// the client has since pinged or tried to connect, which shows that a thread works again.
     pub(super) fn ended_network_thread(&self) -> Option<&(Duration, PrintedError)> {
         let ended @ (at, _) = self.tracebacks.last_of_network_thread()?;
         let is_of_process = self.log.processes.last()?.started < *at;
@@ -42,8 +46,8 @@ impl Player {
         Some(ended)
     }
 
-    /// Like [`Self::until`], for a goal that needs its network thread. If that has ended, the wait is only as long as the
-    /// program may need to start a new one.
+    /// Like [`Self::until`], for a goal that needs its network thread. If that has ended, the wait
+    /// is only as long as the program may need to start a new one.
     pub(super) async fn until_network_thread_acts(
         &mut self,
         goal: &'static str,

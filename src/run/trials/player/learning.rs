@@ -1,4 +1,8 @@
-//! Watches the client before the first failure, and says in the end what has stayed unknown.
+//! The first phase of `twinboard test`: starts the client, and watches it while nothing fails. What
+//! it does then becomes its *profile*, which it must fit again after each failure (a *trial*).
+//!
+//! Watching cannot show everything, such as a topic with one message an hour. So this file also
+//! lists what the test has not checked, for the end of the report.
 
 use std::time::Duration;
 
@@ -10,24 +14,27 @@ use crate::run::trials::series::{GREETING, Rhythm, Series};
 use crate::run::trials::{Step, Trial};
 use crate::text::listed;
 
-/// A test of chosen trials watches the client for this time, and for twice as long if it has shown no work yet.
-const GLANCE: Duration = Duration::from_secs(6);
+/// A test of chosen trials watches the client for this time, and for twice as long if it has shown
+/// no work yet.
+const SHORT_WATCH: Duration = Duration::from_secs(6);
 
 impl Player {
-    /// The error says why the client cannot be tested.
+    /// Learns the client's profile, and reports it. The error says why the client cannot be tested.
     pub(super) async fn learn(&mut self) -> Result<(), String> {
         let since = self.first_connection().await?;
         self.watch(since).await;
-        if self.has_ended() && self.log.exit() != Some(true) {
+        if self.has_ended() && self.log.exit_success() != Some(true) {
             return Err(format!("Before any failure, it {}", self.how_it_ended()));
         }
         let takeovers = self.log.takeovers;
         if self.is_program() && takeovers > 3.max(self.log.connections_since(since).len() / 2) {
-            return Err("Its connections have the same client id, and disconnect each other: give each its own id".to_owned());
+            let why = "Its connections have the same client id, and disconnect each other: \
+                       give each its own id";
+            return Err(why.to_owned());
         }
         self.profile.style = if self.has_ended() {
             Style::RunsOnce
-        } else if self.log.links_from((since + self.now) / 2) == 0 {
+        } else if self.log.links_open_since((since + self.now) / 2) == 0 {
             Style::ComesAndGoes
         } else {
             self.profile.setup_time = self.log.last_new_filter.saturating_sub(since);
@@ -44,39 +51,40 @@ impl Player {
         }
         self.report(Update::Sentence(self.profile.describe(&self.log)));
         self.learn_answers().await?;
-        if let minutes @ 2.. = self.estimate().as_secs().div_ceil(60) {
+        let minutes = self.estimate().as_secs().div_ceil(60);
+        if minutes >= 2 {
             self.report(Update::Sentence(format!("The trials take about {minutes} minutes.")));
         }
         Ok(())
     }
 
-    /// Returns since when the client is watched.
+    /// Waits until the client is connected, and starts its program if necessary. Returns the time
+    /// from which the client is watched.
     async fn first_connection(&mut self) -> Result<Duration, String> {
-        let is_unknown =
+        // In a running system, the CONNECT may be older than the trace. Then a new one is needed.
+        let has_missed_connect =
             self.plan.is_in_lab && self.log.has_unknown_link && !self.log.is_connected();
         let is_down = self.log.processes.is_empty() || self.plan.is_in_lab && !self.log.runs();
-        if self.is_program() && (is_unknown || is_down) {
+        if self.is_program() && (has_missed_connect || is_down) {
             self.send(Step::KillProgram).await;
             self.send(Step::StartProgram).await;
-        } else if is_unknown {
+        } else if has_missed_connect {
             self.send(Step::Reset).await;
         }
         let started = self.log.processes.last().map(|process| process.started);
         let from = started.unwrap_or(self.now);
-        let first = move |own: &Self| {
-            own.log
-                .connections_since(from)
-                .first()
-                .copied()
-                .or(own.log.is_connected().then_some(from))
+        let connected_at = move |player: &Self| match player.log.connections_since(from).first() {
+            Some(at) => Some(*at),
+            None if player.log.is_connected() => Some(from),
+            None => None,
         };
         // Somebody may have to set up a device first.
         let limit = if self.is_program() { GOOD_MINUTE } else { MAX_WAIT }.max(self.plan.patience);
-        self.until("it connects", limit, |own| {
-            first(own).is_some() || own.log.other_protocol.is_some()
+        self.until("it connects", limit, |player| {
+            connected_at(player).is_some() || player.log.other_protocol.is_some()
         })
         .await;
-        let connected = first(self).ok_or_else(|| self.why_not_connected(limit))?;
+        let connected = connected_at(self).ok_or_else(|| self.why_not_connected(limit))?;
         self.profile.start_time =
             started.map_or(Duration::ZERO, |at| connected.saturating_sub(at).min(limit));
         Ok(if self.plan.is_in_lab { self.now } else { connected })
@@ -86,7 +94,8 @@ impl Player {
         const FIXED: &str = "The broker's host and port may be fixed in its source or its settings";
         let hint = match self.plan.port {
             Some(port) if self.is_program() => format!(
-                "The test's broker is at localhost, port {port}. {FIXED}: set the host to localhost there, and name its port with `--port`"
+                "The test's broker is at localhost, port {port}. {FIXED}: set the host to \
+                 localhost there, and name its port with `--port`"
             ),
             Some(port) => format!("The test's broker has port {port}. {FIXED}"),
             None => FIXED.to_owned(),
@@ -115,41 +124,43 @@ impl Player {
     /// Waits until each topic has shown its rhythm, or has had the time for that.
     async fn watch(&mut self, since: Duration) {
         const GOAL: &str = "it has shown what it publishes regularly";
-        let long = self.plan.is_thorough.then_some(GOOD_MINUTE.max(self.plan.patience + GLANCE));
-        let is_regular = move |own: &Self, series: &Series| {
-            Rhythm::of(series, std::slice::from_ref(&(since..own.now))).is_some()
+        let long_watch = if self.plan.is_thorough {
+            Some(GOOD_MINUTE.max(self.plan.patience + SHORT_WATCH))
+        } else {
+            None
         };
-        self.pause(GOAL, long.unwrap_or(GLANCE)).await;
-        if long.is_none() && self.log.subscribes == 0 {
-            self.until(GOAL, GLANCE, |own| {
-                own.log.series.iter().any(|series| is_regular(own, series))
+        let is_regular = move |player: &Self, series: &Series| {
+            Rhythm::of(series, std::slice::from_ref(&(since..player.now))).is_some()
+        };
+        self.pause(GOAL, long_watch.unwrap_or(SHORT_WATCH)).await;
+        if long_watch.is_none() && self.log.subscribes == 0 {
+            self.until(GOAL, SHORT_WATCH, |player| {
+                player.log.series.iter().any(|series| is_regular(player, series))
             })
             .await;
         }
-        let may_repeat = |own: &Self, series: &Series| {
+        // A topic with up to three messages so far may turn out to be regular with its next one.
+        let may_repeat = |player: &Self, series: &Series| {
             let before = match series.beats(since..Duration::MAX) {
                 [_] => since,
                 [before, _] | [_, before, _] => before.at,
                 _ => return false,
             };
             let gap = series.last().saturating_sub(before) * 6 / 5 + GREETING;
-            own.now < series.last() + long.unwrap_or(gap) && !is_regular(own, series)
+            player.now < series.last() + long_watch.unwrap_or(gap) && !is_regular(player, series)
         };
-        let (known, limit) = (self.log.series.len(), 2 * long.unwrap_or(2 * GLANCE));
-        self.until(GOAL, limit, |own| {
-            !own.log.series[..known].iter().any(|series| may_repeat(own, series))
+        let topic_count = self.log.series.len();
+        let limit = 2 * long_watch.unwrap_or(2 * SHORT_WATCH);
+        self.until(GOAL, limit, |player| {
+            !player.log.series[..topic_count].iter().any(|series| may_repeat(player, series))
         })
         .await;
     }
 
     /// How long the trials take for a correct client that reconnects at once.
     fn estimate(&self) -> Duration {
-        let usual = GLANCE + self.profile.periods().max().unwrap_or_default();
-        let played = self
-            .plan
-            .trials
-            .iter()
-            .filter(|own| self.why_not(**own).is_none() && self.foregone(**own).is_none());
+        let usual = SHORT_WATCH + self.profile.periods().max().unwrap_or_default();
+        let played = self.plan.trials.iter().filter(|trial| self.is_played(**trial));
         let times = played.map(|trial| match trial {
             Trial::Silence => usual + 2 * self.profile.keep_alive(),
             Trial::Reset | Trial::Payloads => 2 * usual,
@@ -160,28 +171,28 @@ impl Player {
     }
 
     pub(super) fn report_unchecked(&self) {
-        let (log, plan, runs) = (&self.log, &self.plan, self.profile.style != Style::RunsOnce);
-        let irregular = log
-            .series
-            .iter()
-            .filter(|own| own.is_spontaneous(&self.calm) && Rhythm::of(own, &self.calm).is_none());
-        let irregular = listed(irregular.map(|own| &own.topic), 3);
+        let Self { log, plan, .. } = self;
+        let keeps_running = self.profile.style != Style::RunsOnce;
+        let irregular = log.series.iter().filter(|series| {
+            series.is_spontaneous(&self.calm) && Rhythm::of(series, &self.calm).is_none()
+        });
+        let irregular = listed(irregular.map(|series| &series.topic), 3);
         let watched =
-            if plan.is_thorough { Duration::from_mins(1).max(plan.patience) } else { GLANCE };
-        let option = |words: &'static str| if plan.is_in_lab { "" } else { words };
+            if plan.is_thorough { Duration::from_mins(1).max(plan.patience) } else { SHORT_WATCH };
+        let cli_hint = |words: &'static str| if plan.is_in_lab { "" } else { words };
         let longer =
-            option(if plan.is_thorough { " (`--patience`)" } else { " (a full test does that)" });
-        let is_blind =
+            cli_hint(if plan.is_thorough { " (`--patience`)" } else { " (a full test does that)" });
+        let cannot_see_attempts =
             !plan.sees_closed_ports && plan.trials.iter().any(|trial| trial.stops_broker());
         let mut unchecked = Vec::new();
         if self.answers.is_empty() && log.subscribes > 0 {
-            let hint = if plan.command.is_some() { "" } else { option(" (`--send`)") };
+            let hint = if plan.command.is_some() { "" } else { cli_hint(" (`--send`)") };
             unchecked.push(format!("whether it acts on messages{hint}"));
         }
-        if runs && log.subscribes == 0 {
+        if keeps_running && log.subscribes == 0 {
             unchecked.push("receiving, because it never subscribed".to_owned());
         }
-        if runs {
+        if keeps_running {
             unchecked.push(format!(
                 "topics with more than {} s between their messages{longer}",
                 watched.as_secs()
@@ -193,10 +204,10 @@ impl Player {
         if log.series.len() >= MAX_TOPICS {
             unchecked.push(format!("its topics after the first {MAX_TOPICS}"));
         }
-        if is_blind {
+        if cannot_see_attempts {
             unchecked.push("whether it tried to connect while the broker was down".to_owned());
         }
-        if runs && plan.trials.iter().any(|trial| trial.is_outage()) {
+        if keeps_running && plan.trials.iter().any(|trial| trial.is_outage()) {
             unchecked
                 .push("long outages, in which a buffer may overflow or retries may end".to_owned());
         }

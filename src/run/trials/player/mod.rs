@@ -1,4 +1,9 @@
-//! Plays the trials, one after the other. Each module adds the methods for its part of the test.
+//! Runs the test of a client: learns what it usually does, plays the trials one after the other,
+//! and grades each. A *trial* causes one failure, such as a restart of the broker, and checks that
+//! the client recovers.
+//!
+//! The [`Player`] does no I/O. The `Tester` polls it, gives it [`Look`]s at the running system, and
+//! gets [`Update`]s back. Each submodule adds the methods for one part of the test.
 
 mod command;
 mod endings;
@@ -18,6 +23,7 @@ use std::time::Duration;
 use crossbeam_channel::{Receiver, Sender};
 
 use self::command::Answer;
+use self::recovery::Greeting;
 use super::log::Log;
 use super::problem::Problem;
 use super::profile::{Profile, Style};
@@ -37,20 +43,45 @@ pub(super) struct Look {
     pub program: Option<CommandView>,
 }
 
+/// What the player tells the tester.
 pub(super) enum Update {
-    /// The next look comes after this step.
+    /// The world must carry out this step before the next look.
     Step(Step),
+    /// This trial begins.
     Trial(Trial),
+    /// The player waits for this goal, at most until this time.
     Wait(&'static str, Duration),
+    /// A sentence for the introduction of the report.
     Sentence(String),
     Outcome(Outcome),
+    /// Something that the test says nothing about.
     Unchecked(String),
+    /// Why the client cannot be tested.
     Failure(String),
+    /// Packets are missing in the trace.
     Gaps,
 }
 
 /// What has gone well in a trial, and what has not.
-type Findings = (Option<String>, Vec<Problem>);
+struct Findings {
+    /// For example, "back after 1.2 s".
+    success: Option<String>,
+    problems: Vec<Problem>,
+}
+
+impl Findings {
+    fn success(text: String) -> Self {
+        Self { success: Some(text), problems: Vec::new() }
+    }
+
+    fn problem(problem: Problem) -> Self {
+        Self { success: None, problems: vec![problem] }
+    }
+
+    fn undecided(why: &str) -> Self {
+        Self::problem(Problem::Undecided(why.to_owned()))
+    }
+}
 
 pub(super) struct Player {
     plan: Plan,
@@ -60,19 +91,21 @@ pub(super) struct Player {
     program: Option<CommandView>,
     log: Log,
     tracebacks: Tracebacks,
-    /// When the present trial has done its harm, if that is known more exactly than its whole time.
+    /// The part of the present trial in which a payload has done harm. The program's error is
+    /// looked for there.
     harm_time: Option<Range<Duration>>,
-    /// The first time that it has abandoned a persistent session for a new client id.
+    /// The first case in which the client has abandoned a persistent session for a new client id.
     changed_id: Option<Problem>,
-    /// The times in which the client was its usual self.
+    /// The times in which nothing failed, and the client behaved as usual.
     calm: Vec<Range<Duration>>,
     profile: Profile,
     answers: Vec<Answer>,
-    /// Its longest pause before an attempt to connect; none until it has come back from an outage.
+    /// The client's longest pause before an attempt to connect; none until it has come back from an
+    /// outage.
     longest_pause: Option<Duration>,
-    /// For each connection of the present process, how many filters and messages have followed it.
-    greetings: Vec<[u32; 2]>,
-    /// Whether it is no longer its usual self.
+    /// What the client has sent right after each connection of its present process.
+    greetings: Vec<Greeting>,
+    /// Whether a trial has left the client in a bad state, so that a program needs a new process.
     is_broken: bool,
     /// All that the trials have found so far.
     problems: Vec<(Trial, Problem)>,
@@ -105,7 +138,7 @@ impl Player {
 
     pub(super) async fn play(mut self) {
         self.look().await;
-        let gaps = self.log.gaps;
+        let gaps_before = self.log.gaps;
         if let Err(why) = self.learn().await {
             return self.report(Update::Failure(why));
         }
@@ -115,22 +148,22 @@ impl Player {
             self.report(Update::Outcome(outcome));
         }
         self.report_unchecked();
-        if self.log.gaps > gaps {
+        if self.log.gaps > gaps_before {
             self.report(Update::Gaps);
         }
     }
 
     async fn play_trial(&mut self, trial: Trial) -> Outcome {
-        if let Some(why) = self.why_not(trial) {
+        if let Some(why) = self.why_skipped(trial) {
             return Outcome::new(trial, Grade::Skipped, why);
-        } else if let Some(problem) = self.foregone(trial) {
-            return self.outcome(trial, (None, vec![problem]), None);
+        } else if let Some(problem) = self.why_not_worth_playing(trial) {
+            return self.outcome(trial, Findings::problem(problem), None);
         } else if trial != Trial::LateBroker && !self.prepare(trial).await {
-            let findings = undecided("it was not connected when the trial was to begin");
+            let findings = Findings::undecided("it was not connected when the trial was to begin");
             return self.outcome(trial, findings, None);
         }
         let began = self.now;
-        let gaps = self.log.gaps;
+        let gaps_before = self.log.gaps;
         let old_error = self.last_error();
         let mut findings = match trial {
             Trial::Payloads => self.play_payloads().await,
@@ -139,21 +172,25 @@ impl Player {
             _ => self.play_outage(trial).await,
         };
         let error = self.error_of_trial(began, old_error.as_ref());
-        let has_ended_later = findings.1.iter().any(|problem| matches!(problem, Problem::Ended(_)));
+        let has_ended_later =
+            findings.problems.iter().any(|problem| matches!(problem, Problem::Ended(_)));
         if (!trial.needs_program() || has_ended_later) && self.also_ends_undisturbed().await {
             return Outcome::new(trial, Grade::Skipped, "it also ends if nothing fails");
-        } else if self.log.gaps > gaps && !self.has_ended() {
-            findings = undecided("its packets came faster than Twinboard could record them");
+        } else if self.log.gaps > gaps_before && !self.has_ended() {
+            findings =
+                Findings::undecided("its packets came faster than Twinboard could record them");
         }
-        findings.1.extend(self.check_id(trial).await);
+        if let Some(problem) = self.check_id(trial).await {
+            findings.problems.push(problem);
+        }
         self.outcome(trial, findings, error)
     }
 
-    /// Returns a change of its client id once. If the last trial ends with its first process, a second one must show that.
+    /// Returns a change of the client id, unless an earlier trial has reported it. A random id may
+    /// show only in a second process, so the last trial starts one if there has been none.
     async fn check_id(&mut self, trial: Trial) -> Option<Problem> {
-        let is_played =
-            |trial: &&Trial| self.why_not(**trial).is_none() && self.foregone(**trial).is_none();
-        let is_last = self.plan.trials.iter().rfind(is_played) == Some(&trial);
+        let is_last =
+            self.plan.trials.iter().rfind(|planned| self.is_played(**planned)) == Some(&trial);
         let judge = self.judge(&(self.now..self.now));
         let has_session = self
             .profile
@@ -163,7 +200,7 @@ impl Player {
         if is_last
             && has_session
             && self.log.processes.len() == 1
-            && self.start_anew().await.is_some()
+            && self.start_new_process().await.is_some()
         {
             let usual = self.profile.first_connections.len();
             self.until("it has all its connections", waits::SHORT_SLACK, |player| {
@@ -177,8 +214,12 @@ impl Player {
         self.changed_id.clone()
     }
 
+    fn is_played(&self, trial: Trial) -> bool {
+        self.why_skipped(trial).is_none() && self.why_not_worth_playing(trial).is_none()
+    }
+
     /// Why a trial does not apply to the client.
-    fn why_not(&self, trial: Trial) -> Option<&'static str> {
+    fn why_skipped(&self, trial: Trial) -> Option<&'static str> {
         Some(match (trial, self.profile.style) {
             (Trial::LateBroker, _) => return None,
             (_, Style::RunsOnce) => "it does not keep running",
@@ -192,7 +233,7 @@ impl Player {
             (Trial::Restore, _) if self.answers.iter().any(|answer| answer.rhythm.is_some()) => {
                 "it answers on a regular topic, where a state cannot be told from a reading"
             }
-            (Trial::Restore, _) if self.answers.iter().all(|own| !own.is_state) => {
+            (Trial::Restore, _) if self.answers.iter().all(|answer| !answer.is_state) => {
                 "it has answered no command with a retained state"
             }
             (Trial::Kill, _) if !self.has_status() => {
@@ -202,15 +243,18 @@ impl Player {
         })
     }
 
-    /// The result of a trial that is not worth its time.
-    fn foregone(&self, trial: Trial) -> Option<Problem> {
+    /// The problem to report without playing a trial, because its result is known already or it
+    /// would take too long. None if the trial is to be played.
+    fn why_not_worth_playing(&self, trial: Trial) -> Option<Problem> {
         let blocks = |problem: &Problem| {
             problem.is_slow_to_find()
                 || trial == Trial::Silence && matches!(problem, Problem::Ended(_))
         };
         let earlier =
             self.problems.iter().find(|(trial, problem)| trial.is_outage() && blocks(problem));
-        if let Some((earlier, _)) = earlier.filter(|_| trial.is_outage()) {
+        if let Some((earlier, _)) = earlier
+            && trial.is_outage()
+        {
             return Some(Problem::Undecided(format!("it must pass `{}` first", earlier.name())));
         }
         let (what, time) = match trial {
@@ -221,24 +265,28 @@ impl Player {
             Trial::Kill | Trial::Stop => ("the delay of its will", self.profile.will_delay()),
             _ => return None,
         };
-        (time > waits::MAX_WAIT.max(self.plan.patience)).then(|| {
-            Problem::Undecided(format!(
-                "{what} needs a test with `--patience {}`",
-                time.as_secs() + 1
-            ))
-        })
+        if time <= waits::MAX_WAIT.max(self.plan.patience) {
+            return None;
+        }
+        let seconds = time.as_secs() + 1;
+        Some(Problem::Undecided(format!("{what} needs a test with `--patience {seconds}`")))
     }
 
+    /// Grades and words the findings of a trial, and remembers its problems for the later trials.
     fn outcome(
         &mut self,
         trial: Trial,
-        (fact, mut problems): Findings,
+        findings: Findings,
         error: Option<PrintedError>,
     ) -> Outcome {
+        let Findings { success, mut problems } = findings;
         problems
             .sort_by_key(|problem| Reverse((problem.grade(), problem.severity(trial).is_listed())));
-        let found = (!problems.is_empty()).then(|| joined(&problems, "and"));
-        let text = fact.into_iter().chain(found).collect::<Vec<_>>().join(", but ");
+        let text = match success {
+            Some(success) if problems.is_empty() => success,
+            Some(success) => format!("{success}, but {}", joined(&problems, "and")),
+            None => joined(&problems, "and"),
+        };
         let mut outcome =
             Outcome::new(trial, problems.first().map_or(Grade::Ok, Problem::grade), &text);
         if let Some(error) = error {
@@ -246,7 +294,7 @@ impl Player {
             let matters = outcome.grade == Grade::Failed
                 || trial == Trial::Payloads
                 || error.kind >= ErrorKind::EndedThread;
-            // The words for the end of a process have its last error.
+            // The text about the end of a process may quote this error already.
             if matters && !text.contains(&error.message) {
                 outcome.error = Some(error.to_string());
             }
@@ -258,7 +306,7 @@ impl Player {
             {
                 outcome.fixes.push(fix.clone());
             }
-            self.is_broken |= problem.lasts();
+            self.is_broken |= problem.outlasts_trial();
             self.problems.push((trial, problem.clone()));
             outcome.problems.push((problem, fix));
         }
@@ -273,13 +321,9 @@ impl Player {
         self.plan.subject.program().is_some()
     }
 
-    /// "ended with exit status 1", with its error.
+    /// How the program has ended, such as "ended with exit status 1", with its last error.
     fn how_it_ended(&self) -> String {
         let exit = self.program.as_ref().and_then(|program| program.conduct.exit.as_ref());
         exit.map_or_else(|| "ended".to_owned(), |exit| exit.how.clone())
     }
-}
-
-fn undecided(why: &str) -> Findings {
-    (None, vec![Problem::Undecided(why.to_owned())])
 }

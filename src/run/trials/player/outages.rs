@@ -1,4 +1,9 @@
-//! The trials in which the client cannot reach its broker for a while.
+//! The trials of `twinboard test` in which the client cannot reach its broker for a while: the
+//! broker is down or refuses it, or the network is cut or silent.
+//!
+//! Each of them causes the failure, keeps it up until the client has tried to connect, repairs it,
+//! waits for the client to come back, and compares its behaviour with that from before. A *reading*
+//! is a message that the client publishes regularly.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -15,7 +20,7 @@ use crate::world::reading::conduct::MAX_ATTEMPTS_PER_SECOND;
 const OUTAGE: Duration = Duration::from_secs(3);
 /// A back-off may begin with quick attempts, but it has slowed down after this time.
 const QUICK_TIME: Duration = Duration::from_millis(500);
-/// With more attempts in a second after that, a client makes hardly any pause.
+/// A client that still makes more attempts per second after [`QUICK_TIME`] hardly pauses.
 const MAX_PACE: u64 = 5;
 
 /// A failure, until its repair.
@@ -25,7 +30,7 @@ struct Outage {
     tried_after: Option<Duration>,
     attempts: u64,
     /// Whether its attempts have not slowed down.
-    is_hasty: bool,
+    retries_quickly: bool,
 }
 
 impl Outage {
@@ -36,66 +41,86 @@ impl Outage {
 
 impl Player {
     pub(super) async fn play_outage(&mut self, trial: Trial) -> Findings {
-        let (states, processes) = (self.changed_states(), self.log.processes.len());
-        let outage = self.fail(trial).await;
-        let (repaired, subscribes) = (outage.time.end, self.log.subscribes);
+        let states = self.changed_states();
+        let processes_before = self.log.processes.len();
+        let outage = self.cause_outage(trial).await;
+        let repaired = outage.time.end;
+        let subscribes_before = self.log.subscribes;
         self.send(if trial.stops_broker() { Step::StartBroker } else { Step::Mend }).await;
-        let limit = match (trial, outage.tried_after) {
-            (Trial::Refusal, Some(_)) => self.usual_time_to_connect() + outage.length(),
-            (_, Some(_)) => self.time_to_connect() + outage.length(),
-            (Trial::Silence, None) => self.usual_time_to_connect(),
-            (_, None) if self.is_blind(trial) => self.time_to_connect() + outage.length(),
-            (_, None) => SHORT_SLACK,
-        };
-        let back = self.await_connection(repaired, limit).await;
-        // Only the end of a connection reaches a client that does not try to connect.
-        let was_connected =
-            trial != Trial::LateBroker && (self.profile.stays() || self.profile.was_dropped);
-        let is_missed = !was_connected || trial == Trial::Refusal && back.is_some();
-        if is_missed && outage.tried_after.is_none() && !self.is_blind(trial) && !self.has_ended() {
-            return (None, vec![Problem::NoAttempt(outage.length())]);
+        let back_at = self.await_connection(repaired, self.time_to_come_back(trial, &outage)).await;
+        // A client that never tried to connect has met the failure only if it lost a connection.
+        let was_connected = trial != Trial::LateBroker
+            && (self.profile.stays_connected() || self.profile.was_dropped);
+        let needs_attempt = !was_connected || trial == Trial::Refusal && back_at.is_some();
+        if needs_attempt
+            && outage.tried_after.is_none()
+            && !self.cannot_see_attempts(trial)
+            && !self.has_ended()
+        {
+            return Findings::problem(Problem::NoAttempt(outage.length()));
         }
-        let Some(back) = back else { return self.stayed_away(trial, &outage) };
-        let pause = back.saturating_sub(repaired);
+        let Some(back_at) = back_at else { return self.stayed_away(trial, &outage) };
+        let pause = back_at.saturating_sub(repaired);
         let mut problems = self.faults_during(trial, &outage);
         if self.profile.style != Style::RunsOnce {
             let differences = self.settle(&outage.time).await;
-            self.note_greeting(back, subscribes);
-            if processes == self.log.processes.len() {
-                problems.extend(self.judge_states(states).1.into_iter().filter(Problem::lasts));
+            self.note_greeting(back_at, subscribes_before);
+            if processes_before == self.log.processes.len() {
+                let of_states = self.judge_states(states).problems;
+                problems.extend(of_states.into_iter().filter(Problem::outlasts_trial));
             }
-            problems.extend(self.recovery(trial, &outage.time, differences).await);
+            problems.extend(self.problems_after_recovery(trial, &outage.time, differences).await);
         }
         if trial.is_outage() {
-            let first = outage.tried_after.filter(|_| trial != Trial::Silence);
-            self.longest_pause = self.longest_pause.max(first).max(Some(pause));
+            self.longest_pause = self.longest_pause.max(Some(pause));
+            // On a silent link, the time to the first attempt is the keep-alive, and not a pause.
+            if trial != Trial::Silence {
+                self.longest_pause = self.longest_pause.max(outage.tried_after);
+            }
         }
         let (what, time) = match (trial, outage.tried_after) {
             (Trial::Silence, Some(time)) => ("noticed", time),
             (Trial::LateBroker, _) => ("connected", pause),
             _ => ("back", pause),
         };
-        (Some(format!("{what} after {:.1} s", time.as_secs_f32())), problems)
+        Findings { success: Some(format!("{what} after {:.1} s", time.as_secs_f32())), problems }
+    }
+
+    /// How long the client may take to connect after the repair.
+    fn time_to_come_back(&self, trial: Trial, outage: &Outage) -> Duration {
+        match (trial, outage.tried_after) {
+            (Trial::Refusal, Some(_)) => self.usual_time_to_connect() + outage.length(),
+            (_, Some(_)) => self.time_to_connect() + outage.length(),
+            (Trial::Silence, None) => self.usual_time_to_connect(),
+            (_, None) if self.cannot_see_attempts(trial) => {
+                self.time_to_connect() + outage.length()
+            }
+            (_, None) => SHORT_SLACK,
+        }
     }
 
     /// Whether the attempts to connect cannot be seen during this trial.
-    fn is_blind(&self, trial: Trial) -> bool {
+    fn cannot_see_attempts(&self, trial: Trial) -> bool {
         trial.stops_broker() && !self.plan.sees_closed_ports
     }
 
-    /// Whether this is the one outage that waits for a reading and for a delayed will.
+    /// Whether this is the first outage of the plan. Only that one lasts long enough to include a
+    /// reading and a delayed will.
     fn is_first_outage(&self, trial: Trial) -> bool {
-        self.plan.trials.iter().find(|own| own.is_outage()) == Some(&trial)
+        self.plan.trials.iter().find(|planned| planned.is_outage()) == Some(&trial)
     }
 
-    /// Returns when the failure has lasted long enough, and the client has tried to connect or has ended.
-    async fn fail(&mut self, trial: Trial) -> Outage {
+    /// Causes the failure of a trial. Returns when it has lasted long enough, and the client has
+    /// tried to connect, has ended or has run out of time.
+    async fn cause_outage(&mut self, trial: Trial) -> Outage {
         let mut length =
             if self.is_first_outage(trial) { self.await_reading().await } else { OUTAGE };
-        let count = move |own: &Self| {
-            if trial == Trial::Refusal { own.log.refusals } else { own.log.attempts }
+        let attempts = move |player: &Self| {
+            if trial == Trial::Refusal { player.log.refusals } else { player.log.attempts }
         };
-        let (began, before, mut limit) = (self.now, count(self), self.time_to_connect());
+        let began = self.now;
+        let attempts_before = attempts(self);
+        let mut limit = self.time_to_connect();
         match trial {
             Trial::Reset => self.send(Step::Cut).await,
             Trial::Refusal => self.send(Step::Refuse).await,
@@ -108,29 +133,27 @@ impl Player {
             _ => self.stop_broker(trial).await,
         }
         let mut tried_after = None;
-        if self.is_blind(trial) {
+        if self.cannot_see_attempts(trial) {
             length += self.longest_pause.unwrap_or(2 * OUTAGE) + 2 * self.profile.start_time;
-        } else if self
-            .until_network_thread_acts("it tries to connect", limit, |player| {
-                count(player) > before
-            })
-            .await
-        {
-            tried_after = Some(self.now.saturating_sub(began));
+        } else {
+            let has_tried = |player: &Self| attempts(player) > attempts_before;
+            if self.until_network_thread_acts("it tries to connect", limit, has_tried).await {
+                tried_after = Some(self.now.saturating_sub(began));
+            }
         }
-        let is_hasty =
-            trial == Trial::Reset && tried_after.is_some() && self.keeps_hurrying().await;
+        let retries_quickly =
+            trial == Trial::Reset && tried_after.is_some() && self.keeps_retrying_quickly().await;
         self.pause("the outage is over", (began + length).saturating_sub(self.now)).await;
         Outage {
             time: began..self.now,
             tried_after,
-            attempts: count(self).saturating_sub(before),
-            is_hasty,
+            attempts: attempts(self).saturating_sub(attempts_before),
+            retries_quickly,
         }
     }
 
-    /// Whether the attempts after its first ones follow each other quickly, for a second and then for some more.
-    async fn keeps_hurrying(&mut self) -> bool {
+    /// Whether the client's attempts to connect stay faster than [`MAX_PACE`] in two measurements.
+    async fn keeps_retrying_quickly(&mut self) -> bool {
         const GOAL: &str = "it has shown its pause between two attempts";
         self.pause(GOAL, QUICK_TIME).await;
         let connections = self.profile.connections.len().max(1) as u64;
@@ -144,7 +167,8 @@ impl Player {
         true
     }
 
-    /// Waits until its slowest reading is nearly due. Returns the length of an outage that includes it.
+    /// Waits until the client's slowest reading is nearly due. Returns the length of an outage that
+    /// includes this reading, and the delay of the will unless that is too long.
     async fn await_reading(&mut self) -> Duration {
         let slowest = self.profile.rhythms.iter().max_by_key(|(_, rhythm)| rhythm.period);
         let mut lead = OUTAGE / 2;
@@ -153,9 +177,11 @@ impl Player {
             let due = self.log.series[index].last() + rhythm.period;
             self.pause("its next reading is due", due.saturating_sub(self.now + lead)).await;
         }
-        let will = Some(self.profile.will_delay())
-            .filter(|own| *own <= GOOD_MINUTE.max(self.plan.patience));
-        (2 * lead).max(will.unwrap_or_default() + GREETING)
+        let mut will_delay = self.profile.will_delay();
+        if will_delay > GOOD_MINUTE.max(self.plan.patience) {
+            will_delay = Duration::ZERO;
+        }
+        (2 * lead).max(will_delay + GREETING)
     }
 
     async fn stop_broker(&mut self, trial: Trial) {
@@ -176,31 +202,37 @@ impl Player {
         }
     }
 
+    /// The findings for a client that has not connected after the repair.
     fn stayed_away(&self, trial: Trial, outage: &Outage) -> Findings {
-        let (how, waited) = (self.how_it_ended(), self.now.saturating_sub(outage.time.start));
-        let problem =
-            match (self.log.exit().filter(|_| self.has_ended()), trial, self.profile.style) {
-                (Some(true), _, Style::RunsOnce) => Problem::FalseSuccess,
-                (Some(false), _, Style::RunsOnce) => {
-                    return (Some(format!("it reports the failure: it {how}")), Vec::new());
-                }
-                (Some(_), Trial::LateBroker, _) => Problem::EndedWithoutBroker(how),
-                (Some(_), ..) => Problem::Ended(how),
-                (None, Trial::LateBroker, _) => Problem::NoFirstConnection(waited),
-                (None, ..) => Problem::NotBack(waited),
-            };
+        let how = self.how_it_ended();
+        let waited = self.now.saturating_sub(outage.time.start);
+        let exit_success = if self.has_ended() { self.log.exit_success() } else { None };
+        let problem = match (exit_success, trial, self.profile.style) {
+            (Some(true), _, Style::RunsOnce) => Problem::FalseSuccess,
+            (Some(false), _, Style::RunsOnce) => {
+                return Findings::success(format!("it reports the failure: it {how}"));
+            }
+            (Some(_), Trial::LateBroker, _) => Problem::EndedWithoutBroker(how),
+            (Some(_), ..) => Problem::Ended(how),
+            (None, Trial::LateBroker, _) => Problem::NoFirstConnection(waited),
+            (None, ..) => Problem::NotBack(waited),
+        };
         let was_refused = trial == Trial::Refusal && outage.attempts > 0;
-        (None, vec![if was_refused { Problem::GaveUp(Box::new(problem)) } else { problem }])
+        Findings::problem(if was_refused { Problem::GaveUp(Box::new(problem)) } else { problem })
     }
 
+    /// What was wrong with the client's attempts to connect during the outage.
     fn faults_during(&self, trial: Trial, outage: &Outage) -> Vec<Problem> {
-        let (attempts, within) = (outage.attempts, outage.length());
+        let attempts = outage.attempts;
+        let within = outage.length();
         let connections = self.profile.connections.len().max(1) as u64;
         let most = u64::from(MAX_ATTEMPTS_PER_SECOND) * within.max(OUTAGE).as_secs() * connections;
         let relies_on_tcp = self.profile.periods().any(|period| period < self.profile.keep_alive());
         match trial {
             Trial::Reset if attempts > most => vec![Problem::NoPause { attempts, within }],
-            Trial::Reset if outage.is_hasty => vec![Problem::ShortPause { attempts, within }],
+            Trial::Reset if outage.retries_quickly => {
+                vec![Problem::ShortPause { attempts, within }]
+            }
             Trial::Silence if attempts == 0 => vec![Problem::NotNoticed {
                 within,
                 relies_on_tcp,
@@ -211,30 +243,35 @@ impl Player {
     }
 
     /// What is wrong with a client that is back. `problems` are its lasting differences.
-    async fn recovery(
+    async fn problems_after_recovery(
         &mut self,
         trial: Trial,
         failure: &Range<Duration>,
         mut problems: Vec<Problem>,
     ) -> Vec<Problem> {
         let judge = self.judge(failure);
-        let calm = problems.is_empty().then(|| judge.recovered()..self.now);
-        let counts_readings = calm.is_some() && self.is_first_outage(trial);
+        let is_as_before = problems.is_empty();
         problems.retain(|problem| !judge.is_backlog(problem));
-        problems.extend(judge.dropped_readings().filter(|_| counts_readings));
-        problems.extend(judge.missed_meanwhile().filter(|_| trial == Trial::Reset));
+        if is_as_before && self.is_first_outage(trial) {
+            problems.extend(judge.dropped_readings());
+        }
+        if trial == Trial::Reset {
+            problems.extend(judge.missed_meanwhile());
+        }
         problems.extend(self.growth());
-        self.calm.extend(calm);
-        if problems
-            .iter()
-            .all(|own| !own.is_failure() || matches!(own, Problem::StoppedPublishing(_)))
-        {
+        if is_as_before {
+            self.calm.push(judge.recovered_at()..self.now);
+        }
+        let may_still_answer = problems.iter().all(|problem| {
+            !problem.is_failure() || matches!(problem, Problem::StoppedPublishing(_))
+        });
+        if may_still_answer {
             problems.extend(self.check_answers().await);
         }
         if self.has_ended() {
             return vec![Problem::Ended(self.how_it_ended())];
         }
-        self.confirm(&mut problems, failure).await;
+        self.confirm_silent_topics(&mut problems, failure).await;
         problems
     }
 }

@@ -1,4 +1,9 @@
-//! The trial in which the client gets payloads that it does not expect.
+//! The trial `payloads` of `twinboard test`: the client gets payloads that it does not expect, such
+//! as broken JSON, on each of its subscriptions, and must go on working.
+//!
+//! Some harm shows at once: the program ends, loses its connection or stops acknowledging. *Hidden*
+//! harm shows only in what the client no longer does, and is looked for after the last payload. In
+//! both cases, a new process gets payloads again to find the *culprit*, which the report names.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -6,19 +11,28 @@ use std::time::Duration;
 
 use super::recovery::STEADY_TIME;
 use super::waits::{SHORT_SLACK, SLACK};
-use super::{Findings, Player, Update, undecided};
+use super::{Findings, Player, Update};
 use crate::mqtt::packet::ProtocolLevel;
 use crate::mqtt::{QoS, Topic};
 use crate::run::trials::payload::Payload;
 use crate::run::trials::problem::Problem;
 use crate::run::trials::series::GREETING;
 use crate::run::trials::{Step, Trial};
+use crate::world::printed_error::ErrorKind;
 
-/// The payloads are sent for so many subscriptions.
+/// Subscriptions beyond this number get no payloads.
 const MAX_FILTERS: usize = 200;
 
+/// What has shown at once while the client got each payload.
+struct FirstPass {
+    first_harm: Option<Problem>,
+    harmful: Vec<Payload>,
+    /// The payloads that have shown no harm, each with the kind of error that has followed it.
+    suspects: Vec<(Payload, Option<ErrorKind>)>,
+}
+
 impl Player {
-    /// A topic for each of its subscriptions.
+    /// A matching topic for each of the client's subscriptions: `lamp/test` for `lamp/+`.
     pub(super) fn subscribed_topics(&self) -> Vec<Topic> {
         let topics = self.profile.subscriptions.keys().filter_map(|filter| {
             let levels = filter
@@ -36,17 +50,49 @@ impl Player {
                 "payloads for its subscriptions after the first {MAX_FILTERS}"
             )));
         }
-        // Nothing acknowledges QoS 0. So an answer, or else a reset, must show that its network loop still runs.
+        // Nothing acknowledges QoS 0. So an answer, or else a reset, must show that its network
+        // loop still runs.
         let needs_reset = self.answers.is_empty()
             && self.profile.subscriptions.values().any(|qos| *qos == QoS::AtMostOnce);
-        let resets = needs_reset && self.survives_a_reset().await;
-        let has_mqtt5 = self.profile.connections.iter().any(|own| own.level == ProtocolLevel::V5);
+        let probes_with_reset = needs_reset && self.survives_a_reset().await;
+        let received_before = self.log.received;
+        let FirstPass { mut first_harm, mut harmful, mut suspects } = self.deliver_all().await;
+        if self.log.received == received_before {
+            return Findings::undecided("the messages did not reach it");
+        }
+        if first_harm.is_none()
+            && let Some(harm) = self.hidden_harm(probes_with_reset).await
+        {
+            first_harm = Some(harm);
+            suspects.sort_by_key(|(_, error)| Reverse(*error));
+            let payloads: Vec<_> = suspects.into_iter().map(|(payload, _)| payload).collect();
+            if let Some(culprit) = self.find_culprit(&payloads, probes_with_reset).await {
+                harmful.push(culprit);
+            }
+        }
+        match first_harm {
+            Some(harm) => Findings::problem(Problem::BadPayload(harmful, Box::new(harm))),
+            None if probes_with_reset => {
+                Findings::success("it still runs, and reconnects".to_owned())
+            }
+            None if needs_reset => Findings::undecided(
+                "QoS 0 has no acknowledgement, and it does not reconnect after a reset",
+            ),
+            None if self.answers.is_empty() => {
+                Findings::success("it still acknowledges".to_owned())
+            }
+            None => Findings::success("it still answers".to_owned()),
+        }
+    }
+
+    /// Sends one payload after the other. A program gets a new process after each harmful one.
+    async fn deliver_all(&mut self) -> FirstPass {
+        let has_mqtt5 =
+            self.profile.connections.iter().any(|connect| connect.level == ProtocolLevel::V5);
         let payloads =
             Payload::ALL.into_iter().filter(|payload| has_mqtt5 || !payload.needs_mqtt5());
-        let received = self.log.received;
         let mut harmful = Vec::new();
         let mut first_harm = None;
-        // The payloads that have shown no harm, each with the kind of error that has followed it.
         let mut suspects = Vec::new();
         // The payloads that the present process has got, each with its time.
         let mut given = Vec::new();
@@ -69,40 +115,20 @@ impl Player {
                 continue;
             };
             self.harm_time.get_or_insert(sent..self.now);
-            let known = first_harm.get_or_insert(harm);
+            let earlier_harm = first_harm.get_or_insert(harm);
             if !self.is_program() || self.also_ends_undisturbed().await {
                 harmful.push(payload);
                 break;
             }
             self.discard_process().await;
             given.push((payload, sent));
-            harmful.push(self.confirm_culprit(&given, known).await.unwrap_or(payload));
+            harmful.push(self.confirm_culprit(&given, earlier_harm).await.unwrap_or(payload));
         }
-        if self.log.received == received {
-            return undecided("the messages did not reach it");
-        } else if first_harm.is_none()
-            && let Some(harm) = self.hidden_harm(resets).await
-        {
-            first_harm = Some(harm);
-            suspects.sort_by_key(|(_, error)| Reverse(*error));
-            let payloads: Vec<_> = suspects.into_iter().map(|(payload, _)| payload).collect();
-            harmful.extend(self.find_culprit(&payloads, resets).await);
-        }
-        let fact = match first_harm {
-            Some(harm) => return (None, vec![Problem::BadPayload(harmful, Box::new(harm))]),
-            None if resets => "it still runs, and reconnects",
-            None if needs_reset => {
-                return undecided(
-                    "QoS 0 has no acknowledgement, and it does not reconnect after a reset",
-                );
-            }
-            None if self.answers.is_empty() => "it still acknowledges",
-            None => "it still answers",
-        };
-        (Some(fact.to_owned()), Vec::new())
+        FirstPass { first_harm, harmful, suspects }
     }
 
-    /// After the first harm, only harm that shows at once counts, so a new process need not show its regular messages.
+    /// Returns whether the client is ready for a payload. After the first harm, only harm that
+    /// shows at once counts, so a new process need not show its regular messages.
     async fn prepare_for_payload(&mut self, has_found_harm: bool) -> bool {
         if has_found_harm {
             self.profile.rhythms.clear();
@@ -110,8 +136,9 @@ impl Player {
         self.prepare(Trial::Payloads).await
     }
 
-    /// Which of the payloads that a process was `given` has done this harm. A slow program shows it only after later
-    /// payloads, so a new process gets them again, the last one first, and has more time for each.
+    /// Which of the payloads that a process was `given` has done this harm. A slow program shows it
+    /// only after later payloads, so a new process gets them again, the last one first, and has
+    /// more time for each.
     async fn confirm_culprit(
         &mut self,
         given: &[(Payload, Duration)],
@@ -132,17 +159,20 @@ impl Player {
         None
     }
 
+    /// Whether the client reconnects when it is unharmed. This is tried if no earlier trial has
+    /// shown it.
     async fn survives_a_reset(&mut self) -> bool {
         let mut outages = self.problems.iter().filter(|(trial, _)| trial.is_outage());
         let has_stayed_away =
-            outages.any(|(_, own)| matches!(own, Problem::NotBack(_) | Problem::Ended(_)));
+            outages.any(|(_, problem)| matches!(problem, Problem::NotBack(_) | Problem::Ended(_)));
         if self.longest_pause.is_none() && !has_stayed_away {
             self.longest_pause = self.reset(self.usual_time_to_connect()).await;
         }
         self.longest_pause.is_some()
     }
 
-    /// Returns how long it took to come back. The outages judge what it does then.
+    /// Resets the client's connections, and returns how long it took to come back. What it does
+    /// then is judged by other trials.
     async fn reset(&mut self, limit: Duration) -> Option<Duration> {
         let began = self.now;
         self.send(Step::Reset).await;
@@ -154,37 +184,44 @@ impl Player {
         Some(back?.saturating_sub(began))
     }
 
-    /// Returns the harm that shows at once, or within `delay`. `known` is the harm that an earlier payload has done.
+    /// Sends one payload, and returns the harm that shows at once or within `delay`. `earlier_harm`
+    /// is what an earlier payload has done.
     async fn deliver(
         &mut self,
         payload: Payload,
-        known: Option<&Problem>,
+        earlier_harm: Option<&Problem>,
         delay: Duration,
     ) -> Option<Problem> {
-        let slack = if known.is_none() { SLACK.max(self.plan.patience) } else { SHORT_SLACK };
+        let slack =
+            if earlier_harm.is_none() { SLACK.max(self.plan.patience) } else { SHORT_SLACK };
         let topics = self.subscribed_topics();
         let messages = payload.messages(&topics[..topics.len().min(MAX_FILTERS)]);
-        let (sent, exits, expected) =
-            (self.now, self.log.exits, self.log.received + messages.len());
-        let links = self.log.links_from(sent).min(self.profile.connections.len());
-        let open = |player: &Self| player.log.unacknowledged();
-        let has_left = |own: &Self| own.log.links_from(sent) < links;
+        let sent = self.now;
+        let exits_before = self.log.exits;
+        let expected = self.log.received + messages.len();
+        let links = self.log.links_open_since(sent).min(self.profile.connections.len());
+        let unacknowledged = |player: &Self| player.log.unacknowledged();
+        let has_left = |player: &Self| player.log.links_open_since(sent) < links;
         let has_lost_thread =
             |player: &Self| player.ended_network_thread().is_some_and(|(at, _)| *at > sent);
         let is_over = |player: &Self| {
             has_left(player)
                 || has_lost_thread(player)
-                || player.log.received >= expected && open(player) == 0
+                || player.log.received >= expected && unacknowledged(player) == 0
         };
         self.send(Step::Publish(messages)).await;
         // A slow client has more time as long as it makes progress.
         let mut is_stuck = false;
         while !is_over(self) && !is_stuck && !self.has_ended() {
-            let (received, waiting) = (self.log.received, open(self));
-            let has_progress =
-                |own: &Self| open(own) < waiting || received < expected.min(own.log.received);
+            let received = self.log.received;
+            let waiting = unacknowledged(self);
+            let has_progress = |player: &Self| {
+                unacknowledged(player) < waiting || received < expected.min(player.log.received)
+            };
             is_stuck = !self
-                .until("it has the payload", slack, |own| is_over(own) || has_progress(own))
+                .until("it has the payload", slack, |player| {
+                    is_over(player) || has_progress(player)
+                })
                 .await;
         }
         self.until("the payload has had its effect", delay, |player| {
@@ -193,21 +230,23 @@ impl Player {
         .await;
         self.pause("the payload has had its effect", STEADY_TIME).await;
         if has_left(self) {
-            self.until("it ends", SHORT_SLACK, |own| {
-                own.log.exits > exits || own.log.is_connected()
+            self.until("it ends", SHORT_SLACK, |player| {
+                player.log.exits > exits_before || player.log.is_connected()
             })
             .await;
         }
         if has_lost_thread(self) && !has_left(self) {
-            // No new thread acknowledges the message. Without one to acknowledge, a reset shows whether there is a new thread.
-            let is_certain = open(self) > 0 || known == Some(&Problem::NetworkThreadEnded);
+            // An unacknowledged message shows that no new thread has taken over. Without such a
+            // message, a reset must show it.
+            let is_certain =
+                unacknowledged(self) > 0 || earlier_harm == Some(&Problem::NetworkThreadEnded);
             let limit = slack + self.longest_pause.unwrap_or_default();
             let is_back = !is_certain && self.reset(limit).await.is_some();
-            if self.log.exits == exits {
+            if self.log.exits == exits_before {
                 return if is_back { None } else { Some(Problem::NetworkThreadEnded) };
             }
         }
-        if self.log.exits > exits {
+        if self.log.exits > exits_before {
             Some(Problem::Ended(self.how_it_ended()))
         } else if self.log.left_at >= sent && self.log.is_connected() {
             // Some programs connect anew after each message.
@@ -215,25 +254,29 @@ impl Player {
             None
         } else if has_left(self) {
             Some(Problem::LostConnection)
+        } else if is_stuck && unacknowledged(self) > 0 {
+            Some(Problem::Unacknowledged(unacknowledged(self)))
         } else {
-            (is_stuck && open(self) > 0).then(|| Problem::Unacknowledged(open(self)))
+            None
         }
     }
 
     /// Returns the harm that shows only in what the client no longer does.
-    async fn hidden_harm(&mut self, resets: bool) -> Option<Problem> {
+    async fn hidden_harm(&mut self, probes_with_reset: bool) -> Option<Problem> {
         let failure = self.now..self.now;
         let mut problems = self.settle(&failure).await;
-        problems.retain(|own| {
-            matches!(own, Problem::StoppedPublishing(_) | Problem::FewerConnections { .. })
+        problems.retain(|problem| {
+            matches!(problem, Problem::StoppedPublishing(_) | Problem::FewerConnections { .. })
         });
         problems.extend(self.check_answers().await);
         if self.has_ended() {
             return Some(Problem::Ended(self.how_it_ended()));
         }
-        self.confirm(&mut problems, &failure).await;
+        self.confirm_silent_topics(&mut problems, &failure).await;
         match problems.into_iter().find(Problem::is_failure) {
-            None if resets && self.reset(self.usual_time_to_connect()).await.is_none() => {
+            None if probes_with_reset
+                && self.reset(self.usual_time_to_connect()).await.is_none() =>
+            {
                 Some(Problem::LoopEnded)
             }
             harm => harm,
@@ -241,7 +284,11 @@ impl Player {
     }
 
     /// Sends the payloads again, and looks for hidden harm after each.
-    async fn find_culprit(&mut self, payloads: &[Payload], resets: bool) -> Option<Payload> {
+    async fn find_culprit(
+        &mut self,
+        payloads: &[Payload],
+        probes_with_reset: bool,
+    ) -> Option<Payload> {
         if !self.is_program() || self.also_ends_undisturbed().await {
             return None;
         }
@@ -252,7 +299,7 @@ impl Player {
             }
             let sent = self.now;
             if self.deliver(payload, None, Duration::ZERO).await.is_some()
-                || self.hidden_harm(resets).await.is_some()
+                || self.hidden_harm(probes_with_reset).await.is_some()
             {
                 self.harm_time = Some(sent..self.now);
                 self.discard_process().await;
@@ -262,7 +309,8 @@ impl Player {
         None
     }
 
-    /// Also ends its sessions, or the broker would give the harmful message to the next process.
+    /// Kills the program and ends its sessions, or the broker would give the harmful message to the
+    /// next process.
     async fn discard_process(&mut self) {
         self.kill().await;
         self.wait("the broker has noticed its end", STEADY_TIME, |_| false).await;

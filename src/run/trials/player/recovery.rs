@@ -1,4 +1,9 @@
-//! Waits until the client is its usual self again, and asks an undisturbed process whether a difference is a fault.
+//! Waits until the client under test behaves as it did before a failure, and restarts its program
+//! if a trial has left it broken.
+//!
+//! Not every difference is caused by the failure: a program may publish ten readings and then stop
+//! anyway. So before a silent topic or a clean exit is held against a program, a new process that
+//! is left undisturbed shows whether it does the same.
 
 use std::mem::discriminant;
 use std::ops::Range;
@@ -14,8 +19,17 @@ use crate::run::trials::series::{GREETING, Rhythm};
 use crate::run::trials::{Step, Trial};
 use crate::text::listed;
 
-/// A result must hold for this time: packets and the events of the broker are reported one after the other.
+/// A result must hold for this time: packets and the events of the broker are reported one after
+/// the other.
 pub(super) const STEADY_TIME: Duration = Duration::from_millis(500);
+
+/// How much the client has sent right after a connection. If that grows each time, it probably
+/// adds another handler in its connect callback.
+#[derive(Clone, Copy)]
+pub(super) struct Greeting {
+    subscriptions: u32,
+    messages: u32,
+}
 
 impl Player {
     pub(super) fn judge(&self, failure: &Range<Duration>) -> Judge<'_> {
@@ -24,8 +38,9 @@ impl Player {
 
     /// Returns whether a trial can begin. A broken program gets a new process first.
     pub(super) async fn prepare(&mut self, trial: Trial) -> bool {
-        let is_ready =
-            |own: &Self| !own.has_ended() && (own.log.is_connected() || !own.profile.stays());
+        let is_ready = |player: &Self| {
+            !player.has_ended() && (player.log.is_connected() || !player.profile.stays_connected())
+        };
         if self.is_program() && (self.is_broken || !is_ready(self)) {
             if trial.needs_program() {
                 self.profile.rhythms.clear();
@@ -41,13 +56,13 @@ impl Player {
 
     pub(super) async fn kill(&mut self) {
         self.send(Step::KillProgram).await;
-        self.wait("its connection ends", SLACK, |own| !own.log.is_connected()).await;
+        self.wait("its connection ends", SLACK, |player| !player.log.is_connected()).await;
         // A new process need not publish all that the old one has.
         self.profile.retained.clear();
     }
 
-    /// Gives the program a new process. Returns when that has connected.
-    pub(super) async fn start_anew(&mut self) -> Option<Duration> {
+    /// Gives the program a new process. Returns the time at which that has connected, if it has.
+    pub(super) async fn start_new_process(&mut self) -> Option<Duration> {
         self.kill().await;
         let started = self.now;
         self.send(Step::StartProgram).await;
@@ -55,16 +70,17 @@ impl Player {
         self.await_connection(started, self.time_to_connect()).await
     }
 
+    /// Gives the program a new process, and waits until that behaves as usual.
     pub(super) async fn restart(&mut self) {
         let subscribes = self.log.subscribes;
-        if let Some(connected) = self.start_anew().await {
+        if let Some(connected) = self.start_new_process().await {
             self.settle(&(connected..connected)).await;
             self.calm.push(connected..self.now);
             self.note_greeting(connected, subscribes);
         }
     }
 
-    /// Returns the time of its first connection after `since`.
+    /// Waits for the client's first connection after `since`, and returns its time.
     pub(super) async fn await_connection(
         &mut self,
         since: Duration,
@@ -77,21 +93,27 @@ impl Player {
         self.log.connections_since(since).first().copied()
     }
 
-    /// Waits until it does all that it did before a failure. Returns the differences that have lasted.
+    /// Waits until the client does all that it did before a failure. Returns the differences that
+    /// have outlasted their grace time.
     pub(super) async fn settle(&mut self, failure: &Range<Duration>) -> Vec<Problem> {
-        let (began, mut steady_since) = (self.now, None);
-        let longest = self.profile.rhythms.values().map(|own| own.due()).max().unwrap_or_default();
+        let began = self.now;
+        let mut steady_since = None;
+        let longest =
+            self.profile.rhythms.values().map(|rhythm| rhythm.due()).max().unwrap_or_default();
         let limit = self.usual_time_to_connect() + longest + 2 * self.profile.setup_time + SLACK;
-        self.until("it subscribes and publishes as before", limit, |own| {
-            let judge = own.judge(failure);
-            let since = began.max(judge.recovered().saturating_sub(GREETING));
+        self.until("it subscribes and publishes as before", limit, |player| {
+            let judge = player.judge(failure);
+            let since = began.max(judge.recovered_at().saturating_sub(GREETING));
             let is_over = judge.has_seen_enough()
                 && judge
                     .differences()
                     .iter()
-                    .all(|problem| own.now >= since + own.time_for(problem));
-            steady_since = steady_since.or(Some(own.now)).filter(|_| is_over);
-            steady_since.is_some_and(|at| own.now >= at + STEADY_TIME)
+                    .all(|problem| player.now >= since + player.grace_time(problem));
+            if !is_over {
+                steady_since = None;
+                return false;
+            }
+            player.now >= *steady_since.get_or_insert(player.now) + STEADY_TIME
         })
         .await;
         let made = self.log.connections_since(failure.end).len();
@@ -102,8 +124,8 @@ impl Player {
     }
 
     /// How long a difference may last after the client has connected.
-    fn time_for(&self, problem: &Problem) -> Duration {
-        let is_known =
+    fn grace_time(&self, problem: &Problem) -> Duration {
+        let was_found_before =
             self.problems.iter().any(|(_, old)| discriminant(old) == discriminant(problem));
         let usual = match problem {
             Problem::FewerConnections { .. } => self.usual_time_to_connect(),
@@ -114,44 +136,53 @@ impl Player {
             Problem::MoreMessages(_) => {
                 SLACK.max(3 * self.profile.periods().max().unwrap_or_default())
             }
-            _ if is_known || !problem.is_failure() => SHORT_SLACK + 2 * self.profile.setup_time,
+            _ if was_found_before || !problem.is_failure() => {
+                SHORT_SLACK + 2 * self.profile.setup_time
+            }
             _ => SLACK + 2 * self.profile.setup_time,
         };
         if problem.is_failure() { usual.max(self.plan.patience) } else { usual }
     }
 
-    /// Removes the topics that also end without a failure from a list of problems. That may need a new process.
-    pub(super) async fn confirm(&mut self, problems: &mut Vec<Problem>, failure: &Range<Duration>) {
-        let found =
-            problems.extract_if(.., |own| matches!(own, Problem::StoppedPublishing(_))).next();
+    /// Checks a `StoppedPublishing` among the problems, which may need a new process. Topics that
+    /// also end without a failure are removed, and topics that others have replaced become a mere
+    /// change.
+    pub(super) async fn confirm_silent_topics(
+        &mut self,
+        problems: &mut Vec<Problem>,
+        failure: &Range<Duration>,
+    ) {
+        let found = problems
+            .extract_if(.., |problem| matches!(problem, Problem::StoppedPublishing(_)))
+            .next();
         let Some(Problem::StoppedPublishing(mut silent)) = found else { return };
         let new: Vec<_> =
-            self.judge(failure).new_series(&self.calm).map(|own| own.topic.clone()).collect();
+            self.judge(failure).new_series(&self.calm).map(|series| series.topic.clone()).collect();
         if let Some(process) = self.log.processes.last() {
-            let age = self.judge(failure).recovered().saturating_sub(process.started);
-            self.keep_those_that_go_on(&mut silent, age).await;
+            let age = self.judge(failure).recovered_at().saturating_sub(process.started);
+            self.retain_lasting_series(&mut silent, age).await;
         }
-        let topics = listed(silent.iter().map(|own| &own.1), 3);
-        problems.extend(match silent.len() {
-            0 => None,
-            count if count <= new.len() => Some(Problem::Changed(format!(
-                "publishes on {} in place of {topics}",
-                listed(new, 3)
-            ))),
-            // A device cannot be asked whether these topics end by themselves.
-            count if !self.is_program() && count < self.profile.rhythms.len() => {
-                Some(Problem::Changed(format!("goes on publishing, but not on {topics}")))
-            }
-            _ => Some(Problem::StoppedPublishing(silent)),
+        if silent.is_empty() {
+            return;
+        }
+        let topics = listed(silent.iter().map(|(_, topic)| topic), 3);
+        problems.push(if silent.len() <= new.len() {
+            Problem::Changed(format!("publishes on {} in place of {topics}", listed(new, 3)))
+        } else if !self.is_program() && silent.len() < self.profile.rhythms.len() {
+            // A device cannot be restarted to see whether these topics end by themselves.
+            Problem::Changed(format!("goes on publishing, but not on {topics}"))
+        } else {
+            Problem::StoppedPublishing(silent)
         });
     }
 
     /// Keeps the series on which another process still publishes regularly at this age.
-    async fn keep_those_that_go_on(&mut self, silent: &mut Vec<(usize, Topic)>, age: Duration) {
-        let is_shown =
-            |own: &Self| silent.iter().any(|(index, _)| own.log.has_published_at_age(*index, age));
+    async fn retain_lasting_series(&mut self, silent: &mut Vec<(usize, Topic)>, age: Duration) {
+        let is_shown = |player: &Self| {
+            silent.iter().any(|(index, _)| player.log.has_published_at_age(*index, age))
+        };
         if !is_shown(self)
-            && let Some(connected) = self.start_anew().await
+            && let Some(connected) = self.start_new_process().await
         {
             let due = silent.iter().map(|(index, _)| self.profile.rhythms[index].due()).max();
             let limit = age + due.unwrap_or_default() + SHORT_SLACK;
@@ -169,10 +200,11 @@ impl Player {
         });
     }
 
-    /// Some programs send a few messages and end. That may have happened during a trial by chance.
+    /// Whether the program also ends if nothing fails. Some send a few messages and end, and that
+    /// may have happened during a trial by chance.
     pub(super) async fn also_ends_undisturbed(&mut self) -> bool {
         if !self.has_ended()
-            || self.log.exit() != Some(true)
+            || self.log.exit_success() != Some(true)
             || self.profile.style == Style::RunsOnce
         {
             return self.profile.style == Style::RunsOnce;
@@ -183,7 +215,8 @@ impl Player {
             .last()
             .and_then(|process| process.ended?.checked_sub(process.started));
         let limit = age.unwrap_or_default() + SHORT_SLACK;
-        // A process that a failure has left waiting may outlive its work, so only the calm times count.
+        // A process that a failure has left waiting may outlive its work, so only the calm times
+        // count.
         let has_worked_longer = self.log.processes.iter().any(|process| {
             let later_life = process.started + limit..=process.ended.unwrap_or(Duration::MAX);
             self.calm.iter().any(|time| later_life.contains(&time.end))
@@ -191,27 +224,37 @@ impl Player {
         if !has_worked_longer {
             self.send(Step::StartProgram).await;
             self.pause("a new process shows whether it also ends without a failure", limit).await;
-            if self.log.exit() == Some(true) {
+            if self.log.exit_success() == Some(true) {
                 self.profile.style = Style::RunsOnce;
             }
         }
         self.profile.style == Style::RunsOnce
     }
 
-    /// Counts what has followed a connection. `subscribes` is the count of the log before it.
-    pub(super) fn note_greeting(&mut self, connected: Duration, subscribes: u32) {
-        let series = self.log.series.iter().filter(|own| !own.is_spontaneous(&self.calm));
-        let messages = series.map(|own| own.messages(connected..connected + GREETING)).sum();
-        self.greetings.push([self.log.subscribes - subscribes, messages]);
+    /// Records the [`Greeting`] of a connection. `subscribes_before` is `Log::subscribes` before
+    /// it.
+    pub(super) fn note_greeting(&mut self, connected: Duration, subscribes_before: u32) {
+        let series = self.log.series.iter().filter(|series| !series.is_spontaneous(&self.calm));
+        let messages = series.map(|series| series.messages(connected..connected + GREETING)).sum();
+        let subscriptions = self.log.subscribes - subscribes_before;
+        self.greetings.push(Greeting { subscriptions, messages });
     }
 
-    /// What has grown with each of its last connections, by the same number or by doubling.
+    /// Finds a greeting that has grown over the last three connections, by an equal or a doubled
+    /// step.
     pub(super) fn growth(&self) -> Option<Problem> {
         let last: &[_; 3] = self.greetings.last_chunk()?;
-        ["subscriptions", "messages"].into_iter().enumerate().find_map(|(index, what)| {
-            let counts @ [one, two, three] = last.map(|counts| counts[index]);
-            let step = two.checked_sub(one).filter(|step| one > 0 && *step > 0)?;
-            [two + step, two + 2 * step].contains(&three).then_some(Problem::Growing(what, counts))
-        })
+        let kinds = [
+            ("subscriptions", last.map(|greeting| greeting.subscriptions)),
+            ("messages", last.map(|greeting| greeting.messages)),
+        ];
+        for (what, counts) in kinds {
+            let [first, second, third] = counts;
+            let step = second.saturating_sub(first);
+            if first > 0 && step > 0 && [second + step, second + 2 * step].contains(&third) {
+                return Some(Problem::Growing(what, counts));
+            }
+        }
+        None
     }
 }

@@ -1,4 +1,9 @@
-//! How the player takes a step and waits for an event, and how long it waits at most.
+//! The basic operations from which the trials of `twinboard test` are written: look at the running
+//! system, have a step carried out, and wait for a condition. The time limits for the client under
+//! test are here, too.
+//!
+//! Nothing here sleeps. The player is suspended until the `Tester` sends it the next *look*, which
+//! has the new trace entries and the time.
 
 use std::future::poll_fn;
 use std::task::Poll;
@@ -12,22 +17,25 @@ use crate::run::trials::problem::Problem;
 pub(super) const GOOD_MINUTE: Duration = Duration::from_secs(65);
 /// The time for what a client does at once, also on a busy machine.
 pub(super) const SLACK: Duration = Duration::from_secs(14);
-/// The same for what it has already failed to do.
+/// A shorter allowance, for example for what the client has already failed to do once.
 pub(super) const SHORT_SLACK: Duration = Duration::from_secs(4);
-/// A trial that needs a longer wait is played only with more patience.
+/// A trial that needs a longer wait is played only with `--patience`.
 pub(super) const MAX_WAIT: Duration = Duration::from_secs(375);
 /// A supervisor starts a program again after this time.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
-/// A longer time between two looks is a stall of the machine, and does not count against the client.
+/// A longer time between two looks is a stall of the machine, and does not count against the
+/// client.
 const MAX_TICK: Duration = Duration::from_secs(1);
 
 impl Player {
+    /// Waits for the next look, and records what it shows.
     pub(super) async fn look(&mut self) {
         let look = poll_fn(|_| self.looks.try_recv().map_or(Poll::Pending, Poll::Ready)).await;
         for entry in &look.entries {
             self.log.record(&self.plan.subject, entry);
         }
-        (self.now, self.program) = (look.now.max(self.now), look.program);
+        self.now = look.now.max(self.now);
+        self.program = look.program;
         if let Some(program) = &self.program {
             self.tracebacks.read(program, self.now);
         }
@@ -45,7 +53,8 @@ impl Player {
         self.look().await;
     }
 
-    /// Returns whether the goal was reached in time. Its words follow "waiting until".
+    /// Waits until `is_reached`, and returns whether that happened within `limit`. The user sees
+    /// `goal` after "waiting until". A supervised program that ends meanwhile is started again.
     pub(super) async fn wait(
         &mut self,
         goal: &'static str,
@@ -58,8 +67,7 @@ impl Player {
                 return false;
             }
             let before = self.now;
-            let exit = self.log.exit().and(self.log.processes.last()).and_then(|own| own.ended);
-            if self.plan.is_supervised && exit.is_some_and(|at| self.now >= at + RESTART_DELAY) {
+            if self.is_restart_due() {
                 self.send(Step::StartProgram).await;
             } else {
                 self.look().await;
@@ -69,39 +77,53 @@ impl Player {
         true
     }
 
-    /// The same, but the end of the program ends the wait.
+    /// Like [`Self::wait`], but gives up as soon as the program has ended.
     pub(super) async fn until(
         &mut self,
         goal: &'static str,
         limit: Duration,
         mut is_reached: impl FnMut(&Self) -> bool,
     ) -> bool {
-        self.wait(goal, limit, |own| own.has_ended() || is_reached(own)).await && is_reached(self)
+        self.wait(goal, limit, |player| player.has_ended() || is_reached(player)).await
+            && is_reached(self)
     }
 
+    /// Lets this time pass, unless the program ends.
     pub(super) async fn pause(&mut self, goal: &'static str, time: Duration) {
         self.until(goal, time, |_| false).await;
     }
 
-    /// Whether its program does not run, and no supervisor will start it.
+    /// Whether the program has ended by itself, and its supervisor would start it again by now.
+    fn is_restart_due(&self) -> bool {
+        let ended = self.log.processes.last().and_then(|process| process.ended);
+        self.plan.is_supervised
+            && self.log.exit_success().is_some()
+            && ended.is_some_and(|at| self.now >= at + RESTART_DELAY)
+    }
+
+    /// Whether the program does not run, and no supervisor will start it.
     pub(super) fn has_ended(&self) -> bool {
         self.is_program()
             && !self.log.runs()
-            && !(self.plan.is_supervised && self.log.exit().is_some())
+            && !(self.plan.is_supervised && self.log.exit_success().is_some())
     }
 
-    /// How long it may take for an attempt to connect.
+    /// How long the client may take until it tries to connect.
     pub(super) fn time_to_connect(&self) -> Duration {
-        let has_given_up =
-            self.problems.iter().any(|own| matches!(own.1, Problem::NoFirstConnection(_)));
-        // Without a network loop, it learns of the end of its connection only with a ping or a message.
+        let has_given_up = self
+            .problems
+            .iter()
+            .any(|(_, problem)| matches!(problem, Problem::NoFirstConnection(_)));
+        // Without a network loop, it learns of the end of its connection only with a ping or a
+        // message.
         let ping = (self.profile.keep_alive() + SHORT_SLACK).min(MAX_WAIT);
         let message = 2 * self.profile.periods().min().unwrap_or_default() + SHORT_SLACK;
         let usual = if has_given_up { 2 * SLACK } else { GOOD_MINUTE.max(ping) };
         usual.max(message).max(self.plan.patience + SHORT_SLACK) + self.back_off()
     }
 
-    /// The same where its pauses so far may be trusted.
+    /// A tighter limit than [`Self::time_to_connect`], once the client has shown how long it
+    /// pauses.
     pub(super) fn usual_time_to_connect(&self) -> Duration {
         match self.longest_pause {
             Some(_) => SLACK.max(self.plan.patience) + self.back_off(),
@@ -109,7 +131,8 @@ impl Player {
         }
     }
 
-    /// Some libraries go on doubling their pause from one outage to the next.
+    /// The allowance for the client's back-off and start. Some libraries go on doubling their pause
+    /// from one outage to the next.
     fn back_off(&self) -> Duration {
         4 * self.longest_pause.unwrap_or_default() + 2 * self.profile.start_time
     }

@@ -1,4 +1,5 @@
-//! The fixes, and the list of problems at the end of a report.
+//! Checks the fixes that `twinboard test` suggests, and the list of problems at the end of its
+//! report. Each case plays one trial with a model client that has one mistake, its `Habit`.
 
 use super::lamp::{Habit, Model};
 use super::{PERIODS, only, paho, play};
@@ -31,7 +32,8 @@ fn a_fix_asks_only_for_what_the_program_lacks() {
     }
 }
 
-/// MQTT.js 4.3.8 postpones its ping with each packet that it sends: `_shiftPingInterval` in `lib/client.js`.
+/// MQTT.js 4.3.8 postpones its ping with each packet that it sends: `_shiftPingInterval` in
+/// `lib/client.js`.
 #[test]
 fn a_javascript_program_that_misses_a_silent_link_is_told_of_its_option() {
     let plan = Plan { language: Some(Language::JavaScript), ..only(Trial::Silence) };

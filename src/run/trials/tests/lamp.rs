@@ -1,4 +1,8 @@
-//! A model of a user's program: a lamp with a sensor. It has the timings of a real library, and at most one habit.
+//! The client with which the tests check `twinboard test`: a model of a user's program.
+//!
+//! It is a lamp that obeys `lamp/set`, retains its state and its online status, and publishes a
+//! temperature regularly. It reconnects with the timings of a real [`Library`], and has at most one
+//! [`Habit`].
 
 use std::time::Duration;
 
@@ -6,7 +10,7 @@ use super::network::Network;
 use crate::mqtt::packet::{Connect, Notice, ProtocolLevel, Publish, Subscribe};
 use crate::mqtt::{ClientId, Filter, Message, Packet, PacketId, Properties, Property, QoS, Topic};
 
-/// All times are in seconds.
+/// The timings of a real MQTT library, in seconds.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Library {
     pub name: &'static str,
@@ -21,7 +25,8 @@ const fn library(name: &'static str, keep_alive: u16, notices: u64, pauses: (u64
     Library { name, keep_alive, notices, pauses }
 }
 
-/// Their defaults. Where the program must reconnect by itself, it pauses for five seconds.
+/// Libraries with their default settings. Where the program must reconnect by itself, it pauses for
+/// five seconds.
 pub(super) const LIBRARIES: [Library; 15] = [
     library("paho Python", 60, 120, (1, 120)),
     library("aiomqtt", 60, 120, (5, 5)),
@@ -40,6 +45,7 @@ pub(super) const LIBRARIES: [Library; 15] = [
     library("umqtt.robust", 0, u64::MAX, (2, 2)),
 ];
 
+/// How the lamp differs from a plain, correct one: by a mistake, or by a harmless oddity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Habit {
     Correct,
@@ -89,7 +95,7 @@ pub(super) enum Habit {
     FarewellNotRetained,
     /// It has no will, and does not retain its status.
     OnlyAnnounces,
-    /// The same, but it repeats the status with each reading.
+    /// Like `OnlyAnnounces`, but it repeats the status with each reading.
     Heartbeat,
     DiesOfBrokenRequest,
     NeedsCorrelationData,
@@ -99,7 +105,7 @@ pub(super) enum Habit {
     FinishesOrHangs,
     /// It publishes its state with each reading.
     RegularState,
-    /// The same, and an answer begins a new period.
+    /// Like `RegularState`, and an answer begins a new period.
     AnswerResetsTimer,
     /// The same as `RegularState`, but it obeys only on its first connection.
     RegularStateGoesDeaf,
@@ -107,7 +113,7 @@ pub(super) enum Habit {
     LogsErrors,
     PayloadEndsThread,
     LossEndsThread,
-    /// The same, but it starts a new thread after 20 s.
+    /// Like `LossEndsThread`, but it starts a new thread after 20 s.
     RestartsThread,
 }
 
@@ -125,7 +131,7 @@ pub(super) struct Model {
     pub habit: Habit,
 }
 
-/// The error of its methods is a crash.
+/// One process of the program. An `Err` from its methods means that it has crashed.
 pub(super) struct Lamp {
     model: Model,
     name: String,
@@ -177,7 +183,7 @@ impl Lamp {
         self.model.habit == habit
     }
 
-    /// Whether a habit shows, which it does after the first connection.
+    /// Whether the lamp has this habit and has reconnected, which is when such a habit shows.
     fn shows(&self, habit: Habit) -> bool {
         self.has(habit) && self.connections > 1
     }
@@ -212,7 +218,7 @@ impl Lamp {
             && now >= self.started + Duration::from_secs(11)
     }
 
-    /// Returns whether it ends.
+    /// Handles SIGTERM. Returns whether the process ends.
     pub(super) fn stop(&self, network: &mut Network) -> bool {
         if self.has(Habit::IgnoresSigterm) {
             return false;
@@ -269,22 +275,26 @@ impl Lamp {
             client_id: ClientId::new(&format!("lamp-{id}")),
             keep_alive_s: self.model.library.keep_alive,
             clean_start: is_clean || self.has(Habit::AlwaysStartsClean),
-            will: has_will.then(|| will.into()),
+            will: if has_will { Some(will.into()) } else { None },
             properties: Properties::of(&[Property::SessionExpiryInterval(
                 if is_clean || self.has(Habit::NoExpiry) { 0 } else { 86_400 },
             )]),
             ..Connect::unknown(ProtocolLevel::V5)
         };
-        let more = match self.model.habit {
+        let instant_retries = match self.model.habit {
             Habit::NoPause => 500,
             Habit::ShortPause => 2,
             Habit::QuickBackOff if self.failed_attempts == 0 => 30,
             _ => 0,
         };
         self.failed_attempts += 1;
-        match (0..more).fold(network.dial(connect.clone()), |last, _| {
-            last.or_else(|_| network.dial(connect.clone()))
-        }) {
+        let mut result = network.dial(connect.clone());
+        for _ in 0..instant_retries {
+            if result.is_err() {
+                result = network.dial(connect.clone());
+            }
+        }
+        match result {
             Ok(link) => self.greet(network, link),
             Err(_) if self.has(Habit::NeedsBroker) && self.connections == 0 => return Err(()),
             Err(_) if self.has(Habit::ShortPause) => {}
@@ -296,7 +306,8 @@ impl Lamp {
     }
 
     fn greet(&mut self, network: &mut Network, link: u64) {
-        (self.link, self.connections) = (Some(link), self.connections + 1);
+        self.link = Some(link);
+        self.connections += 1;
         if self.has(Habit::TwoConnections)
             || self.has(Habit::SecondConnectionDies) && self.connections == 1
         {
@@ -317,8 +328,10 @@ impl Lamp {
                 )),
             );
         }
-        for index in (0..120).filter(|_| self.has(Habit::ManyTopics)) {
-            self.publish(network, &format!("{index}/config"), "{}", true);
+        if self.has(Habit::ManyTopics) {
+            for index in 0..120 {
+                self.publish(network, &format!("{index}/config"), "{}", true);
+            }
         }
         if !self.shows(Habit::OnlineOnce) {
             let unretained = [Habit::OnlineNotRetained, Habit::OnlyAnnounces, Habit::Heartbeat];
@@ -330,7 +343,8 @@ impl Lamp {
         }
     }
 
-    /// How often it does what one habit does for each connection so far, and another one only for the first.
+    /// How often the lamp does something that it should do once. With the habit `adds`, it does it
+    /// once for each connection so far. With `stops`, it no longer does it after a reconnect.
     fn times(&self, adds: Habit, stops: Habit) -> usize {
         if self.has(adds) { self.connections } else { (!self.shows(stops)).into() }
     }

@@ -1,4 +1,7 @@
-//! Plays whole tests with model clients, in simulated time.
+//! Checks the trials of `twinboard test` by playing whole tests in simulated time.
+//!
+//! The client is a model of a lamp (`lamp.rs`). It reconnects like one of several real libraries,
+//! and has one *habit*: a mistake that the trials must find, or an oddity that they must accept.
 
 mod advice;
 mod lamp;
@@ -46,11 +49,13 @@ fn paho(habit: Habit) -> Model {
     Model { library: LIBRARIES[0], period: PERIODS[1], habit }
 }
 
-/// Also returns how long the test has taken.
+/// Plays a test, and returns its results and the simulated time that it has taken.
 fn play(plan: Plan, model: Model) -> (Results, Duration) {
     let program = plan.subject.program().expect("a program").clone();
-    let (mut network, mut tester) = (Network::new(plan.subject.clone()), Tester::new(plan));
-    let (mut process, mut was_on) = (None::<Lamp>, false);
+    let mut network = Network::new(plan.subject.clone());
+    let mut tester = Tester::new(plan);
+    let mut process: Option<Lamp> = None;
+    let mut was_on = false;
     loop {
         was_on = process.as_ref().map_or(was_on, |lamp| lamp.is_on);
         // Like the live world, it keeps only the end of the output.
@@ -99,10 +104,11 @@ fn play(plan: Plan, model: Model) -> (Results, Duration) {
     }
 }
 
-/// Each period with another library. A full run has each period with three.
+/// Lamps with this habit, for each period with another library. A full run has three libraries for
+/// each period.
 fn models(habit: Habit) -> impl Iterator<Item = Model> {
     let libraries =
-        LIBRARIES.into_iter().filter(|own| own.keep_alive > 0).cycle().skip(habit as usize);
+        LIBRARIES.into_iter().filter(|library| library.keep_alive > 0).cycle().skip(habit as usize);
     let count = PERIODS.len() * if crate::testing::sample::is_full() { 3 } else { 1 };
     libraries.zip(PERIODS.into_iter().cycle()).take(count).map(move |(library, period)| Model {
         library,
@@ -114,20 +120,22 @@ fn models(habit: Habit) -> impl Iterator<Item = Model> {
 /// The first trial that is not `ok`, as "warn reset: …".
 fn first_finding(results: &Results) -> String {
     assert_eq!(results.failure, None);
-    let found = results
-        .outcomes
-        .iter()
-        .find(|own| own.grade != Grade::Ok && !(cfg!(windows) && own.trial == Trial::Stop));
-    found.map(|own| format!("{} {}: {}", own.grade, own.trial.name(), own.text)).unwrap_or_default()
+    let found = results.outcomes.iter().find(|outcome| {
+        outcome.grade != Grade::Ok && !(cfg!(windows) && outcome.trial == Trial::Stop)
+    });
+    found
+        .map(|outcome| format!("{} {}: {}", outcome.grade, outcome.trial.name(), outcome.text))
+        .unwrap_or_default()
 }
 
+/// Each case has a habit, the grade and trial of its first finding, and words from that finding.
 fn assert_findings(cases: &[(Habit, &str, &str)]) {
     let mut wrong = Vec::new();
     for &(habit, start, words) in cases {
         for model in models(habit) {
             let results = play(plan(), model).0;
-            let (found, has_failed) =
-                (first_finding(&results), results.ruling() == TestRuling::Failed);
+            let found = first_finding(&results);
+            let has_failed = results.ruling() == TestRuling::Failed;
             if found.split(':').next() != Some(start)
                 || !found.contains(words)
                 || has_failed != start.starts_with("FAIL")
@@ -147,7 +155,7 @@ fn assert_findings(cases: &[(Habit, &str, &str)]) {
 #[test]
 fn a_correct_program_passes_with_each_library_and_period() {
     for (library, period) in
-        LIBRARIES.into_iter().flat_map(|own| PERIODS.map(|period| (own, period)))
+        LIBRARIES.into_iter().flat_map(|library| PERIODS.map(|period| (library, period)))
     {
         let results = play(plan(), Model { library, period, habit: Habit::Correct }).0;
         let expected = if library.keep_alive == 0 {
@@ -231,11 +239,11 @@ fn the_command_shows_whether_it_still_works() {
         (Habit::ForgetsState, "warn restore", "overwrote `ON`"),
     ]);
     let mut plan = only(Trial::Reset);
-    plan.command.iter_mut().for_each(|own| own.payload = "unknown".into());
+    plan.command.iter_mut().for_each(|command| command.payload = "unknown".into());
     let results = play(plan, paho(Habit::Correct)).0;
     assert!(
         results.introduction[1].contains("has no answer")
-            && results.not_checked().is_some_and(|own| own.contains("acts on"))
+            && results.not_checked().is_some_and(|text| text.contains("acts on"))
     );
 }
 

@@ -1,4 +1,9 @@
-//! The real broker behind one cable, in simulated time. It writes the trace that a live world would.
+//! A stand-in for the live world in the tests of `twinboard test`: the real broker core in
+//! simulated time, behind one *cable*, which is a link that can be cut, be silent or refuse
+//! clients.
+//!
+//! It carries out the tester's steps, offers connections to the model client in `lamp.rs`, and
+//! writes the trace of packets and events that a live world would.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,20 +39,19 @@ pub(super) struct Network {
 
 impl Network {
     pub(super) fn new(subject: Subject) -> Self {
-        let (entries, disk, inboxes, builder, trace) = Default::default();
         let mut network = Self {
             now: Duration::from_secs(1),
-            entries,
+            entries: Vec::new(),
             output: String::new(),
             subject,
             broker: None,
-            disk,
+            disk: StoredState::default(),
             cable: Step::Mend,
             attempts: 0,
-            inboxes,
+            inboxes: BTreeMap::new(),
             last_number: 0,
-            builder,
-            trace,
+            builder: TraceBuilder::default(),
+            trace: Trace::default(),
         };
         network.carry_out(Step::StartBroker);
         network
@@ -100,7 +104,8 @@ impl Network {
         }
     }
 
-    /// The error says whether a CONNACK has refused the client.
+    /// Connects, and returns the number of the connection. The error says whether a CONNACK has
+    /// refused the client.
     pub(super) fn dial(&mut self, connect: Connect) -> Result<u64, bool> {
         if self.broker.is_none() || matches!(self.cable, Step::Cut | Step::Silence) {
             self.attempts += 1;
@@ -131,7 +136,7 @@ impl Network {
         }
     }
 
-    /// None after the end of the connection.
+    /// Takes the packets that have arrived on a connection. None after its end.
     pub(super) fn receive(&mut self, number: u64) -> Option<Vec<Packet>> {
         self.inboxes.get_mut(&number).map(std::mem::take)
     }
@@ -155,7 +160,8 @@ impl Network {
 
     fn open(&mut self, dialer: Option<Endpoint>, connect: Connect) -> u64 {
         self.last_number += 1;
-        let (number, target) = (self.last_number, Endpoint::Board(self.subject.board.clone()));
+        let number = self.last_number;
+        let target = Endpoint::Board(self.subject.board.clone());
         self.builder.connection_opened(
             number,
             &CableEnds { cable: self.subject.cable(), dialer, target },
@@ -183,7 +189,8 @@ impl Network {
     }
 
     fn input(&mut self, input: Input) {
-        let (Some(broker), mut outputs) = (&mut self.broker, Vec::new()) else { return };
+        let Some(broker) = &mut self.broker else { return };
+        let mut outputs = Vec::new();
         broker.handle(self.now, input, &mut outputs);
         while let Some(commit) = broker.take_commit() {
             commit.records.iter().for_each(|record| self.disk.apply(record));
