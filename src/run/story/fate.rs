@@ -1,5 +1,12 @@
-//! What became of the last change of a sensor, or of the last message of a program: the one scene that tells where it is
-//! now, and why.
+//! Answers "what has become of my click?" for the window: where the last change of a sensor, or the
+//! last message of a program, is now, and why. For example, "Sensor 2 = KO" is queued for a bridge.
+//!
+//! A sensor belongs to its *owner*, a program or a device. Other programs, the *viewers*, show it
+//! on *tiles*. A *lane* is the history of a sensor's values in one program.
+//!
+//! This file finds the message that carries the change, and the causes inside a viewer: it has
+//! ignored the payload, or another message has overwritten the state. `way.rs` finds the causes on
+//! the way there.
 
 use std::time::Duration;
 
@@ -18,6 +25,7 @@ use crate::world::reading::lost_states::{REORDERED_ENTRIES, REORDERED_TIME};
 use crate::world::reading::truth::{Owner, Tile};
 use crate::world::snapshot::ProgramView;
 
+/// What a [`Fate`] is about.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Subject {
     /// The last change of a program's own sensor.
@@ -29,7 +37,7 @@ pub(crate) enum Subject {
 }
 
 impl Subject {
-    /// What a tile should show.
+    /// The change that a tile should show.
     pub(crate) fn of(tile: &Tile<'_>) -> Self {
         match tile.owner {
             Owner::Program(owner) => Self::Sensor(owner.name.clone(), tile.truth.name.clone()),
@@ -38,17 +46,20 @@ impl Subject {
     }
 }
 
+/// Where a change or a message is now, and why.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Fate {
     /// "Sensor 2 = KO", or the topic and the payload.
     pub subject: String,
     pub caption: Caption,
-    /// When it began, and when it came to where it is.
+    /// When the change was made, or the message published.
     pub began: Duration,
+    /// Since when it has been where it is now.
     pub since: Duration,
-    /// The state of the hop that it tells of; none if a program has the cause.
+    /// The state of the hop (one leg of the message's journey) that the caption describes. None if
+    /// no hop explains it, as when a program is the cause.
     pub state: Option<HopState>,
-    /// The message that carries it; none before that is published.
+    /// The message that carries the change; none before that is published.
     pub journey: Option<JourneyKey>,
 }
 
@@ -58,7 +69,8 @@ impl Fate {
         Self { subject, caption, began: way.began, since, state, journey }
     }
 
-    /// None if the trace has nothing about the subject. `tiles` are those of the follower's snapshot.
+    /// None if the trace has nothing about the subject. `tiles` are those of the follower's
+    /// snapshot.
     pub(crate) fn of(
         follower: &Follower<'_>,
         tiles: &[Tile<'_>],
@@ -70,7 +82,7 @@ impl Fate {
         match subject {
             Subject::Sensor(program, sensor) => {
                 let (_, owner) = snapshot.program(program)?;
-                let state = owner.state.own_sensors.iter().find(|own| own.name == *sensor)?;
+                let state = owner.state.own_sensors.iter().find(|state| state.name == *sensor)?;
                 of_sensor(follower, &tiles(), Owner::Program(owner), state)
             }
             Subject::Reading(program, tile) => {
@@ -89,31 +101,36 @@ fn message_of(
     sensor: &SensorState,
     change: &Change,
 ) -> Option<JourneyKey> {
-    let first = change.number.saturating_sub(REORDERED_ENTRIES);
+    let first_entry = change.number.saturating_sub(REORDERED_ENTRIES);
     let find = |topic: Option<_>| {
-        next_message(snapshot, owner, first, |own| {
-            own.at + REORDERED_TIME >= change.at && topic.is_none_or(|topic| own.topic == topic)
+        next_message(snapshot, owner, first_entry, |message| {
+            message.at + REORDERED_TIME >= change.at
+                && topic.is_none_or(|topic| message.topic == topic)
         })
     };
     find(sensor.topic.as_ref()).or_else(|| find(None))
 }
 
-/// `tiles` are those that show the sensor.
+/// The fate of a sensor's last change. `tiles` are those that show the sensor.
 fn of_sensor(
     follower: &Follower<'_>,
     tiles: &[&Tile<'_>],
     owner: Owner<'_>,
     state: &SensorState,
 ) -> Option<Fate> {
-    let (snapshot, sensor) = (follower.snapshot, &state.name);
+    let snapshot = follower.snapshot;
+    let sensor = &state.name;
     let lane = owner.lane(snapshot, sensor);
     let mut change = lane.back()?;
     if matches!(state.origin, Some((Origin::Restored, _)))
         && tiles.iter().any(|tile| tile.is_wrong())
     {
-        // The restart of its program is not when the tile began to miss this value.
-        let known = lane.iter().rev().filter(|own| matches!(own.what, What::Value(Some(_), _)));
-        change = known.take_while(|own| own.has_value_of(state)).last().unwrap_or(change);
+        // The owner has only restored this value after a restart. Go back to the change that set
+        // it.
+        let with_values =
+            lane.iter().rev().filter(|change| matches!(change.what, What::Value(Some(_), _)));
+        change =
+            with_values.take_while(|change| change.has_value_of(state)).last().unwrap_or(change);
     }
     let viewers: Vec<_> = tiles.iter().map(|tile| tile.viewer).collect();
     let message = match owner {
@@ -121,17 +138,16 @@ fn of_sensor(
         Owner::Device(reading) => reading.journey,
     };
     let mut way = Way::new(follower, owner.program(), viewers.clone(), change.at, message);
-    way.follow_relays();
+    way.follow_republications();
     let is_missing = |tile: &&Tile<'_>| {
         tile.is_wrong() || !tile.viewer.run.is_alive() && way.arrival(tile.viewer).is_none()
     };
     let missing = tiles.iter().copied().find(is_missing);
     let position = if let Some(tile) = missing {
-        let of_program = overwritten(&way, tile, change).or_else(|| ignored(&way, tile.viewer));
-        of_program.map_or_else(
-            || way.stop(Some(tile.viewer)),
-            |(caption, since)| Position { caption, since, state: None },
-        )
+        match overwritten(&way, tile, change).or_else(|| ignored(&way, tile.viewer)) {
+            Some(position) => position,
+            None => way.stop(Some(tile.viewer)),
+        }
     } else {
         let arrivals = tiles.iter().map(|tile| shown_at(snapshot, tile, change));
         // A tile may be right only because it still has this state from before.
@@ -140,11 +156,14 @@ fn of_sensor(
     };
     let mut fate =
         Fate::new(&way, format!("{} = {}", capitalized(&sensor.title()), state.words()), position);
-    if let Some((tile, (Origin::Measured, _))) = missing.zip(state.origin) {
-        // Each new value continues what began with the first one that the tile has missed.
+    if let Some(tile) = missing
+        && matches!(state.origin, Some((Origin::Measured, _)))
+    {
+        // Measured values keep coming, so the wait counts from the first one that the tile missed.
         let shown_at = tile.shown.origin.map_or(Duration::ZERO, |(_, at)| at);
-        let first = lane.iter().find(|own| own.at > shown_at).unwrap_or(change);
-        (fate.began, fate.since) = (first.at, first.at);
+        let first_missed = lane.iter().find(|change| change.at > shown_at).unwrap_or(change);
+        fate.began = first_missed.at;
+        fate.since = first_missed.at;
     }
     Some(fate)
 }
@@ -152,55 +171,57 @@ fn of_sensor(
 /// When a tile first showed the state of its sensor after a change.
 fn shown_at(snapshot: &Snapshot, tile: &Tile<'_>, change: &Change) -> Option<Duration> {
     let lane = snapshot.lab.history.sensor(&tile.viewer.name, &tile.shown.name);
-    let mut later = lane.iter().filter(|own| own.at + REORDERED_TIME >= change.at);
-    later.find(|own| own.has_value_of(tile.truth)).map(|own| own.at)
+    let mut later = lane.iter().filter(|shown| shown.at + REORDERED_TIME >= change.at);
+    later.find(|shown| shown.has_value_of(tile.truth)).map(|shown| shown.at)
 }
 
-/// The program has shown the new state, and then a message has replaced it, or a restart.
-fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<(Caption, Duration)> {
-    let (snapshot, id) = (way.follower.snapshot, &tile.viewer.name);
-    let (name, shown) = (names::part(&snapshot.system, id.as_str()), tile.shown.words());
+/// Explains a tile that has shown the new state, until a restart or another message replaced it.
+/// None if that is not what has happened.
+fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<Position> {
+    let snapshot = way.follower.snapshot;
+    let id = &tile.viewer.name;
+    let name = names::part(&snapshot.system, id.as_str());
+    let shown = tile.shown.words();
     let shown_at = shown_at(snapshot, tile, change)?;
     let Some((_, at)) = tile.shown.origin else {
         let why = format!(
             "{name} has restarted since, and no retained or queued message has brought the state back."
         );
-        return Some((
-            Caption::at(id, Tone::Lost, ": delivered, and lost again").because(why),
-            shown_at,
-        ));
+        let caption = Caption::at(id, Tone::Lost, ": delivered, and lost again").because(why);
+        return Some(Position { caption, since: shown_at, state: None });
     };
     if at < shown_at {
         return None;
     }
     let receiver = Endpoint::Program(id.clone());
-    let deliveries = snapshot.entries.since(change.number).take_while(|entry| entry.at <= at + REORDERED_TIME).filter(|entry| {
-        matches!(&entry.event, Event::Packet(packet)
-            if packet.message().is_some() && *packet.receiver() == receiver && packet.topic() == tile.shown.topic.as_ref())
+    let entries = snapshot.entries.since(change.number);
+    let deliveries = entries.take_while(|entry| entry.at <= at + REORDERED_TIME).filter(|entry| {
+        let Event::Packet(packet) = &entry.event else { return false };
+        packet.message().is_some()
+            && *packet.receiver() == receiver
+            && packet.topic() == tile.shown.topic.as_ref()
     });
     let last = deliveries.last().and_then(|entry| way.follower.journey_with(entry));
-    let other_client = match &last {
-        Some(Journey { began, origin: journey::Origin::Client(client), .. })
-            if *began >= change.at =>
-        {
-            way.owner.filter(|owner| client.name() != owner.name.as_str()).map(|_| client)
-        }
-        _ => None,
-    };
-    let caption = if let Some(client) = other_client {
+    let caption = if let Some(journey) = &last
+        && journey.began >= change.at
+        && let journey::Origin::Client(client) = &journey.origin
+        && way.owner.is_some_and(|owner| client.name() != owner.name.as_str())
+    {
         let client = names::endpoint(&snapshot.system, client);
         Caption::at(id, Tone::Lost, ": overwritten by another client")
             .because(format!("{client} has published {shown} after it."))
     } else {
         let mut why = format!(
-            "A message with {shown} was published earlier, but reached {name} later. Only a new message corrects the state."
+            "A message with {shown} was published earlier, but reached {name} later. Only a new \
+             message corrects the state."
         );
         if last.is_some_and(|journey| is_resent_by_mosquitto(snapshot, &journey)) {
-            why += " Mosquitto's bridge sends old retained messages again when it connects, also those that came over it.";
+            why += " Mosquitto's bridge sends old retained messages again when it connects, also \
+                    those that came over it.";
         }
         Caption::at(id, Tone::Lost, ": overwritten by an older message").because(why)
     };
-    Some((caption, at))
+    Some(Position { caption, since: at, state: None })
 }
 
 /// Whether a bridge of mosquitto has brought a message as a retained one.
@@ -212,22 +233,32 @@ fn is_resent_by_mosquitto(snapshot: &Snapshot, journey: &Journey) -> bool {
     cables.any(|cable| bridges.iter().any(|bridge| bridge.name.as_str() == cable))
 }
 
-/// The message has reached the program, which could not use it.
-fn ignored(way: &Way<'_>, viewer: &ProgramView) -> Option<(Caption, Duration)> {
-    let (arrived, last) = (way.arrival(viewer)?.1.arrived_at()?, viewer.state.ignored.as_ref()?);
+/// Explains a message that has reached the viewer with a payload that it could not use.
+fn ignored(way: &Way<'_>, viewer: &ProgramView) -> Option<Position> {
+    let (_, hop) = way.arrival(viewer)?;
+    let arrived = hop.arrived_at()?;
+    let last = viewer.state.ignored.as_ref()?;
+    if last.at + REORDERED_TIME < arrived {
+        return None;
+    }
     let name = names::part(&way.follower.snapshot.system, viewer.name.as_str());
     let caption = Caption::at(&viewer.name, Tone::Ends, format!(": ignored by {name}"))
         .because(format!("It cannot use the payload on {}: {}.", last.topic, last.reason));
-    (last.at + REORDERED_TIME >= arrived).then_some((caption, last.at))
+    Some(Position { caption, since: last.at, state: None })
 }
 
+/// The fate of the last message that a program has published.
 fn of_message(follower: &Follower<'_>, program: &NodeName) -> Option<Fate> {
     let snapshot = follower.snapshot;
     let (_, owner) = snapshot.program(program)?;
     let origin = journey::Origin::Client(Endpoint::Program(program.clone()));
-    let last =
-        snapshot.lab.journeys.since(0).rfind(|own| *own.origin == origin && own.is_message())?;
-    let viewers = snapshot.programs().map(|(_, own)| own).filter(|own| own.name != *program);
+    let last = snapshot
+        .lab
+        .journeys
+        .since(0)
+        .rfind(|message| *message.origin == origin && message.is_message())?;
+    let viewers =
+        snapshot.programs().map(|(_, viewer)| viewer).filter(|viewer| viewer.name != *program);
     let way = Way::new(follower, Some(owner), viewers.collect(), last.at, Some(last.key));
     let journey = way.journeys.first()?;
     Some(Fate::new(&way, scene::subject(&journey.topic, &journey.payload), way.end()))

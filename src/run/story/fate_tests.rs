@@ -1,4 +1,8 @@
-//! What becomes of a click or a message. The tests match types, and `tests/golden/fates.txt` has the words.
+//! Checks the [`Fate`] of a click or a message: the explanation of where it is now, and why.
+//!
+//! Most tests use the simulated dual board, where a click on sensor 2 must cross a bridge, and
+//! change the bridge's rule or disturb its link. They match types; `tests/golden/fates.txt` has the
+//! words.
 
 use super::{Fate, Subject, Tone};
 use crate::broker::event::DropReason;
@@ -189,6 +193,7 @@ fn a_message_of_another_client_overwrites_a_state() {
     assert_eq!((state, caption.tone, caption.place.id()), (None, Tone::Lost, "card2_monitor"));
 }
 
+/// Publishes one numbered message, and returns the state in which it ends up.
 fn count(lab: &mut SimLab) -> Option<HopState> {
     let snapshot =
         lab.execute(Command::Publish { program: NodeName::new("counter"), count: 1 }).snapshot();

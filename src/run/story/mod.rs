@@ -1,8 +1,14 @@
-//! A short simulated run, told scene by scene, and what is different in another one. It knows no window.
+//! Plays a short run in simulated time, and turns it into a *story*: a list of *scenes*, such as
+//! "the bridge is cut" or "the message is queued", which a lesson animates on the map of the
+//! system. Two stories can be compared, to show what a changed setting does. Nothing here draws.
+//!
+//! Scenes are made from the trace of packets and events, and from *journeys*, each of which follows
+//! one message from its publisher to all receivers. For a system that is still running, a [`Fate`]
+//! tells in the same words what has become of the user's last click.
 //!
 //! ```text
-//! System, steps ---> World ---> trace, journeys ---> scenes ---> Story ---> compared with another Story
-//!                     Snapshot ---> journeys ---> the Fate of one click
+//! System, steps ---> World ---> trace, journeys ---> scenes ---> Story
+//!                 Snapshot ---> journeys ---> the Fate of one click
 //! ```
 
 mod fate;
@@ -36,16 +42,19 @@ use crate::world::snapshot::BridgeState;
 /// After the last step, packets that are under way arrive within this time.
 const LAST_PACKETS: Duration = Duration::from_millis(30);
 
-/// Steps, and what is waited for after them.
+/// One part of a run, such as a question of a lesson: its steps, and what is waited for after them.
 pub(crate) type Act<'a> = (&'a [Step], &'a [Expectation]);
 
 #[derive(Debug)]
 pub(crate) struct Story {
-    /// Its steps are all commands with their times, so a timeline can repeat the run.
+    /// The system that was played. Its steps are the commands with their times, so a timeline can
+    /// repeat the run.
     pub system: Arc<System>,
+    /// All scenes of the last act.
     pub scenes: Vec<Scene>,
-    /// Those that decide its question, and those that stay on the map at its end.
+    /// The scenes that are animated, because they decide the lesson's question.
     pub played: Vec<Scene>,
+    /// The scenes that stay on the map at the end.
     pub result: Vec<Scene>,
     /// The first trace entry of the last act.
     pub since: u64,
@@ -55,7 +64,8 @@ pub(crate) struct Story {
 }
 
 impl Story {
-    /// Plays all acts, and tells the last one. A wait that fails ends nothing: another possibility may never meet it.
+    /// Plays all acts, and tells the last one. A wait that times out does not end the run, because
+    /// a variant of a lesson may never meet its condition.
     pub(crate) async fn play(
         system: System,
         acts: &[Act<'_>],
@@ -65,15 +75,15 @@ impl Story {
         let Ok(mut player) = ScriptPlayer::new(&mut world);
         let mut done = Vec::new();
         // These three are about the last act.
-        let mut first = 0;
+        let mut first_step = 0;
         let mut since = 0;
         let mut unmet = None;
         for (steps, expectations) in acts {
-            first = done.len();
+            first_step = done.len();
             since = player.snapshot.entries.last_number() + 1;
             unmet = None;
-            while let Some(left @ [_, ..]) = steps.get(done.len() - first..) {
-                let has_failed = play_until_failure(&mut player, left, &mut done).await;
+            while let Some(remaining @ [_, ..]) = steps.get(done.len() - first_step..) {
+                let has_failed = play_until_failure(&mut player, remaining, &mut done).await;
                 if has_failed
                     && unmet.is_none()
                     && let Some(Step { action: StepAction::WaitUntil { condition, .. }, .. }) =
@@ -92,13 +102,15 @@ impl Story {
         world.run_until(world.now() + LAST_PACKETS);
         let mut end = world.snapshot();
         world.inspect(&mut end);
-        if let (Some(why), Some((_, expectations))) = (&mut unmet, acts.last())
+        if let Some(why) = &mut unmet
+            && let Some((_, expectations)) = acts.last()
             && let Some(at_end) = first_unmet(expectations, &end)
         {
-            // The map shows the end, and two clients that disconnect each other may have swapped by then.
+            // The map shows the end, and two clients that disconnect each other may have swapped by
+            // then.
             *why = at_end;
         }
-        let scenes = teller::tell(&end, since, &done[first..], focus);
+        let scenes = teller::tell(&end, since, &done[first_step..], focus);
         let deciding = selection::deciding(&scenes, focus, &end);
         let result = selection::result(&deciding, focus, &end);
         done.retain(|step| !step.action.is_wait());
@@ -113,28 +125,41 @@ impl Story {
         })
     }
 
-    /// For each scene, whether the other story has none like it. The order does not count, because it depends on latencies.
+    /// For each scene, whether the other story has none like it. The order does not count, because
+    /// it depends on latencies.
     pub(crate) fn own_scenes(&self, other: &Self) -> Vec<bool> {
         let mut others: Vec<_> = other.scenes.iter().map(Scene::identity).collect();
-        let own = self.scenes.iter().map(Scene::identity).map(|own| {
-            others.iter().position(|other| *other == own).map(|at| others.remove(at)).is_none()
-        });
-        own.collect()
+        let mut is_unmatched = Vec::new();
+        for identity in self.scenes.iter().map(Scene::identity) {
+            let matching = others.iter().position(|other| *other == identity);
+            if let Some(index) = matching {
+                others.remove(index);
+            }
+            is_unmatched.push(matching.is_none());
+        }
+        is_unmatched
     }
 
-    /// What its programs and bridges show at the end, as far as the other story ends otherwise: "anna: 2 received".
+    /// The final states that differ from those of the other story, in one line for each program or
+    /// bridge: "anna: 2 received".
     pub(crate) fn own_states(&self, other: &Self) -> Vec<String> {
-        let (mut own, others) = (self.states(), other.states());
-        own.retain(|key, state| others.get(key) != Some(state));
-        let own = Vec::from_iter(own);
-        let lines = own.chunk_by(|one, next| one.0.0 == next.0.0).map(|states| {
+        let other_states = other.states();
+        let mut different = Vec::new();
+        for (key @ (name, _), state) in self.states() {
+            if other_states.get(&key) != Some(&state) {
+                different.push((name, state));
+            }
+        }
+        let lines = different.chunk_by(|(name, _), (next, _)| name == next).map(|states| {
+            let (name, _) = states[0];
             let words: Vec<_> = states.iter().map(|(_, state)| state.as_str()).collect();
-            format!("{}: {}", names::part(&self.system, states[0].0.0), words.join(", "))
+            format!("{}: {}", names::part(&self.system, name), words.join(", "))
         });
         lines.collect()
     }
 
-    /// By the name of the part, and the place among its states.
+    /// What the programs and bridges show at the end. The key is the name of the program or bridge,
+    /// and the index among its states.
     fn states(&self) -> BTreeMap<(&str, usize), String> {
         let connected =
             |is_connected| if is_connected { "connected" } else { "not connected" }.to_owned();
@@ -146,21 +171,17 @@ impl Story {
             let new = shown.messages.iter().take(2).rev().filter(|message| message.at >= began);
             let last = new.map(|message| format!("{} \"{}\"", message.topic, message.payload));
             let last = last
-                .reduce(|one, other| format!("{one} and {other}"))
+                .reduce(|earlier, later| format!("{earlier} and {later}"))
                 .map_or("received nothing".to_owned(), |last| format!("received {last}"));
             let sensors = program
                 .state
                 .sensors()
                 .map(|sensor| format!("{} {}", sensor.name.title(), sensor.words()));
-            let states = [
-                connected(program.is_online()),
-                shown
-                    .summary()
-                    .filter(|_| !program.setup.can("publish"))
-                    .map_or(last, |(text, _)| text),
-            ]
-            .into_iter()
-            .chain(sensors);
+            let activity = match shown.summary() {
+                Some((summary, _)) if !program.setup.can("publish") => summary,
+                _ => last,
+            };
+            let states = [connected(program.is_online()), activity].into_iter().chain(sensors);
             all.extend(states.enumerate().map(|(at, state)| ((program.name.as_str(), at), state)));
         }
         for bridge in self.end.brokers().flat_map(|(_, broker)| &broker.bridges) {

@@ -1,4 +1,9 @@
-//! One scene of a story: a step, a message on its way, or the place where a message waits or ends.
+//! The types of a [`Scene`]: one moment of a run that the window shows on the map of the system,
+//! with a caption. It is a step of the script, a packet on a *cable* (the link of a program or a
+//! bridge to its broker), or the place where a message waits or ends.
+//!
+//! Messages that fare alike share one scene. A *counter* is a test publisher of numbered messages,
+//! and the numbers that one step makes it publish are a *burst*: "10 numbers (1 to 10) on count".
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -14,6 +19,7 @@ use crate::trace::payload_preview;
 use crate::verdict::journey::text::{self, Words};
 use crate::verdict::journey::{Hop, HopState, Journey, JourneyKey, Loss};
 
+/// Where on the map a scene is shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Place {
     /// A packet on a cable, with the names of its sender and its receiver.
@@ -32,6 +38,7 @@ impl Place {
     }
 }
 
+/// The kind of news that a scene brings, which decides how it is drawn.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Tone {
     Step,
@@ -47,7 +54,7 @@ pub(crate) enum Tone {
 /// Why a message has not gone on. The names are those of programs and bridges.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Stop {
-    /// It is in a session.
+    /// It is queued in the session of this program or bridge.
     Queued(String),
     /// This program or bridge does not get it.
     Missed(String),
@@ -55,7 +62,7 @@ pub(super) enum Stop {
     Here,
 }
 
-/// What a scene is about, if a short story can do without it.
+/// A kind of routine scene, which a short story can leave out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Detail {
     /// A connection begins or ends in the usual way.
@@ -70,7 +77,7 @@ pub(super) enum Detail {
 pub(crate) struct Caption {
     pub place: Place,
     pub tone: Tone,
-    /// What follows the message, or all of the text.
+    /// The text that follows the topic and the payload, or the whole text if there is no message.
     pub words: String,
     /// The reason, or what happens next; may be empty.
     pub why: String,
@@ -87,10 +94,11 @@ impl Caption {
         Self::new(Place::At(id.to_string()), tone, words)
     }
 
-    /// A hop that has no packet to show, in one of its states.
+    /// The caption of a hop (one leg of a message's journey) at which the message waits or ends, so
+    /// that there is no packet to show. `state` is its present state or an earlier one.
     pub(super) fn of_hop(journey: &Journey, hop: &Hop, state: &HopState, system: &System) -> Self {
-        let (broker, cable) =
-            (journey.visit_of(hop).map(|visit| visit.broker.name()), hop.to.cable());
+        let broker = journey.visit_of(hop).map(|visit| visit.broker.name());
+        let cable = hop.to.cable();
         let place = match state {
             HopState::Held(cable) | HopState::Stalled(cable) => Some(cable.as_str()),
             HopState::NoRule { .. }
@@ -107,10 +115,11 @@ impl Caption {
             _ => Tone::Waits,
         };
         let name = cable.or(hop.to.session().map(ClientId::as_str)).map(str::to_owned);
-        let stop = name.map_or(
-            Stop::Here,
-            if *state == HopState::Queued { Stop::Queued } else { Stop::Missed },
-        );
+        let stop = match name {
+            None => Stop::Here,
+            Some(name) if *state == HopState::Queued => Stop::Queued(name),
+            Some(name) => Stop::Missed(name),
+        };
         let Words { what, why } = text::words(journey, hop, state, system);
         Self::at(place.unwrap_or_default(), tone, format!(": {what}")).because(why).stops(stop)
     }
@@ -134,16 +143,17 @@ pub(crate) struct Scene {
     pub at: Duration,
     pub until: Duration,
     pub caption: Caption,
-    pub(super) message: Option<Told>,
-    /// The payloads of the burst, or an empty text for each time.
+    pub(super) message: Option<SceneMessage>,
+    /// One payload for each time that the scene has happened. Without a message, they are empty
+    /// texts.
     pub(super) payloads: Vec<String>,
     /// The messages with these payloads.
     pub(super) journeys: Vec<JourneyKey>,
 }
 
-/// A message, as far as all of its burst are equal.
+/// What all messages of a scene have in common.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Told {
+pub(super) enum SceneMessage {
     Text(Topic, Bytes),
     Numbers(Topic, Burst),
 }
@@ -152,15 +162,18 @@ pub(super) enum Told {
 pub(super) type Burst = (String, Option<usize>);
 
 impl Scene {
-    /// `door "open"`; empty if it is about no message.
+    /// The message in words, such as `door "open"`. It is empty if the scene has no message.
     pub(crate) fn subject(&self) -> String {
-        let (count, first) = (self.payloads.len(), &self.payloads[0]);
+        let count = self.payloads.len();
+        let first = &self.payloads[0];
         let last = &self.payloads[count - 1];
         match &self.message {
             None => String::new(),
-            Some(Told::Text(topic, payload)) => subject(topic, payload),
-            Some(Told::Numbers(topic, _)) if first == last => format!("Number {first} on {topic}"),
-            Some(Told::Numbers(topic, _)) => {
+            Some(SceneMessage::Text(topic, payload)) => subject(topic, payload),
+            Some(SceneMessage::Numbers(topic, _)) if first == last => {
+                format!("Number {first} on {topic}")
+            }
+            Some(SceneMessage::Numbers(topic, _)) => {
                 format!("{count} numbers ({first} to {last}) on {topic}")
             }
         }
@@ -168,12 +181,13 @@ impl Scene {
 
     /// What follows the subject: `, QoS 2 (3 times)`.
     pub(crate) fn predicate(&self) -> String {
-        let (count, words) = (self.payloads.len(), &self.caption.words);
+        let count = self.payloads.len();
+        let words = &self.caption.words;
         let is_repeated = count > 1 && self.payloads[0] == self.payloads[count - 1];
         if is_repeated { format!("{words} ({count} times)") } else { words.clone() }
     }
 
-    /// Equal scenes of two runs have the same one.
+    /// The place and the text, by which the scenes of two runs are compared.
     pub(super) fn identity(&self) -> (&Place, String) {
         (&self.caption.place, self.subject() + &self.predicate())
     }
@@ -188,13 +202,18 @@ impl Scene {
     }
 
     pub(super) fn topic(&self) -> Option<&Topic> {
-        self.message.as_ref().map(|(Told::Text(topic, _) | Told::Numbers(topic, _))| topic)
+        self.message
+            .as_ref()
+            .map(|(SceneMessage::Text(topic, _) | SceneMessage::Numbers(topic, _))| topic)
     }
 
     /// Whether both are about the same message or burst, under any topic.
     pub(super) fn shares_message(&self, other: &Self) -> bool {
         match (&self.message, &other.message) {
-            (Some(Told::Numbers(_, own)), Some(Told::Numbers(_, burst))) => own == burst,
+            (
+                Some(SceneMessage::Numbers(_, burst)),
+                Some(SceneMessage::Numbers(_, other_burst)),
+            ) => burst == other_burst,
             _ => self.is_about(other),
         }
     }
@@ -213,7 +232,7 @@ impl Scene {
     }
 }
 
-/// `door "open"`, or "Number 3 on count".
+/// A message in words: `door "open"`, or "Number 3 on count".
 pub(super) fn subject(topic: &Topic, payload: &[u8]) -> String {
     match (CountMessage::parse(payload), payload_text(payload)) {
         (Ok(_), number) => format!("Number {number} on {topic}"),
@@ -222,7 +241,8 @@ pub(super) fn subject(topic: &Topic, payload: &[u8]) -> String {
     }
 }
 
-/// A payload in a few words. Of a counter, that is the number, and of sensors, those that are not OK: "sensor 2 KO".
+/// A payload in a few words. Of a counter, that is the number, and of sensors, those that are not
+/// OK: "sensor 2 KO".
 pub(crate) fn payload_text(payload: &[u8]) -> String {
     match CountMessage::parse(payload) {
         Ok(message) => message.n.to_string(),
@@ -230,18 +250,24 @@ pub(crate) fn payload_text(payload: &[u8]) -> String {
     }
 }
 
-/// The states of sensors, which differ only after the first characters: "sensors 2, 3 KO".
+/// Summarizes a JSON object of sensor states as "sensors 2, 3 KO". A preview of its first
+/// characters would hide the differences. None for any other payload.
 fn states_text(payload: &[u8]) -> Option<String> {
-    let states: BTreeMap<String, Option<bool>> =
-        serde_json::from_slice(payload).ok().filter(|_| payload.starts_with(b"{\"sensor_"))?;
-    let parts = [(Some(false), "KO"), (None, "unknown")].into_iter().filter_map(|(state, word)| {
+    if !payload.starts_with(b"{\"sensor_") {
+        return None;
+    }
+    let states: BTreeMap<String, Option<bool>> = serde_json::from_slice(payload).ok()?;
+    let mut parts = Vec::new();
+    for (state, word) in [(Some(false), "KO"), (None, "unknown")] {
         let keys: Vec<_> = states
             .iter()
-            .filter(|(_, own)| **own == state)
+            .filter(|(_, value)| **value == state)
             .map(|(key, _)| key.trim_start_matches("sensor_"))
             .collect();
         let noun = if keys.len() == 1 { "sensor" } else { "sensors" };
-        (!keys.is_empty()).then(|| format!("{noun} {} {word}", keys.join(", ")))
-    });
-    Some(parts.reduce(|one, other| format!("{one}; {other}")).unwrap_or("all OK".to_owned()))
+        if !keys.is_empty() {
+            parts.push(format!("{noun} {} {word}", keys.join(", ")));
+        }
+    }
+    Some(if parts.is_empty() { "all OK".to_owned() } else { parts.join("; ") })
 }

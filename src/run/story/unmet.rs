@@ -1,4 +1,6 @@
-//! Says in one plain sentence, for a learner, why a condition does not hold.
+//! Tells a learner in one plain sentence why the goal of an exercise is not reached, such as "Anna
+//! has missed 10 messages". A condition without a wording of its own here gets the general one from
+//! `world::condition`.
 
 use crate::cable::CableState;
 use crate::conf::scenario::{Condition, Counts};
@@ -9,7 +11,7 @@ use crate::trace::names;
 use crate::world::Snapshot;
 use crate::world::condition::unmet_in_titles;
 
-/// None if the condition holds.
+/// Why a condition does not hold. None if it holds.
 pub(super) fn sentence(condition: &Condition, snapshot: &Snapshot) -> Option<String> {
     let general = unmet_in_titles(condition, snapshot)?;
     let name = |id: &str| names::cable(&snapshot.system, id);
@@ -32,7 +34,7 @@ pub(super) fn sentence(condition: &Condition, snapshot: &Snapshot) -> Option<Str
         Condition::Disconnected(bridge) => {
             let cable = snapshot.cables.iter().find(|cable| cable.name.as_str() == bridge);
             let is_cut = cable.is_some_and(|cable| cable.state == CableState::Silent);
-            is_cut.then(|| format!("{} has not noticed the cut", name(bridge)))
+            if is_cut { Some(format!("{} has not noticed the cut", name(bridge))) } else { None }
         }
         _ => None,
     };
@@ -43,7 +45,8 @@ fn message(payload: Option<&str>) -> String {
     payload.map_or_else(|| "a message".to_owned(), |text| format!("\"{text}\""))
 }
 
-/// "has missed 10 messages"; none if a tally has too few of a fault that is expected.
+/// How the counts of a test subscriber miss the wanted ones: "has missed 10 messages". None if it
+/// only has too few of a fault that is expected.
 fn miscount(shown: &Shown, wanted: &Counts) -> Option<String> {
     let number = |count| shown.number(count).unwrap_or_default();
     let has_too_many = |most: Option<u64>, count| most.is_some_and(|most| number(count) > most);

@@ -1,4 +1,11 @@
-//! The journeys that carry one change to the programs that should show it, and the hop at which it has stopped.
+//! Follows one change, such as a click on a sensor, from the program that made it (the *owner*) to
+//! the programs that should show it (the *viewers*). It says that the change was delivered, or
+//! where it has stopped and why. `fate.rs` uses this for the captions in the window.
+//!
+//! A *journey* is all that has happened to one message: its *visits* at brokers, and a *hop* for
+//! each leg to a broker, a bridge or a subscriber. A change may need several journeys, because a
+//! viewer may publish the state again for others. If several hops have not arrived, the one nearest
+//! to the viewer that misses the change is the explanation.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,7 +21,9 @@ use crate::world::reading::follower::Follower;
 use crate::world::snapshot::{ProgramView, RunState};
 use crate::world::{Snapshot, is_at_rest};
 
+/// The messages that carry one change.
 pub(super) struct Way<'a> {
+    /// Looks up journeys in a snapshot of the system.
     pub follower: &'a Follower<'a>,
     /// None for a device, whose change is known only by its message.
     pub owner: Option<&'a ProgramView>,
@@ -29,7 +38,7 @@ pub(super) struct Way<'a> {
 pub(super) struct Position {
     pub caption: Caption,
     pub since: Duration,
-    /// None if no journey tells it.
+    /// The state of the hop that the caption describes, if there is such a hop.
     pub state: Option<HopState>,
 }
 
@@ -41,9 +50,12 @@ pub(super) fn next_message(
     fits: impl Fn(&Beginning<'_>) -> bool,
 ) -> Option<JourneyKey> {
     let origin = Origin::Client(Endpoint::Program(program.name.clone()));
-    let mut own =
-        snapshot.lab.journeys.since(first).filter(|own| *own.origin == origin && own.is_message());
-    Some(own.find(fits)?.key)
+    let mut messages = snapshot
+        .lab
+        .journeys
+        .since(first)
+        .filter(|message| *message.origin == origin && message.is_message());
+    Some(messages.find(fits)?.key)
 }
 
 impl<'a> Way<'a> {
@@ -64,29 +76,35 @@ impl<'a> Way<'a> {
 
     /// The part at which a caption stands if no hop has a better one.
     fn place(&self, viewer: Option<&'a ProgramView>) -> &'a str {
-        viewer.or(self.owner).or(self.viewers.first().copied()).map_or("", |own| own.name.as_str())
+        viewer
+            .or(self.owner)
+            .or(self.viewers.first().copied())
+            .map_or("", |program| program.name.as_str())
     }
 
     /// Adds the messages with which viewers pass on the states that they have received.
-    pub(super) fn follow_relays(&mut self) {
+    pub(super) fn follow_republications(&mut self) {
         for viewer in self.viewers.clone() {
-            let relays =
+            let republishes =
                 !viewer.state.remote_sensors.is_empty() && !viewer.setup.facts.publishes.is_empty();
-            let arrival =
-                self.arrival(viewer).filter(|_| relays).and_then(|(_, hop)| hop.arrival());
-            let next = arrival.and_then(|(entry, _)| {
-                next_message(self.snapshot(), viewer, entry.number, |_| true)
-            });
-            self.journeys.extend(next.and_then(|key| self.follower.journey(key)));
+            if republishes
+                && let Some((_, hop)) = self.arrival(viewer)
+                && let Some((entry, _)) = hop.arrival()
+                && let Some(key) = next_message(self.snapshot(), viewer, entry.number, |_| true)
+                && let Some(journey) = self.follower.journey(key)
+            {
+                self.journeys.push(journey);
+            }
         }
     }
 
-    /// The hop by which it has reached a program.
+    /// The hop by which the change has reached a program.
     pub(super) fn arrival(&self, viewer: &ProgramView) -> Option<(&Journey, &Hop)> {
         self.journeys.iter().find_map(|journey| Some((journey, journey.delivery_to(&viewer.name)?)))
     }
 
-    /// Its position if no tile shows it: where it waits or was lost, or else who has received it.
+    /// The position of the change as its journeys alone tell it: where it waits or was lost, or
+    /// else who has received it.
     pub(super) fn end(&self) -> Position {
         let topic = self.journeys.first().map(|journey| &journey.topic);
         let wants = |viewer: &ProgramView| {
@@ -95,8 +113,10 @@ impl<'a> Way<'a> {
                 filter.group().is_none() && topic.is_some_and(|topic| filter.matches(topic))
             })
         };
-        let reached =
-            self.viewers.iter().filter_map(|own| Some((*own, self.arrival(own)?.1.arrived_at()?)));
+        let reached = self
+            .viewers
+            .iter()
+            .filter_map(|viewer| Some((*viewer, self.arrival(viewer)?.1.arrived_at()?)));
         let (viewers, times): (Vec<_>, Vec<_>) = reached.unzip();
         let mut missing = self.viewers.iter().copied();
         let missing = missing.find(|viewer| wants(viewer) && self.arrival(viewer).is_none());
@@ -126,6 +146,7 @@ impl<'a> Way<'a> {
         programs.iter().map(|program| names::part(system, program.name.as_str())).collect()
     }
 
+    /// The position of a change that has reached these viewers, the last of them `at` this time.
     pub(super) fn delivered(&self, viewers: &[&ProgramView], at: Duration) -> Position {
         let system = &self.snapshot().system;
         let names = self.names(viewers);
@@ -139,12 +160,12 @@ impl<'a> Way<'a> {
             });
             delay.unwrap_or_else(|| format!("It arrived after {:.0} s.", took.as_secs_f64()))
         };
-        let place = viewers.last().map_or("", |own| own.name.as_str());
+        let place = viewers.last().map_or("", |viewer| viewer.name.as_str());
         let caption = Caption::at(place, Tone::Delivered, format!(": {}", text::delivered(&names)));
         Position { caption: caption.because(why), since: at, state: Some(HopState::Delivered) }
     }
 
-    /// Why it has not reached `viewer`, or anybody.
+    /// Why the change has not reached `viewer`, or, without one, anybody.
     pub(super) fn stop(&self, viewer: Option<&ProgramView>) -> Position {
         let stop = self.stop_before(viewer);
         let since = stop.and_then(|(journey, hop)| {
@@ -178,8 +199,9 @@ impl<'a> Way<'a> {
         Caption::at(self.place(viewer), tone, ": sent with a prefix that is gone now").because(why)
     }
 
-    /// The message has reached the broker of `viewer` under a topic that no viewer subscribes to. No hop says that if
-    /// another client, such as a subscriber to `#`, has received it there.
+    /// Explains a message that a bridge has brought to the broker of `viewer` under a topic that no
+    /// viewer subscribes to. No hop says that if another client, such as a subscriber to `#`, has
+    /// received it there.
     fn renamed_away(&self, viewer: Option<&ProgramView>) -> Option<Caption> {
         let board = self.snapshot().broker_of(viewer?)?;
         let journey = self.journeys.last()?;
@@ -211,36 +233,24 @@ impl<'a> Way<'a> {
             && !bridges.flat_map(|bridge| bridge.rules.iter()).any(BridgeRule::has_prefix)
     }
 
-    /// Of the hops that have not arrived, the one that is nearest to `viewer`; without a viewer, the worst one.
+    /// Of the hops that have not arrived, the one that is nearest to `viewer`; without a viewer,
+    /// the worst one.
     fn stop_before(&self, viewer: Option<&ProgramView>) -> Option<(&Journey, &Hop)> {
         let distances =
-            distances(self.snapshot(), viewer.and_then(|own| self.snapshot().broker_of(own)));
+            distances(self.snapshot(), viewer.and_then(|viewer| self.snapshot().broker_of(viewer)));
         let stops =
             self.journeys.iter().flat_map(|journey| journey.stops().map(move |hop| (journey, hop)));
         let ranked = stops.filter_map(|(journey, hop)| {
-            let harm = match hop.state {
-                HopState::InFlight | HopState::Unknown => 1,
-                HopState::NoSubscriber
-                    if journey
-                        .visit_of(hop)
-                        .and_then(|own| journey.renamed_from(own))
-                        .is_some() =>
-                {
-                    2
-                }
-                HopState::NoRule { .. } => 3,
-                HopState::NoSubscriber | HopState::UnknownSubscriptions => 4,
-                HopState::OtherTopics(_) => 5,
-                _ => 0,
-            };
             let distance =
                 viewer.map_or(Some(0), |viewer| self.distance(journey, hop, viewer, &distances))?;
-            Some(((distance, harm), (journey, hop)))
+            Some(((distance, cause_rank(journey, hop)), (journey, hop)))
         });
         Some(ranked.min_by_key(|(rank, _)| *rank)?.1)
     }
 
-    /// How far from `viewer` a hop ends; none if it does not lead there.
+    /// How far from `viewer` a hop ends; none if it does not lead there. The number serves only for
+    /// ranking: 0 is the viewer, 1 a publisher's hop or a viewer that would publish the state
+    /// again. Brokers and bridges then alternate, from the viewer's broker outwards.
     fn distance(
         &self,
         journey: &Journey,
@@ -248,38 +258,45 @@ impl<'a> Way<'a> {
         viewer: &ProgramView,
         distances: &BTreeMap<&HostName, usize>,
     ) -> Option<usize> {
-        let of = |broker: &Endpoint| {
+        let bridges_from = |broker: &Endpoint| {
             if distances.is_empty() { Some(0) } else { distances.get(broker.as_board()?).copied() }
         };
-        let here = journey.visit_of(hop).and_then(|visit| of(&visit.broker));
+        let here = journey.visit_of(hop).and_then(|visit| bridges_from(&visit.broker));
         match &hop.to {
             Receiver::Client { program: Some(name), .. } if *name == viewer.name => Some(0),
             Receiver::Client { program, .. } => {
-                let relays = |own: &&ProgramView| {
-                    Some(&own.name) == program.as_ref() && !own.setup.facts.publishes.is_empty()
+                let republishes = |other: &&ProgramView| {
+                    Some(&other.name) == program.as_ref() && !other.setup.facts.publishes.is_empty()
                 };
-                (self.viewers.iter().any(relays) && !hop.state.is_unwanted()).then_some(1)
+                if self.viewers.iter().any(republishes) && !hop.state.is_unwanted() {
+                    Some(1)
+                } else {
+                    None
+                }
             }
             Receiver::Broker { .. } => Some(1),
             Receiver::Nobody => Some(2 + 2 * here?),
             Receiver::Bridge { to, .. } => {
-                Some(3 + 2 * of(to).filter(|there| Some(*there) <= here)?)
+                let there = bridges_from(to)?;
+                if there <= here? { Some(3 + 2 * there) } else { None }
             }
         }
     }
 
-    /// No hop says why it goes no further, so the state of the system has to do.
+    /// Explains from the state of the system why the change has not arrived, when no hop does.
     fn under_way(&self, viewer: Option<&ProgramView>) -> Caption {
-        let (snapshot, place) = (self.snapshot(), self.place(viewer));
+        let snapshot = self.snapshot();
+        let place = self.place(viewer);
         let system = &snapshot.system;
         let is_old = snapshot.entries.iter().next().is_some_and(|first| first.at > self.began);
         // A held PUBLISH is not in the trace yet.
         let publishers = self
             .owner
             .into_iter()
-            .chain(self.viewers.iter().copied().filter(|own| self.arrival(own).is_some()));
-        if let Some(held) =
-            publishers.map(|own| own.name.as_str()).find(|own| self.follower.is_holding(own))
+            .chain(self.viewers.iter().copied().filter(|viewer| self.arrival(viewer).is_some()));
+        if let Some(held) = publishers
+            .map(|program| program.name.as_str())
+            .find(|cable| self.follower.is_holding(cable))
         {
             let words = text::held(held, system);
             return Caption::at(held, Tone::Waits, format!(": {}", words.what)).because(words.why);
@@ -289,7 +306,9 @@ impl<'a> Way<'a> {
         } else if is_at_rest(snapshot) {
             let why = "No broker has queued it, so only a new message can bring it there.";
             return Caption::at(place, Tone::Lost, ": not delivered").because(why);
-        } else if let Some(owner) = self.owner.filter(|_| self.journeys.is_empty()) {
+        } else if let Some(owner) = self.owner
+            && self.journeys.is_empty()
+        {
             let name = names::part(system, owner.name.as_str());
             if !owner.run.is_alive() {
                 let why = format!("{name} has ended before it could publish the state.");
@@ -302,13 +321,20 @@ impl<'a> Way<'a> {
             };
             return Caption::at(&owner.name, Tone::Waits, ": not published yet").because(why);
         }
+        self.possible_delay(place)
+    }
+
+    /// Guesses at the cause of a delay: any node that does not run, or any cable with a fault.
+    fn possible_delay(&self, place: &str) -> Caption {
+        let snapshot = self.snapshot();
+        let system = &snapshot.system;
         let nodes = snapshot.hosts.iter().flat_map(|host| &host.nodes);
         let mut nodes =
-            nodes.filter(|node| system.find(node.name()).is_some_and(|own| !own.is_spare()));
+            nodes.filter(|node| system.find(node.name()).is_some_and(|node| !node.is_spare()));
         let down = nodes.find(|node| *node.run() != RunState::Running);
         let down = down.map(|node| (node.name().as_str(), "does not run"));
         let faulty = || {
-            let cable = snapshot.cables.iter().find(|own| !own.faults.is_empty())?;
+            let cable = snapshot.cables.iter().find(|cable| !cable.faults.is_empty())?;
             Some((cable.name.as_str(), "has a fault on its cable"))
         };
         match down.or_else(faulty) {
@@ -321,18 +347,35 @@ impl<'a> Way<'a> {
     }
 }
 
+/// How well a hop that has not arrived explains a missing message; lower is better. A loss or a
+/// queue comes first, and a client that merely has other subscriptions last.
+fn cause_rank(journey: &Journey, hop: &Hop) -> u8 {
+    let is_renamed =
+        || journey.visit_of(hop).is_some_and(|visit| journey.renamed_from(visit).is_some());
+    match hop.state {
+        HopState::InFlight | HopState::Unknown => 1,
+        HopState::NoSubscriber if is_renamed() => 2,
+        HopState::NoRule { .. } => 3,
+        HopState::NoSubscriber | HopState::UnknownSubscriptions => 4,
+        HopState::OtherTopics(_) => 5,
+        _ => 0,
+    }
+}
+
 /// How many bridges lie between each broker and `board`, whatever their rules are.
 fn distances<'a>(
     snapshot: &'a Snapshot,
     board: Option<&'a HostName>,
 ) -> BTreeMap<&'a HostName, usize> {
-    let (crossings, mut found) = (snapshot.crossings().all, BTreeMap::new());
+    let crossings = snapshot.crossings().all;
+    let mut found = BTreeMap::new();
     let mut next: Vec<_> = board.into_iter().collect();
     for distance in 0.. {
-        found.extend(next.iter().map(|own| (*own, distance)));
-        let further =
-            crossings.iter().filter(|own| next.contains(&own.to) && !found.contains_key(own.from));
-        next = further.map(|own| own.from).collect();
+        found.extend(next.iter().map(|board| (*board, distance)));
+        let further = crossings
+            .iter()
+            .filter(|crossing| next.contains(&crossing.to) && !found.contains_key(crossing.from));
+        next = further.map(|crossing| crossing.from).collect();
         if next.is_empty() {
             break;
         }

@@ -1,4 +1,10 @@
-//! The scenes of what brokers do: with a message, as its journey tells it, and with connections.
+//! Words the scenes of a story that happen inside a broker: a message is retained, queued, dropped
+//! or not forwarded; a subscription gets nothing; a connection ends. A *scene* is one caption that
+//! the window shows on the map of the system.
+//!
+//! The facts about a message come from its *journey*, which has a *visit* for each broker that it
+//! has reached, and from there a *hop* towards each receiver. A *cable* is the link of a program or
+//! a bridge, and has its name.
 
 use super::Teller;
 use crate::broker::Event as BrokerEvent;
@@ -10,10 +16,10 @@ use crate::trace::{Endpoint, Entry, Event, names};
 use crate::verdict::journey::{Hop, HopState, Journey, Loss, Receiver, text};
 
 impl<'a> Teller<'a> {
-    pub(super) fn broker(&mut self, entry: &Entry, board: &HostName, event: &'a BrokerEvent) {
+    pub(super) fn tell_broker(&mut self, entry: &Entry, board: &HostName, event: &'a BrokerEvent) {
         match event {
             BrokerEvent::Published { .. } | BrokerEvent::Dropped { message: None, .. } => {
-                self.arrival(entry, self.end.lab.journeys.came_with(entry));
+                self.tell_arrival(entry, self.end.lab.journeys.came_with(entry));
             }
             BrokerEvent::Dropped { .. } => {
                 let Some(journey) = self.journey(entry) else { return };
@@ -26,19 +32,19 @@ impl<'a> Teller<'a> {
                     Some((&journey, topic)),
                 );
             }
-            _ => self.connection(entry, board, event),
+            _ => self.tell_connection(entry, board, event),
         }
     }
 
     /// Tells of an event that is about no message.
-    fn connection(&mut self, entry: &Entry, board: &HostName, event: &'a BrokerEvent) {
+    fn tell_connection(&mut self, entry: &Entry, board: &HostName, event: &'a BrokerEvent) {
         let system = &self.end.system;
         let cables =
             event.client().map(|client| self.follower.cables_of(board, client)).unwrap_or_default();
         let caption = match (event, &cables[..]) {
             (BrokerEvent::Subscribed { client, filter, .. }, [.., name])
                 if self.is_named_client(name)
-                    && self.known.retained_at.get(client).copied() < self.now =>
+                    && self.memory.retained_at.get(client).copied() < self.now =>
             {
                 let words = format!(
                     "{} subscribes to {filter} and receives nothing",
@@ -48,21 +54,25 @@ impl<'a> Teller<'a> {
                     .because("The broker has no retained message for this subscription.")
             }
             (BrokerEvent::BridgeUp { bridge, .. }, _) => {
-                return self.known.bridges_up.extend([bridge.as_str()]);
+                self.memory.bridges_up.insert(bridge.as_str());
+                return;
             }
             (BrokerEvent::BridgeDown { bridge, reason }, _)
-                if self.known.bridges_up.remove(bridge.as_str()) =>
+                if self.memory.bridges_up.remove(bridge.as_str()) =>
             {
                 if Ending::parse(reason) == Some(Ending::NoPingAnswer) {
-                    self.unanswered_ping(board, bridge);
+                    self.tell_unanswered_ping(board, bridge);
                 }
                 // After a silent cut, it matters when that is noticed.
                 let is_usual = !self.follower.is_cut_silently(bridge, entry.number);
                 let words = format!("The connection of {} ends", names::cable(system, bridge));
-                Caption::at(bridge, Tone::Normal, words)
-                    .detail(is_usual.then_some(Detail::Connection))
+                Caption::at(bridge, Tone::Normal, words).detail(if is_usual {
+                    Some(Detail::Connection)
+                } else {
+                    None
+                })
             }
-            // A program that restarts may also replace its own connection.
+            // If exactly one cable has this id, its program has only replaced its own connection.
             (BrokerEvent::Disconnected { reason, .. }, [] | [_, _, ..])
                 if Ending::parse(reason) == Some(Ending::TakenOver) =>
             {
@@ -74,8 +84,9 @@ impl<'a> Teller<'a> {
         self.add(caption, None);
     }
 
-    /// The trace has only packets that have come to an end of their cable, and a silent cut lets none through.
-    fn unanswered_ping(&mut self, board: &HostName, bridge: &str) {
+    /// Adds the PINGREQ that a silent cut has swallowed. The trace lacks it, because it has only
+    /// packets that have come to an end of their cable.
+    fn tell_unanswered_ping(&mut self, board: &HostName, bridge: &str) {
         let Some(cable) = self.end.cables.iter().find(|cable| cable.name.as_str() == bridge) else {
             return;
         };
@@ -92,14 +103,20 @@ impl<'a> Teller<'a> {
             && self.setup(name).is_some_and(|setup| setup.can("received"))
     }
 
-    /// Tells whether a broker retains a message, and who does not get it at once. It has come with the entry `came`.
-    pub(super) fn arrival(&mut self, entry: &Entry, came: Option<u64>) {
-        let (Some(journey), system) = (self.journey(entry), &self.end.system) else { return };
-        let Some(index) = journey.visits.iter().position(|visit| Some(visit.entry) == came) else {
+    /// Tells whether a broker retains a message, and who does not get it at once. `came_with` is
+    /// the number of the trace entry that has brought the message to the broker.
+    pub(super) fn tell_arrival(&mut self, entry: &Entry, came_with: Option<u64>) {
+        let Some(journey) = self.journey(entry) else { return };
+        let system = &self.end.system;
+        let Some(index) = journey.visits.iter().position(|visit| Some(visit.entry) == came_with)
+        else {
             return;
         };
-        let (visit, mut captions) = (&journey.visits[index], Vec::new());
-        if let Some(words) = text::will(&journey, system).filter(|_| index == 0) {
+        let visit = &journey.visits[index];
+        let mut captions = Vec::new();
+        if index == 0
+            && let Some(words) = text::will(&journey, system)
+        {
             captions.push(
                 Caption::at(&visit.broker, Tone::Waits, format!(": {}", words.what))
                     .because(words.why),
@@ -107,38 +124,40 @@ impl<'a> Teller<'a> {
         }
         let is_refused =
             journey.hops_from(index).any(|hop| matches!(hop.state, HopState::Refused(_)));
-        if let Some(what) = text::retains(&journey, visit).filter(|_| !is_refused) {
+        if !is_refused && let Some(what) = text::retains(&journey, visit) {
             let words = format!(": {} {what}", names::broker(system, &visit.broker));
             captions.push(
                 Caption::at(&visit.broker, Tone::Waits, words).detail(Some(Detail::Retained)),
             );
         }
-        let told = journey
-            .hops_from(index)
-            .filter_map(|hop| Some((hop, self.first_state(&journey, index, hop)?)));
-        captions.extend(told.map(|(hop, state)| Caption::of_hop(&journey, hop, state, system)));
+        for hop in journey.hops_from(index) {
+            if let Some(state) = self.first_state(&journey, index, hop) {
+                captions.push(Caption::of_hop(&journey, hop, state, system));
+            }
+        }
         for caption in captions {
             self.add(caption, Some((&journey, &visit.topic)));
         }
     }
 
-    /// The state of a hop when its message came to the visit with this index, if that is worth a scene.
+    /// The state of a hop when its message came to the visit with this index, if that is worth a
+    /// scene.
     fn first_state<'h>(
         &self,
         journey: &Journey,
         visit: usize,
         hop: &'h Hop,
     ) -> Option<&'h HopState> {
-        let has = |is_it: fn(&HopState) -> bool| {
-            journey.hops_from(visit).any(|other| is_it(&other.state))
-        };
-        let is_named = matches!(hop.to, Receiver::Bridge { .. })
+        let any_hop =
+            |test: fn(&HopState) -> bool| journey.hops_from(visit).any(|other| test(&other.state));
+        let is_in_focus = matches!(hop.to, Receiver::Bridge { .. })
             || hop.to.cable().is_some_and(|name| self.focus.readers.contains(name));
-        // A retained message, or one that a bridge does not forward, needs no subscriber at its own broker.
-        let lacks_subscriber = has(|state| *state == HopState::NoSubscriber)
+        // A retained message, or one that a bridge does not forward, needs no subscriber at its own
+        // broker.
+        let lacks_subscriber = any_hop(|state| *state == HopState::NoSubscriber)
             && (journey.renamed_from(&journey.visits[visit]).is_some()
                 || !journey.visits[visit].retain
-                    && !has(|state| matches!(state, HopState::NoRule { .. })));
+                    && !any_hop(|state| matches!(state, HopState::NoRule { .. })));
         let state = hop.delay.as_ref().unwrap_or(&hop.state);
         let is_told = match state {
             HopState::Queued | HopState::Silenced => hop.delay.is_some(),
@@ -148,11 +167,11 @@ impl<'a> Teller<'a> {
                 hop.delay.is_some()
                     && !hop.entries.iter().any(|entry| matches!(entry.event, Event::Broker { .. }))
             }
-            HopState::Lost(Loss::NoSession { .. }) => is_named,
-            HopState::OtherTopics(_) => is_named && !lacks_subscriber,
+            HopState::Lost(Loss::NoSession { .. }) => is_in_focus,
+            HopState::OtherTopics(_) => is_in_focus && !lacks_subscriber,
             HopState::NoSubscriber => lacks_subscriber,
             _ => false,
         };
-        is_told.then_some(state)
+        if is_told { Some(state) } else { None }
     }
 }

@@ -1,5 +1,11 @@
-//! Makes scenes of a trace: steps, messages on their way, and the places where they wait or end, with the reasons.
-//! The numbers of one burst are one scene.
+//! Turns the trace of a run, which has all packets and events, into *scenes* that the window can
+//! show one by one: steps of the script, messages on their way, and the places where they wait or
+//! end, with the reasons.
+//!
+//! This file goes through the entries, and merges scenes that would read the same. So a *burst*,
+//! the numbered messages that a test publisher sends in one step, is told once. `packets.rs` and
+//! `brokers.rs` word the scenes. They take the reasons from each message's *journey*, which follows
+//! it to all its receivers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -10,7 +16,7 @@ use std::time::Duration;
 mod brokers;
 mod packets;
 
-use super::scene::{Burst, Caption, Scene, Stop, Told, Tone, payload_text};
+use super::scene::{Burst, Caption, Scene, SceneMessage, Stop, Tone, payload_text};
 use crate::broker::Event as BrokerEvent;
 use crate::broker::event::Cause;
 use crate::cable::CableCommand;
@@ -25,7 +31,7 @@ use crate::verdict::journey::{Journey, JourneyKey};
 use crate::world::Snapshot;
 use crate::world::reading::follower::Follower;
 
-/// A shorter wait is no scene.
+/// A `wait` step gets a scene only if it is at least this long.
 const LONG_WAIT: Duration = Duration::from_secs(10);
 /// A story ends after so many scenes.
 const MAX_SCENES: usize = 200;
@@ -36,11 +42,11 @@ pub(crate) const HANDSHAKE: [PacketKind; 4] =
 /// What a story is about.
 #[derive(Debug, Default)]
 pub(crate) struct Focus {
-    /// It says why these programs do not get a message.
+    /// The programs for which the story explains why they do not get a message.
     pub readers: BTreeSet<String>,
-    /// It shows the acknowledgements on this cable.
+    /// The cable (the link of a program or a bridge) whose acknowledgements are shown.
     pub handshakes: Option<String>,
-    /// The new connections on this cable matter, too.
+    /// The cable whose new connections are not left out as routine.
     pub connection: Option<String>,
 }
 
@@ -49,22 +55,25 @@ pub(super) fn tell(end: &Snapshot, since: u64, steps: &[Step], focus: &Focus) ->
     let mut teller = Teller::new(end, focus, steps, end.entries.iter());
     // What comes before the first command only sets the stage.
     let begin = steps.iter().find(|step| !step.action.is_wait()).and_then(|step| step.at);
-    let mut left = steps.iter().map(|step| (start_of(step), step)).peekable();
+    let mut untold_steps = steps.iter().map(|step| (start_of(step), step)).peekable();
     for entry in end.entries.iter() {
         while let Some((at, step)) =
-            left.next_if(|(at, _)| entry.number >= since && *at <= entry.at)
+            untold_steps.next_if(|(at, _)| entry.number >= since && *at <= entry.at)
         {
-            teller.step(at, step);
+            teller.tell_step(at, step);
         }
-        teller.now = Some(entry.at).filter(|at| entry.number >= since && Some(*at) >= begin);
-        teller.entry(entry);
+        let has_begun = entry.number >= since && begin.is_none_or(|begin| entry.at >= begin);
+        teller.now = if has_begun { Some(entry.at) } else { None };
+        teller.tell_entry(entry);
     }
-    left.for_each(|(at, step)| teller.step(at, step));
+    for (at, step) in untold_steps {
+        teller.tell_step(at, step);
+    }
     teller.scenes
 }
 
-/// The scenes of the entries with these numbers, from the time `begin` on. Earlier entries are not read, so this is fast
-/// in a long run, too.
+/// The scenes of the entries with these numbers, from the time `begin` on. Earlier entries are not
+/// read, so this is fast in a long run, too.
 pub(crate) fn tell_part(
     end: &Snapshot,
     numbers: Range<u64>,
@@ -75,8 +84,8 @@ pub(crate) fn tell_part(
         || end.entries.since(numbers.start).take_while(|entry| entry.number < numbers.end);
     let mut teller = Teller::new(end, focus, &[], entries());
     for entry in entries() {
-        teller.now = Some(entry.at).filter(|at| *at >= begin);
-        teller.entry(entry);
+        teller.now = if entry.at >= begin { Some(entry.at) } else { None };
+        teller.tell_entry(entry);
     }
     teller.scenes
 }
@@ -100,15 +109,16 @@ struct Teller<'a> {
     follower: Follower<'a>,
     focus: &'a Focus,
     steps: &'a [Step],
-    known: Known<'a>,
+    memory: TraceMemory<'a>,
     scenes: Vec<Scene>,
-    /// None before the story begins.
+    /// The time of the entry or step that is being told. None before the story begins, when no
+    /// scenes are made.
     now: Option<Duration>,
 }
 
-/// What the trace has shown.
+/// What the teller remembers from one trace entry to the next.
 #[derive(Default)]
-struct Known<'a> {
+struct TraceMemory<'a> {
     journeys: BTreeMap<JourneyKey, Option<Rc<Journey>>>,
     /// When each client gets its last retained message, in the whole trace.
     retained_at: BTreeMap<&'a ClientId, Duration>,
@@ -133,35 +143,35 @@ impl<'a> Teller<'a> {
             } => Some((client, entry.at)),
             _ => None,
         });
-        let known = Known { retained_at: retained.collect(), ..Known::default() };
-        Self { end, follower: end.follower(), focus, steps, known, scenes: Vec::new(), now: None }
+        let memory = TraceMemory { retained_at: retained.collect(), ..TraceMemory::default() };
+        Self { end, follower: end.follower(), focus, steps, memory, scenes: Vec::new(), now: None }
     }
 
     /// The journey that an entry is about.
     fn journey(&mut self, entry: &Entry) -> Option<Rc<Journey>> {
         let key = self.end.lab.journeys.key_of(entry)?;
-        self.known
+        self.memory
             .journeys
             .entry(key)
             .or_insert_with(|| self.follower.journey(key).map(Rc::new))
             .clone()
     }
 
-    /// `message` is what the scene is about, with its topic there.
+    /// Adds a scene, or counts it in an equal one since the last step. `message` is what the scene
+    /// is about, with its topic at that place.
     fn add(&mut self, caption: Caption, message: Option<(&Journey, &Topic)>) {
-        let Some(at) = self.now.filter(|_| message.is_none_or(|(_, topic)| !is_internal(topic)))
-        else {
+        let Some(at) = self.now else { return };
+        if message.is_some_and(|(_, topic)| is_internal(topic)) {
             return;
-        };
+        }
         let payload =
             message.map_or_else(String::new, |(journey, _)| payload_text(&journey.payload));
         let key = message.map(|(journey, _)| journey.key);
-        let message = message.map(|(journey, topic)| match self.known.bursts.get(&journey.key) {
-            Some(burst) => Told::Numbers(topic.clone(), burst.clone()),
-            None => Told::Text(topic.clone(), journey.payload.clone()),
+        let message = message.map(|(journey, topic)| match self.memory.bursts.get(&journey.key) {
+            Some(burst) => SceneMessage::Numbers(topic.clone(), burst.clone()),
+            None => SceneMessage::Text(topic.clone(), journey.payload.clone()),
         });
-        // Scenes that would read the same are counted.
-        let is_same = |scene: &Scene| (&scene.caption, &scene.message) == (&caption, &message);
+        let is_same = |scene: &Scene| scene.caption == caption && scene.message == message;
         let found = self
             .scenes
             .iter()
@@ -188,14 +198,14 @@ impl<'a> Teller<'a> {
         }
     }
 
-    fn step(&mut self, at: Duration, step: &Step) {
+    fn tell_step(&mut self, at: Duration, step: &Step) {
         let place = match &step.action {
             StepAction::Wait(time) if *time >= LONG_WAIT => String::new(),
             action if action.is_wait() => return,
             action => match to_command(action) {
                 Command::Message { .. } | Command::Publish { .. } => return,
                 Command::Cable { cable, command: CableCommand::Mend }
-                    if !self.known.cables.is_disturbed(cable.as_str()) =>
+                    if !self.memory.cables.is_disturbed(cable.as_str()) =>
                 {
                     return;
                 }
@@ -215,20 +225,15 @@ impl<'a> Teller<'a> {
         self.add(Caption::at(place, Tone::Step, words), None);
     }
 
-    fn entry(&mut self, entry: &'a Entry) {
-        self.known.cables.record(&entry.event);
+    fn tell_entry(&mut self, entry: &'a Entry) {
+        self.memory.cables.record(&entry.event);
         match &entry.event {
-            Event::Packet(packet) => self.packet(entry, packet),
-            Event::Broker { board, event } => self.broker(entry, board, event),
+            Event::Packet(packet) => self.tell_packet(entry, packet),
+            Event::Broker { board, event } => self.tell_broker(entry, board, event),
             Event::Program { program, event: ProgramEvent::Ignored { topic, reason } } => {
-                let caption = Caption::at(
-                    program,
-                    Tone::Ends,
-                    format!(
-                        "{} ignores a message on {topic}",
-                        names::part(&self.end.system, program.as_str())
-                    ),
-                );
+                let name = names::part(&self.end.system, program.as_str());
+                let words = format!("{name} ignores a message on {topic}");
+                let caption = Caption::at(program, Tone::Ends, words);
                 let why = format!("It cannot use the payload: {reason}.");
                 self.add(caption.because(why).stops(Stop::Missed(program.to_string())), None);
             }

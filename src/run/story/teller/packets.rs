@@ -1,4 +1,9 @@
-//! The scenes of packets on their cables.
+//! Words the scenes of a story in which a packet passes a *cable*, the link of a program or a
+//! bridge to its broker. A *scene* is one caption that the window shows on the map of the system,
+//! such as `door "open", QoS 1, retained`.
+//!
+//! PUBLISH, CONNACK and DISCONNECT get scenes. Another packet gets one only if a fault has hit it,
+//! or if it is an acknowledgement on the cable that the story is about.
 
 use super::{HANDSHAKE, Teller};
 use crate::cable::{Direction, PacketOutcome};
@@ -18,21 +23,21 @@ impl<'a> Teller<'a> {
         }
     }
 
-    pub(super) fn packet(&mut self, entry: &Entry, event: &'a PacketEvent) {
-        let (Some(packet), cable) = (event.packet(), event.connection.cable.as_str()) else {
-            return;
-        };
+    pub(super) fn tell_packet(&mut self, entry: &Entry, event: &'a PacketEvent) {
+        let Some(packet) = event.packet() else { return };
+        let cable = event.connection.cable.as_str();
         let has_handshakes = self.focus.handshakes.as_deref() == Some(cable);
         let mut detail = None;
         let (tone, words) = match packet {
-            Packet::Publish(publish) => return self.publish(entry, event, publish),
+            Packet::Publish(publish) => return self.tell_publish(entry, event, publish),
             Packet::ConnAck(answer) if answer.reason.is_error() => {
                 (Tone::Waits, format!("CONNACK: refused, {}", answer.reason))
             }
             Packet::ConnAck(answer) => {
-                self.known.reconnected.insert(cable);
-                detail = Some(Detail::Connection)
-                    .filter(|_| self.focus.connection.as_deref() != Some(cable));
+                self.memory.reconnected.insert(cable);
+                if self.focus.connection.as_deref() != Some(cable) {
+                    detail = Some(Detail::Connection);
+                }
                 let session =
                     if answer.session_present { "session present" } else { "new session" };
                 (Tone::Normal, format!("CONNACK: connected, {session}"))
@@ -50,13 +55,14 @@ impl<'a> Teller<'a> {
                 || has_handshakes && HANDSHAKE.contains(&packet.kind()) =>
             {
                 // The first packet of a new connection shows where a handshake goes on.
-                let is_usual = !self.known.reconnected.remove(cable)
+                let is_usual = !self.memory.reconnected.remove(cable)
                     && event.outcome == PacketOutcome::Arrived;
-                detail = if HANDSHAKE.contains(&packet.kind()) {
-                    is_usual.then_some(Detail::Handshake)
-                } else {
-                    event.outcome.arrived().then_some(Detail::Connection)
-                };
+                let is_handshake = HANDSHAKE.contains(&packet.kind());
+                if is_handshake && is_usual {
+                    detail = Some(Detail::Handshake);
+                } else if !is_handshake && event.outcome.arrived() {
+                    detail = Some(Detail::Connection);
+                }
                 (Tone::Normal, packet.name().to_owned())
             }
             _ => return,
@@ -65,16 +71,17 @@ impl<'a> Teller<'a> {
         self.add(caption.detail(detail), None);
     }
 
-    fn publish(&mut self, entry: &Entry, event: &'a PacketEvent, publish: &Publish) {
+    fn tell_publish(&mut self, entry: &Entry, event: &'a PacketEvent, publish: &Publish) {
         let cable = event.connection.cable.as_str();
-        self.known.reconnected.remove(cable);
-        let Some((journey, topic)) = self.journey(entry).zip(event.topic()) else { return };
+        self.memory.reconnected.remove(cable);
+        let Some(journey) = self.journey(entry) else { return };
+        let Some(topic) = event.topic() else { return };
         if let Ok(number) = CountMessage::parse(&journey.payload) {
             let is_its_step = |step: &Step| {
-                step.at <= self.now
-                    && matches!(&step.action, StepAction::Publish { program, .. } if program == cable)
+                let StepAction::Publish { program, .. } = &step.action else { return false };
+                step.at <= self.now && program == cable
             };
-            self.known
+            self.memory
                 .bursts
                 .entry(journey.key)
                 .or_insert((number.run.to_string(), self.steps.iter().rposition(is_its_step)));
@@ -100,15 +107,17 @@ impl<'a> Teller<'a> {
             if event.receiver().as_board().is_some() { Tone::Normal } else { Tone::Delivered };
         let caption = self.passage(event, tone, words, publish.qos > QoS::AtMostOnce);
         self.add(caption, Some((&journey, topic)));
-        // A native broker reports when it handles the message.
+        // Twinboard's own broker reports an arrival as an event. Of others, there is only this
+        // packet.
         let mut brokers =
             self.end.brokers().filter(|(host, _)| event.receiver().as_board() == Some(&host.name));
         if brokers.any(|(_, broker)| !broker.reports_status) {
-            self.arrival(entry, Some(entry.number));
+            self.tell_arrival(entry, Some(entry.number));
         }
     }
 
-    /// The caption of a packet on its cable. `is_resent` says whether MQTT repeats it, or its message, if it is lost.
+    /// The caption of a packet on its cable. `is_resent` says whether MQTT repeats it, or its
+    /// message, if it is lost.
     fn passage(&self, event: &PacketEvent, tone: Tone, words: String, is_resent: bool) -> Caption {
         let cable = &event.connection.cable;
         let ends = [event.sender(), event.receiver()].map(|end| self.name(end));
@@ -117,7 +126,7 @@ impl<'a> Teller<'a> {
         let missed = Stop::Missed(cable.to_string());
         let is_persistent =
             !event.outcome.arrived() && self.follower.has_persistent_session(cable.as_str());
-        let never = match (is_resent, event.message()) {
+        let why_not_resent = match (is_resent, event.message()) {
             (true, _) => text::CLEAN_SESSION,
             (false, Some(_)) => text::NEVER_AGAIN,
             (false, None) => "",
@@ -134,10 +143,10 @@ impl<'a> Teller<'a> {
                 .because("The exchange continues on the next connection.")
                 .stops(missed),
             (PacketOutcome::Dropped, false) => {
-                lost("dropped on the cable").because(never).stops(missed)
+                lost("dropped on the cable").because(why_not_resent).stops(missed)
             }
             (PacketOutcome::Cut, false) => {
-                lost("lost when the cable was cut").because(never).stops(missed)
+                lost("lost when the cable was cut").because(why_not_resent).stops(missed)
             }
         }
     }
