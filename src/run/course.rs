@@ -1,5 +1,10 @@
-//! The stories of a lesson: that of each task, and that of its other possibility. Each is played from the start of the
-//! system, so it is the same for all learners and for `lesson --check`.
+//! Simulates the questions of a lesson, and returns each as a [`Story`]: the scenes that the window
+//! animates to show the answer.
+//!
+//! A lesson has parts, and a part may have a *task*: a question or an exercise. A question may name
+//! a variant with the key `otherwise`, which changes a step or a file for *What if…?*. Each story
+//! is played from the start of the system, so it is the same for all learners and for `lesson
+//! --check`.
 
 use super::lesson::{self, system};
 use super::slices::finish;
@@ -16,7 +21,7 @@ use crate::mqtt::PacketKind;
 pub(crate) struct Course {
     pub folder: Folder,
     pub lesson: Lesson,
-    /// For each part.
+    /// The hint and the variant of each part.
     pub extras: Vec<Extras>,
 }
 
@@ -34,12 +39,14 @@ impl Course {
         play(&self.folder, &questions).await
     }
 
-    /// The lesson with the other possibility of this part.
+    /// The lesson with the change that the variant of this part makes: a step is removed, or a text
+    /// is replaced in a file of the system or in the steps.
     pub(crate) fn otherwise(&self, part: usize, otherwise: &Otherwise) -> Result<Self, String> {
         let Otherwise { file, old, new, without, line, .. } = otherwise.clone();
-        let (old, new, mut other) =
-            (old.unwrap_or_default(), new.unwrap_or_default(), self.clone());
-        let task = other.lesson.parts[part].task.as_mut().ok_or("this part has no question")?;
+        let old = old.unwrap_or_default();
+        let new = new.unwrap_or_default();
+        let mut variant = self.clone();
+        let task = variant.lesson.parts[part].task.as_mut().ok_or("this part has no question")?;
         if let Some(key) = without {
             let has_key = |step: &mut Step| {
                 step.to_toml()
@@ -47,45 +54,50 @@ impl Course {
             };
             let removed = task.steps.extract_if(.., has_key).count();
             return if removed > 0 {
-                Ok(other)
+                Ok(variant)
             } else {
                 Err(format!("this question has no step `{key}`"))
             };
         }
-        if let Some(file) = file.clone().filter(|file| file != LESSON_FILE) {
-            other.folder = lesson::changed(&self.folder, &Solution { file, old, new, line })?;
-            return Ok(other);
+        if let Some(file) = file.clone()
+            && file != LESSON_FILE
+        {
+            variant.folder = lesson::changed(&self.folder, &Solution { file, old, new, line })?;
+            return Ok(variant);
         }
-        let next = self.lesson.tasks().map(|own| own.line).find(|line| *line > task.line);
-        let lines = if file.is_some() { 0 } else { task.line }..next.unwrap_or(usize::MAX);
+        let next_task = self.lesson.tasks().map(|task| task.line).find(|line| *line > task.line);
+        // A variant that names the lesson's file changes the steps of earlier tasks, too.
+        let first_line = if file.is_some() { 0 } else { task.line };
+        let lines = first_line..next_task.unwrap_or(usize::MAX);
         let text = replace_in_steps(&self.folder.files[LESSON_FILE], &lines, &old, &new);
         if text == self.folder.files[LESSON_FILE] {
             return Err(format!(
                 "no `[[step]]` here contains `{old}`; to change the system, name its `file`"
             ));
         }
-        other.folder.files.insert(LESSON_FILE.to_owned(), text);
-        lesson::course(&other.folder)
+        variant.folder.files.insert(LESSON_FILE.to_owned(), text);
+        lesson::course(&variant.folder)
     }
 
-    /// How the other possibility ends, in one line.
+    /// How the variant ends differently, in one line.
     ///
     /// # Errors
     /// When it cannot be played, or shows nothing new.
     pub(crate) fn compare(&self, part: usize, otherwise: &Otherwise) -> Result<String, String> {
-        let first = finish(self.story(part + 1))?;
+        let original = finish(self.story(part + 1))?;
         let other = finish(self.otherwise(part, otherwise)?.story(part + 1))?;
-        let states = other.own_states(&first);
+        let states = other.own_states(&original);
         if !states.is_empty() {
             return Ok(states.join("; "));
         }
-        let differs = |one: &Story, other| {
-            one.scenes
+        let differs = |story: &Story, other| {
+            story
+                .scenes
                 .iter()
-                .zip(one.own_scenes(other))
+                .zip(story.own_scenes(other))
                 .any(|(scene, is_own)| is_own && scene.is_packet())
         };
-        if differs(&first, &other) || differs(&other, &first) {
+        if differs(&original, &other) || differs(&other, &original) {
             Ok("different packets, but the same result".to_owned())
         } else {
             Err("it has the same messages and the same result".to_owned())
@@ -100,10 +112,10 @@ pub(crate) async fn play(folder: &Folder, tasks: &[&Task]) -> Result<Story, Stri
     Story::play(system(folder)?, &acts, &focus).await
 }
 
+/// The programs and links that a task asks about.
 fn focus(task: &Task) -> Focus {
-    let readers = task.expectations.iter().chain(&task.wrong_answers).filter_map(|own| match &own
-        .condition
-    {
+    let expectations = task.expectations.iter().chain(&task.wrong_answers);
+    let readers = expectations.filter_map(|expected| match &expected.condition {
         Condition::Received { program, .. }
         | Condition::NotReceived { program, .. }
         | Condition::Counted { program, .. }
@@ -111,7 +123,10 @@ fn focus(task: &Task) -> Focus {
         _ => None,
     });
     let cable = |kinds: &[PacketKind]| {
-        task.packet.as_ref().filter(|own| kinds.contains(&own.packet)).map(|own| own.cable.clone())
+        task.packet
+            .as_ref()
+            .filter(|decisive| kinds.contains(&decisive.packet))
+            .map(|decisive| decisive.cable.clone())
     };
     Focus {
         readers: readers.collect(),
@@ -189,7 +204,7 @@ mod tests {
         let played = finish(course("false-defaults").story(1)).expect("a run").played;
         let shown: Vec<_> = played
             .iter()
-            .filter(|own| own.caption.place.id() == "display")
+            .filter(|scene| scene.caption.place.id() == "display")
             .map(Scene::subject)
             .collect();
         assert_eq!(shown, ["sensors/all \"sensor 2 KO\"", "sensors/all \"all OK\""]);
@@ -202,7 +217,7 @@ mod tests {
             story
                 .result
                 .iter()
-                .map(|own| (own.caption.place.id().to_owned(), own.caption.tone))
+                .map(|scene| (scene.caption.place.id().to_owned(), scene.caption.tone))
                 .collect::<Vec<_>>()
         };
         assert_eq!(result("whose-in", 2).last(), Some(&("bridge".to_owned(), Tone::Ends)));
@@ -219,9 +234,9 @@ mod tests {
     fn one_message_goes_round_the_triangle() {
         let played = finish(course("triangle").story(1)).expect("a run").played;
         let way: Vec<_> =
-            played.iter().filter_map(|own| own.ends()?[1].strip_suffix("'s broker")).collect();
+            played.iter().filter_map(|scene| scene.ends()?[1].strip_suffix("'s broker")).collect();
         assert_eq!(way, ["North", "East", "West", "North", "East"]);
-        assert!(played.iter().all(|own| !own.predicate().contains(" times)")));
+        assert!(played.iter().all(|scene| !scene.predicate().contains(" times)")));
     }
 
     #[test]
@@ -272,11 +287,11 @@ mod tests {
             *text = text
                 .replacen("otherwise =", &format!("otherwise = {{ say = 'x', {change} }} #"), 1)
                 .replace('\n', "\r\n");
-            let said = lesson::check(&folder)
+            let report = lesson::check(&folder)
                 .map_or_else(|why| why, |found| found.iter().map(ToString::to_string).collect());
             assert!(
-                said.contains(expected) && said.is_empty() == expected.is_empty(),
-                "{change}: {said}"
+                report.contains(expected) && report.is_empty() == expected.is_empty(),
+                "{change}: {report}"
             );
         }
     }

@@ -1,4 +1,9 @@
-//! The verdict finds every planted defect in a simulated run, and finds nothing without a defect.
+//! Mutation tests for the *verdict*, which reads the packets of a run and reports violations
+//! (*breaches*), such as a lost message.
+//!
+//! A [`Defect`] is a deliberate bug that a test can switch on (*plant*) in a broker or a program.
+//! The verdict must find each one in a simulated run, and nothing without a defect. A [`Scene`]
+//! plays one such run for a seed, and returns its breaches.
 
 use std::time::Duration;
 
@@ -16,6 +21,7 @@ use crate::world::sim::storm_tests::{Scene, counting_alone, foreign_word, forget
 
 const SEEDS: u64 = 40;
 
+/// The run in which a defect shows.
 fn scene(defect: Defect) -> Scene {
     match defect {
         Defect::BridgeStaysUnsubscribed | Defect::BridgeDropsInFlight | Defect::SubscribesOnce => {
@@ -40,7 +46,8 @@ fn dual_board(seed: u64) -> Vec<Breach> {
     attempt(&system, seed, schedule(&system, seed)).verdict.breaches.clone()
 }
 
-/// What does not settle counts as a breach here.
+/// Random failures in the scenario `redundant-tree`. If it does not recover, that counts as a
+/// breach.
 fn redundant_tree(seed: u64) -> Vec<Breach> {
     let system = builtin_system("redundant-tree");
     // In one of these schedules, an old message comes after a deletion.

@@ -1,5 +1,9 @@
-//! Tests of runs that end while messages are on their way, in simulated time. The witness is a copy of the world in which
-//! the fault is repaired: what arrives there was not lost.
+//! Checks that a simulated run which ends while messages are still on their way does not report
+//! them as lost.
+//!
+//! A fault on a *cable* (the link of a program or a bridge) holds the messages back, and then the
+//! run is judged. If the verdict has a violation, the fault is repaired and the run goes on: what
+//! arrives then was not lost, and the verdict was wrong.
 
 use std::time::Duration;
 
@@ -37,6 +41,7 @@ fn console(line: &str) -> Command {
     to_command(&PrivateStep::Console(line.to_owned()).into())
 }
 
+/// A copy of the world after these commands.
 fn after(world: &World, commands: &[Command]) -> World {
     let mut world = world.clone();
     for command in commands {
@@ -53,8 +58,9 @@ fn conclude(world: &mut World) -> Verdict {
     Verdict::clone(&outcome.verdict)
 }
 
-/// Sets each fault on each cable, and each of `others`, before `work`. Checks that no violation is reported which a repair
-/// would show to be none. Returns the number of runs that have ended with something unfinished.
+/// Tries each fault on each cable, and each of `others`, before the commands in `work`. Checks that
+/// no violation is reported that goes away after a repair. Returns the number of runs that have
+/// ended with something in flight.
 fn check(world: &World, cables: &[&str], others: &[Command], work: &[Command]) -> usize {
     let mut faults = others.to_vec();
     for (index, cable) in cables.iter().enumerate() {
@@ -129,7 +135,8 @@ fn a_fault_between_a_broker_and_its_standby_loses_nothing_by_itself() {
     assert!(check(&world, &["backup_to_primary", "worker"], &[], &work) > 0);
 }
 
-/// A world whose bridge has just begun to deliver 500 queued messages, 100 at a time, over a slow cable.
+/// A world whose bridge has just begun to deliver 500 queued messages, 100 at a time, over a slow
+/// cable.
 fn with_backlog() -> World {
     let mut lab = SimLab::builtin("counting");
     lab.cut("bridge_to_broker2");

@@ -1,4 +1,8 @@
-//! The experiment has no clock and no programs. These tests play its failures in a world, which has both.
+//! Checks `crate::experiment` against the full simulation.
+//!
+//! The *experiment* predicts how many queued messages a failure loses, with broker cores alone.
+//! These tests play the same failures in a simulated *world*, which also has a clock and programs:
+//! a *counter* publishes numbered messages, and a *tally* counts those that arrive.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,12 +16,14 @@ use crate::program::count::{COUNTER, TALLY};
 use crate::system::System;
 use crate::world::sim::World;
 
-/// How many queued messages are lost in a world, and what the experiment says. The broker `a` has `lines`, and the
-/// counter and the tally are at the brokers with the given indexes.
+/// Returns how many queued messages are lost in a world, how many the experiment predicts, and its
+/// cause. `lines` are added to the config file of the broker `a`. The counter is at the broker with
+/// the index `from`, and the tally at `to`.
 fn lost(
     lines: &str,
-    like: bool,
-    (from, to): (usize, usize),
+    like_mosquitto: bool,
+    from: usize,
+    to: usize,
     failure: &Failure,
 ) -> (usize, usize, Option<Cause>) {
     let mut boards = [NewBoard::new("a"), NewBoard::new("b")];
@@ -25,7 +31,8 @@ fn lost(
         .programs
         .push(NewProgram { rate: Some(0), ..NewProgram::new("counter", &COUNTER) });
     boards[to].programs.push(NewProgram::new("tally", &TALLY));
-    let (program, count) = ("counter".to_owned(), QUEUED as u64);
+    let program = "counter".to_owned();
+    let count = QUEUED as u64;
     let publish = [
         StepAction::Publish { program: program.clone(), count },
         StepAction::WaitUntil {
@@ -33,7 +40,8 @@ fn lost(
             within: Duration::from_secs(9),
         },
     ];
-    let ([cause, repair], tally) = (failure.steps(), StepTarget::Program("tally".to_owned()));
+    let [cause, repair] = failure.steps();
+    let tally = StepTarget::Program("tally".to_owned());
     let middle = match failure {
         Failure::Cut(_) => [&[cause][..], &publish, &[repair]].concat(),
         _ => [
@@ -51,8 +59,11 @@ fn lost(
         steps,
         ..ScenarioBuilder::default()
     };
-    let conf =
-        |port| format!("listener {port} localhost\nallow_anonymous true\nlike_mosquitto {like}\n");
+    let conf = |port| {
+        format!(
+            "listener {port} localhost\nallow_anonymous true\nlike_mosquitto {like_mosquitto}\n"
+        )
+    };
     let files =
         [(SCENARIO_FILE, scenario.text()), ("a.conf", conf(1) + lines), ("b.conf", conf(2))];
     let folder = Folder::of("t", files.map(|(name, text)| (name.to_owned(), text)).into());
@@ -72,10 +83,10 @@ fn lost(
 
 #[test]
 fn a_broker_loses_the_same_in_a_world() {
-    let (restart, kill) =
-        (Failure::Restart("a".to_owned()), Failure::Kill(StepTarget::Broker("a".to_owned())));
-    let (saves, at_once) =
-        ("persistence true", "persistence true\nautosave_on_changes true\nautosave_interval 1");
+    let restart = Failure::Restart("a".to_owned());
+    let kill = Failure::Kill(StepTarget::Broker("a".to_owned()));
+    let saves = "persistence true";
+    let at_once = "persistence true\nautosave_on_changes true\nautosave_interval 1";
     for (lines, like_mosquitto, failure, count, cause) in [
         ("", true, &restart, 50, Some(Cause::NoPersistence)),
         ("", false, &kill, 50, Some(Cause::NoPersistence)),
@@ -86,7 +97,7 @@ fn a_broker_loses_the_same_in_a_world() {
         (at_once, true, &kill, 0, None),
     ] {
         assert_eq!(
-            lost(lines, like_mosquitto, (0, 0), failure),
+            lost(lines, like_mosquitto, 0, 0, failure),
             (count, count, cause),
             "{lines}, {failure}"
         );
@@ -96,8 +107,9 @@ fn a_broker_loses_the_same_in_a_world() {
 #[test]
 fn a_bridge_loses_the_same_in_a_world() {
     use crate::broker::event::DropReason::{InFlight, QueueFull};
-    let (out, into) = ((0, 1), (1, 0));
-    for (lines, like_mosquitto, ends, count, cause) in [
+    let out = (0, 1);
+    let into = (1, 0);
+    for (lines, like_mosquitto, (from, to), count, cause) in [
         ("topic count out 2", false, out, 0, None),
         ("topic count out 2", true, out, 2, Some(Cause::Dropped(InFlight))),
         ("topic count out 2\nnotifications false", true, out, 0, None),
@@ -121,7 +133,7 @@ fn a_bridge_loses_the_same_in_a_world() {
         ),
     ] {
         let bridge = format!("connection up\naddress localhost:2\nrestart_timeout 5\n{lines}");
-        let found = lost(&bridge, like_mosquitto, ends, &Failure::Cut("up".to_owned()));
+        let found = lost(&bridge, like_mosquitto, from, to, &Failure::Cut("up".to_owned()));
         assert_eq!(found, (count, count, cause), "{lines}");
     }
 }

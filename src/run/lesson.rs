@@ -1,4 +1,11 @@
-//! Lessons: finds the packet that a lesson speaks of, and checks what it claims by playing it.
+//! Reads a lesson, and checks by playing it that what it claims is true (`twinboard lesson
+//! --check`).
+//!
+//! A lesson is a `lesson.md` beside the files of a system. Each of its *tasks* has steps, and
+//! conditions that hold after them. A task is a question, whose right answer must hold and whose
+//! wrong answers must not, or an exercise, whose goal must be reached with the author's solution
+//! and not without it. A task may name the packet that decides it, which [`find`] looks up in the
+//! trace.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +24,7 @@ use crate::world::Snapshot;
 use crate::world::condition::holds;
 use crate::world::sim::World;
 
-/// How long what a lesson claims may take after the steps.
+/// How long after the steps of a task its conditions may take to become true.
 pub const SETTLE: Duration = Duration::from_secs(2);
 
 /// The seed of lessons in simulated time: each learner sees the same.
@@ -36,7 +43,7 @@ pub fn read(folder: &Folder) -> Result<Lesson, String> {
     course(folder).map(|course| course.lesson)
 }
 
-/// The same with all that is needed to play it.
+/// Reads the lesson in a folder, with all that is needed to play it.
 pub(crate) fn course(folder: &Folder) -> Result<Course, String> {
     let text = folder.files.get(LESSON_FILE);
     let text = text.ok_or_else(|| {
@@ -46,30 +53,31 @@ pub(crate) fn course(folder: &Folder) -> Result<Course, String> {
     let name = folder.shown_name(LESSON_FILE);
     let (lesson, extras) = Lesson::parse_with_extras(&name, text, &opened.scenario)
         .map_err(|error| error.to_string())?;
-    let unknown = lesson.tasks().flat_map(steps_with_names).find_map(|step| {
-        let (what, help) = opened.unknown_name(&step)?;
-        Some(Mistake { file: name.clone(), line: Some(step.line), help, ..Mistake::new(what) })
-    });
-    unknown.map_or(Ok(Course { folder: folder.clone(), lesson, extras }), |mistake| {
-        Err(mistake.to_string())
-    })
+    for step in lesson.tasks().flat_map(steps_with_names) {
+        if let Some((what, help)) = opened.unknown_name(&step) {
+            let mistake = Mistake { file: name, line: Some(step.line), help, ..Mistake::new(what) };
+            return Err(mistake.to_string());
+        }
+    }
+    Ok(Course { folder: folder.clone(), lesson, extras })
 }
 
-/// All that names a part of the system, as steps.
+/// Everything in a task that names a part of the system. Its conditions and its packet are wrapped
+/// in steps, which are never played, so that the check of names in steps covers them.
 fn steps_with_names(task: &Task) -> impl Iterator<Item = Step> {
     let step = |line, action| Step { say: None, at: None, engine: None, action, line };
-    let expected = task.expectations.iter().chain(&task.wrong_answers).map(move |own| {
-        let (condition, within) = (own.condition.clone(), SETTLE);
-        step(own.line, StepAction::WaitUntil { condition, within })
+    let expected = task.expectations.iter().chain(&task.wrong_answers).map(move |expectation| {
+        let condition = expectation.condition.clone();
+        step(expectation.line, StepAction::WaitUntil { condition, within: SETTLE })
     });
     let packet = task.packet.iter().map(move |packet| {
-        let (cable, command) = (packet.cable.clone(), CableCommand::Mend);
-        step(packet.line, StepAction::Cable { cable, command })
+        let cable = packet.cable.clone();
+        step(packet.line, StepAction::Cable { cable, command: CableCommand::Mend })
     });
     task.steps.iter().cloned().chain(expected).chain(packet)
 }
 
-/// The first entry with this packet from the entry `since` on.
+/// The trace entry with the wanted packet, counted from the entry `since` on.
 pub fn find<'a>(
     snapshot: &'a Snapshot,
     since: u64,
@@ -104,6 +112,7 @@ pub fn change(folder: &Folder, solution: &Solution) -> Option<Folder> {
     changed(folder, solution).ok()
 }
 
+/// Like [`change`], but the error says why the change does not fit.
 pub(super) fn changed(
     folder: &Folder,
     Solution { file, old, new, .. }: &Solution,
@@ -121,7 +130,8 @@ pub(super) fn changed(
     Ok(changed)
 }
 
-/// The files and the steps of a goal with a solution.
+/// The files and the task of an exercise after a solution is applied, which edits a file or is a
+/// line for the console.
 pub(crate) fn solved(
     folder: &Folder,
     task: &Task,
@@ -166,7 +176,8 @@ pub fn check(folder: &Folder) -> Result<Vec<Mistake>, String> {
         }
     }
     for (part, extras) in course.extras.iter().enumerate() {
-        if let Some((task, otherwise)) = course.task(part).zip(extras.otherwise.as_ref())
+        if let Some(task) = course.task(part)
+            && let Some(otherwise) = &extras.otherwise
             && let Err(why) = course.compare(part, otherwise)
         {
             Checker { folder, task, mistakes: &mut mistakes }
@@ -204,6 +215,7 @@ pub fn check_engine<T: ScriptTarget>(
     Ok(mistakes)
 }
 
+/// Checks one task, and collects its mistakes with their lines in the lesson's file.
 struct Checker<'a> {
     folder: &'a Folder,
     task: &'a Task,
@@ -225,7 +237,9 @@ impl Checker<'_> {
         let since = player.snapshot.entries.last_number() + 1;
         let mut failed = Vec::new();
         player.play(self.task.steps.clone(), |step, _, _, why| {
-            failed.extend(why.map(|why| (step.line, format!("this step has failed: {why}"))));
+            if let Some(why) = why {
+                failed.push((step.line, format!("this step has failed: {why}")));
+            }
         })?;
         if !failed.is_empty() {
             // What follows from it would only hide the reason.
@@ -238,20 +252,27 @@ impl Checker<'_> {
         for (line, why) in unmet {
             self.add(line, format!("this condition does not hold, because {why}"));
         }
+        self.check_answers(&player.snapshot);
+        self.check_packet(&player.snapshot, since);
+        Ok(())
+    }
+
+    /// Checks that no other answer than the right one holds.
+    fn check_answers(&mut self, snapshot: &Snapshot) {
         if let Answer::Number(right) = self.task.answer {
-            for own in &self.task.expectations {
-                let more = own.condition.with_one_more(right);
-                if more.is_some_and(|more| holds(&more, &player.snapshot)) {
+            for expectation in &self.task.expectations {
+                let more = expectation.condition.with_one_more(right);
+                if more.is_some_and(|more| holds(&more, snapshot)) {
                     let what = format!(
-                        "`right` is {right}, but the real number is higher; this condition only checks for at least \
-                         {right}"
+                        "`right` is {right}, but the real number is higher; this condition only \
+                         checks for at least {right}"
                     );
-                    self.add(own.line, what);
+                    self.add(expectation.line, what);
                 }
             }
         }
         for answer in &self.task.wrong_answers {
-            if holds(&answer.condition, &player.snapshot) {
+            if holds(&answer.condition, snapshot) {
                 self.add(
                     answer.line,
                     "the condition of this answer holds, but `right` names another answer"
@@ -259,8 +280,12 @@ impl Checker<'_> {
                 );
             }
         }
+    }
+
+    /// Checks that the packet that the task names has passed since the entry `since`.
+    fn check_packet(&mut self, snapshot: &Snapshot, since: u64) {
         if let Some(packet) = &self.task.packet
-            && find(&player.snapshot, since, packet).is_none()
+            && find(snapshot, since, packet).is_none()
         {
             let DecisivePacket { cable, packet, topic, nth, line } = packet;
             let topic = topic.as_ref().map_or(String::new(), |topic| format!(" for {topic}"));
@@ -269,7 +294,6 @@ impl Checker<'_> {
             );
             self.add(*line, what);
         }
-        Ok(())
     }
 
     /// Checks that the goal is reached with the solution, and not without it.
@@ -314,11 +338,11 @@ impl Checker<'_> {
 
 /// Whether the map shows something with this name.
 fn is_on_map(snapshot: &Snapshot, name: &str) -> bool {
-    let bridge = BridgeName::new(name);
+    let bridge_name = BridgeName::new(name);
     let mut bridges = snapshot.system.brokers().flat_map(|(.., broker)| &broker.bridges);
     snapshot.hosts.iter().any(|host| host.name.as_str() == name)
         || snapshot.programs().any(|(_, program)| program.name.as_str() == name)
-        || bridges.any(|own| own.name == bridge)
+        || bridges.any(|bridge| bridge.name == bridge_name)
 }
 
 #[cfg(test)]

@@ -1,6 +1,9 @@
-//! What can be done with a system: play its script, test brokers and clients with trials, explore
-//! random schedules, go back in simulated time, see what a changed bridge would lose, play lessons, and
-//! compare two runs.
+//! What can be done with a system of brokers and programs: play its script, test brokers and
+//! clients against failures, explore random schedules of faults, go back in simulated time, see
+//! what a changed bridge would lose, play lessons, and compare two runs.
+//!
+//! Each of these drives a *world*, which runs the system in real or in simulated time, and reads
+//! the *trace* of packets and events that the world records.
 
 pub(crate) mod course;
 #[cfg(test)]

@@ -1,4 +1,9 @@
-//! Plays a scenario's script in a live or simulated world and evaluates the result.
+//! Plays the script of a scenario, and evaluates the result.
+//!
+//! A *world* runs the brokers and programs, in real or in simulated time, and shows its state in
+//! snapshots. [`Script`] decides what comes next; the [`ScriptPlayer`] does the sending and the
+//! waiting. At the end it lets messages in flight arrive, checks the scenario's expectations, and
+//! asks for the *verdict* on lost and duplicated messages.
 //!
 //! ```text
 //! steps --> Script --> Command --> ScriptTarget (a world) --> Snapshot --> Script ...
@@ -25,11 +30,13 @@ pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 /// The shortest time between two snapshots of a simulated world.
 pub const SNAPSHOT_EVERY: Duration = Duration::from_millis(16);
 
-/// While states differ at the end of a run, they get this time to become equal, at most [`MAX_PAUSES`] times.
+/// If programs show different states at the end of a run, they get this time to agree, at most
+/// [`MAX_PAUSES`] times.
 const PAUSE: Duration = Duration::from_millis(500);
 const MAX_PAUSES: usize = 4;
 
-/// What a snapshot must show. Simulated worlds make no others, because each costs time.
+/// What the next snapshot must show. A simulated world skips the snapshots before it, because each
+/// costs time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WaitFor {
     /// The effect of a command.
@@ -50,8 +57,8 @@ pub trait ScriptTarget {
     /// # Errors
     /// When the script cannot continue.
     fn send(&mut self, command: Command) -> Result<(), Self::Error>;
-    /// Waits for the next snapshot, at most for `within`. `None` if there is none. The snapshot may be an earlier
-    /// one than `wait_for` asks for.
+    /// Waits for the next snapshot, at most for `within`. `None` if there is none. The snapshot may
+    /// be an earlier one than `wait_for` asks for.
     ///
     /// # Errors
     /// When the script cannot continue.
@@ -125,9 +132,10 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
         None
     }
 
-    /// Plays these steps until all are done, a condition is not met in time, or the run must end. A message that
-    /// goes round in a loop ends them, too, if the scenario has no fuse. Calls `on_step` after each step with its
-    /// index, the time, and the reason if it failed. A command that the world refuses is no failure here.
+    /// Plays these steps until all are done, a condition is not met in time, or the run must end. A
+    /// message that goes round in a loop ends them, too, if the scenario has no loop protection
+    /// (`fuse`). Calls `on_step` after each step with its index, the time, and the reason if it
+    /// failed. A command that the world refuses is no failure here.
     ///
     /// # Errors
     /// When the script cannot continue.
@@ -155,7 +163,8 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
         Ok(())
     }
 
-    /// Lets the script act once, or wait once. Breaks at its end. `known_loop` is the one that was found before it began.
+    /// Lets the script act once, or wait once. Breaks at its end. `known_loop` is a loop of
+    /// messages that was found before the script began, and so does not end it.
     pub(super) fn play_turn(
         &mut self,
         script: &mut Script,
@@ -186,11 +195,11 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
             watch(Progress::Step { step: &script.steps()[index], index, now, failed });
         };
         match action {
-            ScriptAction::Send(at, command) => {
-                on_step(at, None);
+            ScriptAction::Send(index, command) => {
+                on_step(index, None);
                 self.target.send(command)?;
             }
-            ScriptAction::StepDone(at) => on_step(at, None),
+            ScriptAction::StepDone(index) => on_step(index, None),
             ScriptAction::Wait { until: None } => {
                 if !self.wait(COMMAND_TIMEOUT, WaitFor::Command)?
                     && self.target.end_reason().is_none()
@@ -204,8 +213,8 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
             ScriptAction::Sleep { until } => {
                 self.wait(until.saturating_sub(now), WaitFor::End)?;
             }
-            ScriptAction::TimedOut(at) => {
-                on_step(at, Some(script.timeout_reason(at, &self.snapshot)));
+            ScriptAction::TimedOut(index) => {
+                on_step(index, Some(script.timeout_reason(index, &self.snapshot)));
                 return Ok(ControlFlow::Break(()));
             }
             ScriptAction::Done => return Ok(ControlFlow::Break(())),
@@ -213,8 +222,8 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Waits for messages in flight: for the time `settle`, and longer while their number falls quickly. Then waits at
-    /// most `settle` for the expectations, and lets the world judge the run.
+    /// Waits for messages in flight: for the time `settle`, and longer while their number falls
+    /// quickly. Then waits at most `settle` for the expectations, and lets the world judge the run.
     ///
     /// # Errors
     /// When the script cannot continue.
@@ -228,7 +237,8 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
         let expectations =
             expectations.iter().cloned().zip(reasons(expectations, &self.snapshot)).collect();
         self.judge()?;
-        // States differ while the message that makes them equal is still with its publisher, or not yet acknowledged.
+        // States differ while the message that makes them equal is still with its publisher, or not
+        // yet acknowledged.
         for _ in 0..MAX_PAUSES {
             let is_about_states = |kind| matches!(kind, BreachKind::Disagree | BreachKind::Shows);
             let may_settle =
@@ -239,7 +249,8 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
             self.wait_until(self.target.now() + PAUSE, |_| false)?;
             self.judge()?;
         }
-        let (verdict, snapshot) = (Arc::clone(&self.snapshot.verdict), Arc::clone(&self.snapshot));
+        let verdict = Arc::clone(&self.snapshot.verdict);
+        let snapshot = Arc::clone(&self.snapshot);
         Ok(Outcome { expectations, verdict, snapshot })
     }
 
@@ -253,8 +264,8 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
         Ok(())
     }
 
-    /// Waits until the expectations are met, at most for `settle`. Returns the lines of those that are
-    /// not, and why.
+    /// Waits until the expectations are met, at most for `settle`. Returns the lines of those that
+    /// are not, and why.
     ///
     /// # Errors
     /// When the script cannot continue.
@@ -268,7 +279,7 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
             reasons(expectations, snapshot).all(|why| why.is_none())
         })?;
         let all = expectations.iter().zip(reasons(expectations, &self.snapshot));
-        Ok(all.filter_map(|(own, why)| Some((own.line, why?))).collect())
+        Ok(all.filter_map(|(expectation, why)| Some((expectation.line, why?))).collect())
     }
 
     /// Waits for the messages in flight. If deliveries stall because a packet was dropped,
@@ -327,14 +338,14 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
 
     /// Waits for the next snapshot. Returns whether there is one.
     fn wait(&mut self, within: Duration, wait_for: WaitFor) -> Result<bool, S::Error> {
-        let next = self.target.next_snapshot(within, wait_for)?;
-        let is_new = next.is_some();
-        self.snapshot = next.unwrap_or_else(|| Arc::clone(&self.snapshot));
-        Ok(is_new)
+        let Some(next) = self.target.next_snapshot(within, wait_for)? else { return Ok(false) };
+        self.snapshot = next;
+        Ok(true)
     }
 }
 
-/// A measure of the messages that have not arrived. Brokers count, too, because the ledger forgets some of very many.
+/// A measure of the messages that have not arrived. Brokers count, too, because the ledger forgets
+/// some of very many.
 fn backlog(snapshot: &Snapshot) -> u64 {
     let queued: usize = snapshot.brokers().map(|(_, broker)| broker.counts.queued).sum();
     let unsent = snapshot.programs().map(|(_, program)| program.state.shown.unsent);
@@ -346,7 +357,7 @@ fn reasons(
     expectations: &[Expectation],
     snapshot: &Snapshot,
 ) -> impl Iterator<Item = Option<String>> {
-    unmet_reasons(expectations.iter().map(|own| &own.condition), snapshot)
+    unmet_reasons(expectations.iter().map(|expectation| &expectation.condition), snapshot)
 }
 
 /// A world whose time passes only in [`VirtualTime::run_until`].
@@ -409,7 +420,8 @@ impl<T: VirtualTime> ScriptTarget for T {
         let wait = match wait_for {
             WaitFor::Command => SNAPSHOT_EVERY,
             WaitFor::Change => {
-                // Snapshots have a fixed distance. Those before the next event would be equal to the last one.
+                // Snapshots have a fixed distance. Those before the next event would be equal to
+                // the last one.
                 let quiet = self.next_at().map_or(within, |at| at.saturating_sub(now).min(within));
                 let snapshots = quiet.as_nanos().div_ceil(SNAPSHOT_EVERY.as_nanos()).max(1);
                 SNAPSHOT_EVERY * u32::try_from(snapshots).unwrap_or(u32::MAX)

@@ -1,5 +1,9 @@
-//! Why the states of sensors come back: plays a restart again in a copy of the system, and looks for the fewest supports
-//! without which a state is lost.
+//! Explains why the states of sensors come back after a restart, for a dialog of the window.
+//!
+//! Four features of MQTT and its brokers can keep a state, and are called [`Support`]s here:
+//! retained messages, persistent sessions, QoS 2, and persistence on disk. A [`Restart`] repeats
+//! what the user has just done in a simulated copy of the system, with some supports turned off.
+//! The fewest supports without which a state is lost are the explanation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,6 +31,7 @@ const RECONNECT_TIME: Duration = Duration::from_secs(40);
 const RESTORE_TIME: Duration = Duration::from_secs(1);
 const PAUSE: StepAction = StepAction::Wait(Duration::from_secs(2));
 
+/// A feature that may help a state to survive a restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Support {
     Retain,
@@ -48,6 +53,7 @@ impl Support {
         }
     }
 
+    /// The system with this support turned off everywhere.
     pub(crate) fn taken_from(self, mut system: System) -> System {
         for node in system.hosts.iter_mut().flat_map(|host| &mut host.nodes) {
             match (self, &mut node.role) {
@@ -63,23 +69,14 @@ impl Support {
                 (Self::Disk, Role::Broker(broker)) => broker.settings.persistence = false,
                 (Self::Session, Role::Broker(broker)) => {
                     for bridge in &mut broker.settings.bridges {
-                        (bridge.cleansession, bridge.local_cleansession) = (true, true);
+                        bridge.cleansession = true;
+                        bridge.local_cleansession = true;
                     }
                 }
                 (Self::Qos2, Role::Broker(broker)) => {
                     for bridge in &mut broker.settings.bridges {
-                        let lowered = |rule: &BridgeRule| {
-                            BridgeRule::new(
-                                rule.pattern(),
-                                rule.direction(),
-                                QoS::AtMostOnce,
-                                rule.local_prefix(),
-                                rule.remote_prefix(),
-                            )
-                            .ok()
-                        };
                         bridge.rules = BridgeRules::new(
-                            bridge.rules.iter().filter_map(lowered).collect(),
+                            bridge.rules.iter().filter_map(with_qos0).collect(),
                             bridge.attempt_unsubscribe,
                         );
                     }
@@ -91,42 +88,57 @@ impl Support {
     }
 }
 
-/// A sensor of a program, and whether it is OK.
-type State = (NodeName, SensorName, bool);
+fn with_qos0(rule: &BridgeRule) -> Option<BridgeRule> {
+    BridgeRule::new(
+        rule.pattern(),
+        rule.direction(),
+        QoS::AtMostOnce,
+        rule.local_prefix(),
+        rule.remote_prefix(),
+    )
+    .ok()
+}
+
+/// The state of a sensor that the user can click.
+#[derive(Debug, Clone)]
+struct ButtonState {
+    program: NodeName,
+    sensor: SensorName,
+    is_ok: bool,
+}
+
+impl ButtonState {
+    /// The step that sets this state.
+    fn step(&self) -> StepAction {
+        StepAction::Set {
+            program: self.program.to_string(),
+            sensor: self.sensor.clone(),
+            ok: Some(self.is_ok),
+            to: None,
+        }
+    }
+}
 
 /// A restart, with the faults and clicks that led to it.
 #[derive(Debug, Clone)]
 pub(crate) struct Restart {
     system: System,
     /// The states before it.
-    before: Vec<State>,
+    before: Vec<ButtonState>,
     steps: Vec<StepAction>,
-    /// Whether sensors were set to KO that were not. A lost OK looks like its default.
+    /// Whether the replay sets some sensors to KO although all were OK. OK is the default, so its
+    /// loss would not show.
     pub has_other_states: bool,
 }
 
 impl Restart {
-    /// The restart that ended with the command in the entry `number`. Without such a command, all boards lose their power.
+    /// The restart that ended with the command in the entry `number`. Without such a command, all
+    /// boards lose their power.
     pub(crate) fn of(snapshot: &Snapshot, number: u64) -> Self {
-        let (system, mut commands) =
-            (snapshot.system.without_spares(), snapshot.lab.history.commands());
-        let end = commands.iter().position(|entry| entry.number == number);
-        commands.truncate(end.map_or(0, |end| end + 1));
-        // The history does not have the releases of held packets.
-        commands.retain(|entry| {
-            !matches!(
-                &entry.event,
-                Event::Cable {
-                    command: CableCommand::Set(Fault { kind: FaultKind::Hold(_), .. }),
-                    ..
-                }
-            )
-        });
-        let commands = &commands[last_whole(&system, &commands)..];
-        let between = commands
-            .first()
-            .zip(commands.last())
-            .map_or((snapshot.now, snapshot.now), |(first, last)| (first.at, last.at));
+        let system = snapshot.system.without_spares();
+        let commands = commands_of_restart(snapshot, &system, number);
+        let began = commands.first().map_or(snapshot.now, |entry| entry.at);
+        let ended = commands.last().map_or(snapshot.now, |entry| entry.at);
         let mut steps: Vec<_> = commands
             .iter()
             .filter_map(|entry| Some((entry.at, step_of(&entry.event, &system)?)))
@@ -139,40 +151,31 @@ impl Restart {
                     .history
                     .sensor(name, sensor)
                     .iter()
-                    .take_while(|change| change.at <= between.1);
+                    .take_while(|change| change.at <= ended);
                 let states = lane.filter_map(|change| match change.what {
                     What::Value(state, _) => Some((change.at, state?)),
                     _ => None,
                 });
-                let (earlier, later): (Vec<_>, Vec<_>) =
-                    states.partition(|(at, _)| *at <= between.0);
-                before.push((
-                    name.clone(),
-                    sensor.clone(),
-                    earlier.last().is_none_or(|(_, ok)| *ok),
-                ));
-                // The state that a program restores after a start is no click.
-                let is_click = |at: &Duration| {
-                    !commands.iter().any(|own| {
-                        is_start(&own.event) && (own.at..own.at + RESTORE_TIME).contains(at)
-                    })
-                };
-                steps.extend(
-                    later
-                        .into_iter()
-                        .filter(|(at, _)| is_click(at))
-                        .map(|(at, ok)| (at, set(&(name.clone(), sensor.clone(), ok)))),
-                );
+                let (earlier, later): (Vec<_>, Vec<_>) = states.partition(|(at, _)| *at <= began);
+                let state =
+                    |is_ok| ButtonState { program: name.clone(), sensor: sensor.clone(), is_ok };
+                before.push(state(earlier.last().is_none_or(|(_, is_ok)| *is_ok)));
+                for (at, is_ok) in later {
+                    // A state that a program restores after a start is not a click.
+                    if !is_just_after_start(&commands, at) {
+                        steps.push((at, state(is_ok).step()));
+                    }
+                }
             }
         }
         steps.sort_by_key(|(at, _)| *at);
         let mut steps: Vec<_> = steps.into_iter().map(|(_, step)| step).collect();
-        let has_other_states = before.iter().all(|(.., ok)| *ok)
+        let has_other_states = before.iter().all(|state| state.is_ok)
             && !steps.iter().any(|step| matches!(step, StepAction::Set { .. }));
         if has_other_states {
-            before
-                .chunk_by_mut(|one, other| one.0 == other.0)
-                .for_each(|own| own[own.len() / 2].2 = false);
+            for of_program in before.chunk_by_mut(|state, next| state.program == next.program) {
+                of_program[of_program.len() / 2].is_ok = false;
+            }
         }
         if steps.is_empty() {
             let boards = || system.hosts.iter().map(|host| host.name.to_string());
@@ -184,7 +187,7 @@ impl Restart {
         Self { system: System::clone(&system), before, steps, has_other_states }
     }
 
-    /// Plays it without these supports.
+    /// Simulates the restart without these supports.
     pub(crate) async fn play(&self, without: &[Support]) -> Result<Story, String> {
         let system =
             without.iter().fold(self.system.clone(), |system, support| support.taken_from(system));
@@ -197,19 +200,20 @@ impl Restart {
         let settle =
             connected.map(|condition| StepAction::WaitUntil { condition, within: RECONNECT_TIME });
         let settle: Vec<_> = settle.chain([PAUSE]).collect();
-        let first = settle.iter().cloned().chain(self.before.iter().map(set)).chain([PAUSE]);
-        let second =
+        let preparation =
+            settle.iter().cloned().chain(self.before.iter().map(ButtonState::step)).chain([PAUSE]);
+        let restart =
             self.steps.iter().flat_map(|step| [step.clone(), PAUSE]).chain(settle.iter().cloned());
-        let (first, second): (Vec<_>, Vec<_>) =
-            (first.map(Step::from).collect(), second.map(Step::from).collect());
-        Story::play(system, &[(&first, &[]), (&second, &[])], &Focus::default()).await
+        let preparation: Vec<_> = preparation.map(Step::from).collect();
+        let restart: Vec<_> = restart.map(Step::from).collect();
+        Story::play(system, &[(&preparation, &[]), (&restart, &[])], &Focus::default()).await
     }
 
     /// How many runs [`Self::smallest_loss`] plays at most.
     pub(crate) const MAX_RUNS: usize = (1 << Support::ALL.len()) - 1;
 
-    /// The fewest supports without which a state is lost that `whole` has at its end; none if no state can be lost. Calls
-    /// `on_run` before each run.
+    /// The fewest supports without which the restart ends with other states than `whole`, the run
+    /// with all supports. None if no state can be lost. Calls `on_run` before each run.
     pub(crate) async fn smallest_loss(
         &self,
         whole: &Story,
@@ -236,34 +240,50 @@ impl Restart {
 
     /// Whether a sensor of a program that runs has another state at the end than it was set to.
     pub(crate) fn loses_state(&self, story: &Story) -> bool {
-        self.before.iter().any(|(name, sensor, before)| {
-            let clicks = self.steps.iter().rev().find_map(|step| match step {
-                StepAction::Set { program, sensor: own, ok, .. }
-                    if (program.as_str(), own) == (name.as_str(), sensor) =>
+        self.before.iter().any(|before| {
+            let last_click = self.steps.iter().rev().find_map(|step| match step {
+                StepAction::Set { program, sensor, ok, .. }
+                    if program == before.program.as_str() && *sensor == before.sensor =>
                 {
                     *ok
                 }
                 _ => None,
             });
-            let program = story.end.program(name).filter(|(_, own)| own.run.is_alive());
-            let mut own = program.iter().flat_map(|(_, program)| &program.state.own_sensors);
-            own.any(|own| own.name == *sensor && own.state != Some(clicks.unwrap_or(*before)))
+            let expected = Some(last_click.unwrap_or(before.is_ok));
+            let Some((_, program)) = story.end.program(&before.program) else { return false };
+            let mut sensors = program.state.own_sensors.iter();
+            program.run.is_alive()
+                && sensors.any(|sensor| sensor.name == before.sensor && sensor.state != expected)
         })
     }
 }
 
-/// The states of all tiles at the end.
+/// The states of all sensors, as each program shows them at the end.
 fn shown(story: &Story) -> impl Iterator<Item = Option<bool>> {
     story.end.programs().flat_map(|(_, program)| program.state.sensors()).map(|sensor| sensor.state)
 }
 
-fn set((program, sensor, ok): &State) -> StepAction {
-    StepAction::Set {
-        program: program.to_string(),
-        sensor: sensor.clone(),
-        ok: Some(*ok),
-        to: None,
-    }
+/// The commands from the last time that nothing was broken, up to the one in the entry `number`.
+fn commands_of_restart<'a>(
+    snapshot: &'a Snapshot,
+    system: &System,
+    number: u64,
+) -> Vec<&'a Arc<Entry>> {
+    let mut commands = snapshot.lab.history.commands();
+    let end = commands.iter().position(|entry| entry.number == number);
+    commands.truncate(end.map_or(0, |end| end + 1));
+    // A hold cannot be repeated, because the history does not have the releases of held packets.
+    commands.retain(|entry| {
+        let Event::Cable { command, .. } = &entry.event else { return true };
+        !matches!(command, CableCommand::Set(Fault { kind: FaultKind::Hold(_), .. }))
+    });
+    commands.split_off(start_of_failure(system, &commands))
+}
+
+fn is_just_after_start(commands: &[&Arc<Entry>], at: Duration) -> bool {
+    commands
+        .iter()
+        .any(|entry| is_start(&entry.event) && (entry.at..entry.at + RESTORE_TIME).contains(&at))
 }
 
 pub(crate) fn is_start(event: &Event) -> bool {
@@ -274,7 +294,7 @@ pub(crate) fn is_start(event: &Event) -> bool {
 }
 
 /// The index of the last command before which no part was broken.
-fn last_whole(system: &System, commands: &[&Arc<Entry>]) -> usize {
+fn start_of_failure(system: &System, commands: &[&Arc<Entry>]) -> usize {
     let mut cables = CableFaults::default();
     // The names of the other parts that are broken.
     let mut broken = BTreeSet::new();
@@ -315,10 +335,11 @@ fn step_of(event: &Event, system: &System) -> Option<StepAction> {
     to_step_action(&command, system).ok()
 }
 
-/// The topics of the messages that waited for an absent client. A program cannot tell them from those that came at the
-/// moment of its connection.
-fn waiting_topics<'a>(story: &'a Story, own: &ClientId) -> Vec<&'a Topic> {
-    let (mut published, mut waited) = (BTreeMap::new(), Vec::new());
+/// The topics of the messages that waited for an absent client. A program cannot tell them from
+/// those that came at the moment of its connection.
+fn queued_topics<'a>(story: &'a Story, receiver: &ClientId) -> Vec<&'a Topic> {
+    let mut published = BTreeMap::new();
+    let mut queued = Vec::new();
     for entry in story.end.entries.since(story.since) {
         let Event::Broker { board, event } = &entry.event else { continue };
         match event {
@@ -326,22 +347,22 @@ fn waiting_topics<'a>(story: &'a Story, own: &ClientId) -> Vec<&'a Topic> {
                 published.insert((board, message), topic);
             }
             broker::Event::Queued { message, client, behind: WaitReason::Offline, .. }
-                if client == own =>
+                if client == receiver =>
             {
-                waited.extend(published.get(&(board, message)));
+                queued.extend(published.get(&(board, message)));
             }
             _ => {}
         }
     }
-    waited
+    queued
 }
 
-/// Where each program has its states from at the end.
+/// A sentence for each program that says where its states at the end have come from.
 pub(crate) fn origins(story: &Story) -> Vec<String> {
     let failure = story.scenes.first().map(|scene| scene.at);
     let lines = story.end.programs().filter_map(|(_, program)| {
         let mut groups: BTreeMap<String, Vec<&SensorName>> = BTreeMap::new();
-        let waited = waiting_topics(story, &program.setup.facts.session.client_id);
+        let queued = queued_topics(story, &program.setup.facts.session.client_id);
         for sensor in program.state.sensors() {
             let origin = match (sensor.origin, &sensor.message) {
                 (None, _) => "unknown, because no message has brought a state".to_owned(),
@@ -354,7 +375,7 @@ pub(crate) fn origins(story: &Story) -> Vec<String> {
                     Some(Kept::Retained) => {
                         format!("from the retained message on {}", message.topic)
                     }
-                    Some(Kept::Session) if waited.contains(&&message.topic) => {
+                    Some(Kept::Session) if queued.contains(&&message.topic) => {
                         format!(
                             "from a message on {} that was queued in its session",
                             message.topic
@@ -371,9 +392,11 @@ pub(crate) fn origins(story: &Story) -> Vec<String> {
             .into_iter()
             .map(|(origin, sensors)| format!("{} {origin}", list(sensors)))
             .collect();
-        (!parts.is_empty()).then(|| {
-            format!("{}: {}.", names::part(&story.system, program.name.as_str()), parts.join("; "))
-        })
+        if parts.is_empty() {
+            return None;
+        }
+        let name = names::part(&story.system, program.name.as_str());
+        Some(format!("{name}: {}.", parts.join("; ")))
     });
     lines.collect()
 }

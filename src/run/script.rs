@@ -1,4 +1,9 @@
-//! A scenario's script: decides from each snapshot what to do next.
+//! The state machine that goes through the steps of a scenario, such as "cut the bridge" or "wait
+//! until the display shows KO".
+//!
+//! It does no I/O and reads no clock. Its caller passes in the time and a snapshot of the *world*,
+//! which runs the system, and is told to send a command or to wait. So one script works in real and
+//! in simulated time. The *console* runs lines such as `mosquitto_pub …` as clients.
 
 use std::time::Duration;
 
@@ -19,7 +24,7 @@ pub struct Script {
     /// The value of `commands_done` that the world must reach before the next step.
     sent: u64,
     waiting_since: Option<Duration>,
-    /// Since when it waits for a line of the console.
+    /// Since when the script has waited for a client of the console.
     console_since: Option<Duration>,
     /// When the script began. The `at` of a step counts from here.
     began: Option<Duration>,
@@ -50,14 +55,15 @@ const MAX_FIRST_CONNECT: Duration = Duration::from_secs(10);
 /// Whether a program has started and was not connected yet.
 fn is_connecting(program: &str, snapshot: &Snapshot) -> bool {
     let mut programs = snapshot.programs().map(|(_, program)| program);
-    programs.any(|known| {
-        known.name.as_str() == program
-            && known.run == RunState::Running
-            && known.state.connection == ConnectionState::default()
+    programs.any(|view| {
+        view.name.as_str() == program
+            && view.run == RunState::Running
+            && view.state.connection == ConnectionState::default()
     })
 }
 
-/// Whether a client of the console has not published or subscribed yet. A script waits for it, as a person does.
+/// Whether a client of the console has not published or subscribed yet. A script waits for it, as a
+/// person does.
 fn is_console_busy(snapshot: &Snapshot) -> bool {
     snapshot.programs().any(|(_, program)| {
         let is_ready = match program.setup.line().map(|line| &line.work) {
@@ -69,7 +75,8 @@ fn is_console_busy(snapshot: &Snapshot) -> bool {
     })
 }
 
-/// Why the client of the last line of the console has neither published nor subscribed; none if it has.
+/// Why the client of the last line of the console has neither published nor subscribed; none if it
+/// has.
 fn console_failure(snapshot: &Snapshot) -> Option<String> {
     let run = snapshot.lab.console.last()?;
     let (_, client) = snapshot.program(&run.name)?;
@@ -172,8 +179,8 @@ impl Script {
         }
     }
 
-    /// Why the last step that has sent a command was not done, once a snapshot shows that. Each reason is returned once.
-    /// Call this before [`Script::next_action`], with the same arguments.
+    /// Why the last step that has sent a command was not done, once a snapshot shows that. Each
+    /// reason is returned once. Call this before [`Script::next_action`], with the same arguments.
     pub(crate) fn take_not_done(&mut self, snapshot: &Snapshot, now: Duration) -> Option<String> {
         let index = self.unchecked?;
         if snapshot.commands_done < self.sent {
@@ -201,26 +208,30 @@ impl Script {
 
     /// Why the condition of this step was not met in time; empty if the step has no condition.
     pub fn timeout_reason(&self, step: usize, snapshot: &Snapshot) -> String {
-        timeout(&self.steps[step], snapshot, |condition| unmet_reason(condition, snapshot))
+        timeout_text(&self.steps[step], snapshot, |condition| unmet_reason(condition, snapshot))
             .unwrap_or_default()
     }
 }
 
-/// The same with the titles of the parts, for a window; none if the step has no condition.
+/// Like [`Script::timeout_reason`], but with the titles that a window shows in place of ids. None
+/// if the step has no condition.
 pub(crate) fn timeout_in_titles(step: &Step, snapshot: &Snapshot) -> Option<String> {
-    timeout(step, snapshot, |condition| unmet_in_titles(condition, snapshot))
+    timeout_text(step, snapshot, |condition| unmet_in_titles(condition, snapshot))
 }
 
-fn timeout(
+fn timeout_text(
     step: &Step,
     snapshot: &Snapshot,
-    why: impl Fn(&Condition) -> Option<String>,
+    why_unmet: impl Fn(&Condition) -> Option<String>,
 ) -> Option<String> {
     let StepAction::WaitUntil { condition, within } = &step.action else { return None };
     let causes = snapshot.lab.causes.iter().filter(|diagnosis| diagnosis.cause.is_of_broker());
-    let why: Vec<_> =
-        why(condition).into_iter().chain(causes.map(|diagnosis| diagnosis.what.clone())).collect();
-    let why = why.join("; ");
+    let mut reasons = Vec::new();
+    if let Some(reason) = why_unmet(condition) {
+        reasons.push(reason);
+    }
+    reasons.extend(causes.map(|diagnosis| diagnosis.what.clone()));
+    let why = reasons.join("; ");
     Some(format!("the condition did not become true within {} s: {why}", within.as_secs()))
 }
 
@@ -271,7 +282,8 @@ mod tests {
 
     #[test]
     fn steps_wait_for_commands_and_conditions() {
-        let (program, sensor) = ("card1_monitor".to_owned(), SensorName::from(2));
+        let program = "card1_monitor".to_owned();
+        let sensor = SensorName::from(2);
         let is_ok = Condition::Shows {
             program: program.clone(),
             sensor: sensor.clone(),
@@ -316,14 +328,17 @@ mod tests {
 
     #[test]
     fn steps_and_commands_are_converted() {
-        let (name, node) = (|| "x".to_owned(), |name: &str| name.to_owned());
+        let name = || "x".to_owned();
+        let node = |name: &str| name.to_owned();
         let system = builtin_system("dual-board");
         let check = |action: StepAction, expected: Command| {
             assert_eq!(super::to_step_action(&expected, &system), Ok(action.clone()));
             assert_eq!(to_command(&action), expected);
         };
-        let (board, bridge) = (HostName::new("x"), BridgeName::new("x"));
-        let (program, action) = (NodeName::new("x"), Action::Stop);
+        let board = HostName::new("x");
+        let bridge = BridgeName::new("x");
+        let program = NodeName::new("x");
+        let action = Action::Stop;
         for (ok, to, value) in
             [(Some(false), None, false.into()), (None, Some(21.5.into()), serde_json::json!(21.5))]
         {

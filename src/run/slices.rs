@@ -1,7 +1,7 @@
 //! Lets a long computation pause, so that a window can go on meanwhile or abandon it.
 //!
-//! Such a computation is an `async` function that awaits [`end_slice`] now and then. It waits for nothing else, so it needs
-//! no runtime: each poll computes one slice.
+//! Such a computation is an `async` function that awaits [`end_slice`] now and then. It waits for
+//! nothing else, so it needs no runtime: each poll computes one slice.
 
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker};

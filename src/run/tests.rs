@@ -1,4 +1,6 @@
-//! Plays scripts in simulated time.
+//! Plays the scripts of the built-in scenarios in simulated time. They must meet their
+//! expectations, lose no message wherever they are cut off, and need few snapshots of the simulated
+//! system.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,12 +24,14 @@ fn built_in_scenarios_meet_all_expectations() {
             let mut player = ScriptPlayer::new(&mut world).expect("a snapshot");
             let mut timeouts = Vec::new();
             let Ok(()) = player.play(system.steps.clone(), |step, _, _, why| {
-                timeouts.extend(why.map(|why| format!("{}: {why}", step.action)));
+                if let Some(why) = why {
+                    timeouts.push(format!("{}: {why}", step.action));
+                }
             });
             assert_eq!(timeouts, [""; 0], "{name}, seed {seed}");
             let Ok(outcome) = player.conclude(&system.expectations, Duration::from_secs(10));
             let unmet: Vec<_> =
-                outcome.expectations.iter().filter(|expectation| expectation.1.is_some()).collect();
+                outcome.expectations.iter().filter(|(_, why)| why.is_some()).collect();
             assert!(unmet.is_empty(), "{name}, seed {seed}: {unmet:?}");
             assert!(outcome.verdict.is_kept(), "{name}, seed {seed}: {:?}", outcome.verdict);
         }
@@ -45,7 +49,8 @@ fn has_fault(snapshot: &Snapshot) -> bool {
 
 #[test]
 fn a_built_in_script_passes_wherever_it_is_cut_off() {
-    let (mut judged, mut failed) = (0, Vec::new());
+    let mut judged = 0;
+    let mut failed = Vec::new();
     let seeds = if crate::testing::sample::is_full() { 5 } else { 1 };
     for (name, seed) in
         builtin::NAMES.iter().flat_map(|name| (0..seeds).map(move |seed| (name, seed)))
@@ -94,12 +99,12 @@ fn the_dual_board_passes_in_simulated_mosquitto() {
 }
 
 /// A world that counts its snapshots, which are the work of a script.
-struct Counted {
+struct CountingWorld {
     world: World,
     snapshots: usize,
 }
 
-impl VirtualTime for Counted {
+impl VirtualTime for CountingWorld {
     fn now(&self) -> Duration {
         self.world.now()
     }
@@ -126,7 +131,7 @@ impl VirtualTime for Counted {
 /// How many snapshots a script of one step needs in `counting`, and whether it fails.
 fn snapshots(action: StepAction) -> (usize, bool) {
     let world = World::new(builtin_system("counting"), 1).expect("a valid system");
-    let mut world = Counted { world, snapshots: 0 };
+    let mut world = CountingWorld { world, snapshots: 0 };
     let mut player = ScriptPlayer::new(&mut world).expect("a snapshot");
     let mut failed = false;
     let step = Step { say: None, at: None, engine: None, action, line: 1 };

@@ -1,4 +1,9 @@
-//! Runs one schedule. At its end all faults are repaired, and then every promise must be kept.
+//! Runs one *schedule*, a list of timed user actions and failures, in a simulated system (a
+//! *world*), and judges the result.
+//!
+//! After the last step, all faults are repaired. Then the system must *settle*: all clients and
+//! bridges connect, and no message stays in flight. And its verdict must have no *breach*, which is
+//! a broken promise such as an acknowledged message that never arrived.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -48,15 +53,18 @@ impl Attempt {
     pub fn failures(&self, expected: &[BreachKind]) -> Vec<Failure> {
         let breaches = self.verdict.breaches.iter().map(|breach| breach.kind);
         let breaches = breaches.filter(|kind| !expected.contains(kind)).map(Failure::Breach);
-        let mut all: Vec<_> =
-            breaches.chain(self.unsettled.as_ref().map(|_| Failure::Unsettled)).collect();
+        let mut all: Vec<_> = breaches.collect();
+        if self.unsettled.is_some() {
+            all.push(Failure::Unsettled);
+        }
         all.sort();
         all.dedup();
         all
     }
 }
 
-/// Runs a schedule in a new world with this seed. Returns none if `must_end` became true before the end.
+/// Runs a schedule in a new world with this seed. Returns none if `must_end` became true before the
+/// end.
 ///
 /// # Panics
 /// When the system cannot be simulated; see [`World::new`].
@@ -91,9 +99,10 @@ pub fn attempt_unless(
         !must_end.load(Ordering::Relaxed)
     });
     let verdict = claims.add_to(world.verdict());
-    let (packets, lasted) = (world.crossed(), world.now());
-    let attempt = Attempt { seed, steps, verdict, unsettled, packets, lasted };
-    (!must_end.load(Ordering::Relaxed)).then_some(attempt)
+    if must_end.load(Ordering::Relaxed) {
+        return None;
+    }
+    Some(Attempt { seed, steps, verdict, unsettled, packets: world.crossed(), lasted: world.now() })
 }
 
 /// States that programs showed during the run without having received them. They must be checked
@@ -117,8 +126,8 @@ impl FalseClaims {
     }
 }
 
-/// Repairs everything, waits until the system settles, and judges. Passes the trace entries to `keep`, which
-/// returns false to end this early. Returns what did not settle.
+/// Repairs everything, waits until the system settles, and judges. Passes the trace entries to
+/// `keep`, which returns false to end this early. Returns what did not settle.
 pub fn repair_and_judge(world: &mut World, keep: Keep<'_>) -> Option<String> {
     let mut unsettled = None;
     if world.has_endless_loop() {
@@ -159,7 +168,7 @@ fn repair(world: &mut World) {
                 RunState::Frozen => Some(Action::Thaw),
                 RunState::Stopped | RunState::Killed | RunState::Failed(_) => Some(Action::Start),
             };
-            if let Some(action) = action.filter(|_| power) {
+            if power && let Some(action) = action {
                 world.execute(Command::Node { node: node.name().clone(), action });
             }
             let NodeView::Broker(broker) = node else { continue };
@@ -183,10 +192,11 @@ fn settle(world: &mut World, keep: Keep<'_>) -> Option<String> {
     loop {
         let snapshot = world.snapshot();
         let counts = snapshot.verdict.counts;
-        let unsettled = conditions.iter().find_map(|condition| unmet_reason(condition, &snapshot));
-        let unsettled = unsettled.or_else(|| {
-            (counts.stalled > 0).then(|| format!("{} deliveries stall", counts.stalled))
-        });
+        let mut unsettled =
+            conditions.iter().find_map(|condition| unmet_reason(condition, &snapshot));
+        if unsettled.is_none() && counts.stalled > 0 {
+            unsettled = Some(format!("{} deliveries stall", counts.stalled));
+        }
         if unsettled.is_none() || world.now() >= until || !goes_on {
             return unsettled;
         }
@@ -200,8 +210,8 @@ fn settle(world: &mut World, keep: Keep<'_>) -> Option<String> {
     }
 }
 
-/// Kills the first broker behind each balancer: its clients must be served by another one. Returns who is
-/// not, and starts the broker again.
+/// Kills the first broker behind each balancer: its clients must be served by another one. Returns
+/// who is not, and starts the broker again.
 fn kill_first_targets(world: &mut World, keep: Keep<'_>) -> Option<String> {
     let system = Arc::clone(world.system());
     for node in system.hosts.iter().flat_map(|host| &host.nodes) {

@@ -1,5 +1,9 @@
-//! The explorer finds planted defects with random schedules of whole scenarios. The scenarios'
-//! programs do not use wills, clean sessions and MQTT 5; the tests of `world::sim` cover these.
+//! Mutation tests for the search with random *schedules* of user actions and failures. A [`Defect`]
+//! is a deliberate bug that a test can switch on (*plant*), and the search must find each within a
+//! few seeds.
+//!
+//! The scenarios' programs do not use wills, clean sessions and MQTT 5; the tests of `world::sim`
+//! cover these.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,5 +1,9 @@
 //! Tries every order of the next few deliveries, with every cut and power failure between them.
 //!
+//! This is a small model checker. A state is a clone of the simulated system (a *world*), and
+//! states with the same fingerprint are visited once. A path has at most one fault. It fails if a
+//! *promise* is broken, for example by the loss of an acknowledged message.
+//!
 //! The search starts after the first command of the scenario's script. After the given number of
 //! deliveries, time continues as usual, everything is repaired, and the result is judged.
 
@@ -23,7 +27,7 @@ pub struct Exhaustive {
     depth: usize,
     threads: usize,
     waiting: Vec<State>,
-    known: HashSet<StateKey>,
+    seen_keys: HashSet<StateKey>,
     pub visited: Coverage,
 }
 
@@ -48,8 +52,13 @@ pub struct FailedPath {
     pub unsettled: Option<String>,
 }
 
-/// The world's fingerprint, the number of choices, and whether a fault may still happen.
-type StateKey = (u64, usize, bool);
+/// States with the same key are visited only once.
+#[derive(PartialEq, Eq, Hash)]
+struct StateKey {
+    fingerprint: u64,
+    depth: usize,
+    fault_allowed: bool,
+}
 
 struct State {
     world: World,
@@ -81,20 +90,27 @@ impl Exhaustive {
             choices: Vec::new(),
             fault_allowed: true,
         };
-        let (waiting, known) = (vec![first], HashSet::new());
-        Ok(Self { system, depth, threads, waiting, known, visited: Coverage::default() })
+        Ok(Self {
+            system,
+            depth,
+            threads,
+            waiting: vec![first],
+            seen_keys: HashSet::new(),
+            visited: Coverage::default(),
+        })
     }
 
     /// Visits the next states. Returns false when there are no more.
     pub fn advance(&mut self) -> bool {
         let count = self.waiting.len().min(self.threads.max(1) * STATES);
         let states = self.waiting.split_off(self.waiting.len() - count);
-        let (system, depth) = (&self.system, self.depth);
+        let system = &self.system;
+        let depth = self.depth;
         for visit in parallel::map(self.threads, states, |state| state.visit(system, depth)) {
             match visit {
                 Visit::Next(states) => {
                     for (key, state) in states {
-                        if self.known.insert(key) {
+                        if self.seen_keys.insert(key) {
                             self.visited.states += 1;
                             self.waiting.push(state);
                         } else {
@@ -147,7 +163,11 @@ impl State {
             world.choose(&choice);
             drop(world.take_entries());
             let fault_allowed = self.fault_allowed && !choice.is_fault();
-            let key = (world.fingerprint(), self.choices.len(), fault_allowed);
+            let key = StateKey {
+                fingerprint: world.fingerprint(),
+                depth: self.choices.len(),
+                fault_allowed,
+            };
             let choices = self.choices.iter().cloned().chain([choice.description]).collect();
             (key, State { world, choices, fault_allowed })
         });
@@ -167,9 +187,16 @@ fn world_after_first_step(system: &Arc<System>, seed: u64) -> Result<World, Stri
     let Ok(mut player) = ScriptPlayer::new(&mut world);
     let mut timeout = None;
     let Ok(()) = player.play(system.steps[..first].to_vec(), |step, _, _, why| {
-        timeout = timeout.take().or(why.map(|why| format!("{}: {why}", step.action)));
+        if timeout.is_none()
+            && let Some(why) = why
+        {
+            timeout = Some(format!("{}: {why}", step.action));
+        }
     });
     world.execute(to_command(&system.steps[first].action));
     drop(world.take_entries());
-    timeout.map_or(Ok(world), Err)
+    match timeout {
+        Some(why) => Err(why),
+        None => Ok(world),
+    }
 }

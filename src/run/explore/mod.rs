@@ -1,5 +1,9 @@
-//! Searches for runs in which a promise is broken: random schedules, one per seed; the smallest
-//! schedule that still fails; and every order of the next few deliveries, with every cut.
+//! Searches for simulated runs in which a system breaks a *promise*, for example by losing an
+//! acknowledged message or by delivering one of QoS 2 twice.
+//!
+//! A *schedule* is a list of user actions and failures with their times. [`search`] tries a random
+//! one for each seed, and [`shrink`] reduces one that fails. [`exhaustive`] tries every order of
+//! the next few deliveries, with every cut.
 //!
 //! ```text
 //! seed ---> schedule (steps with times) ---> attempt: World, repair, settle, judge ---> Attempt

@@ -1,7 +1,10 @@
-//! Creates random schedules: user actions and failures at random times.
+//! Creates the random *schedules* with which a simulated system is searched for lost or duplicated
+//! messages: lists of user actions and failures with their times. A seed always gives the same
+//! schedule, so the order of the random draws must not change.
 //!
 //! Half of the failures happen within milliseconds of a user action, while its handshakes are in
-//! progress, because that is when promises break. Each one is repaired later, so several overlap.
+//! progress, because that is when messages get lost. Each failure is repaired later, so several may
+//! overlap. Network faults are set on a *cable*, the link of a program or a bridge.
 
 use std::time::Duration;
 
@@ -126,7 +129,10 @@ impl Generator<'_> {
             })
         });
         let filters: Vec<_> = bridges.collect();
-        let filter = if filters.is_empty() { return None } else { self.choose(&filters) };
+        if filters.is_empty() {
+            return None;
+        }
+        let filter = self.choose(&filters);
         let level = self.choose(&["explore", "explore/more"]);
         let name = filter.as_str().replace('#', level).replace('+', "explore");
         if name == filter.as_str() {
@@ -166,7 +172,8 @@ impl Generator<'_> {
             }
             FailureKind::Hold => self.add_fault(at, FaultKind::Hold(Hold::default())),
             FailureKind::Delay => {
-                let (ms, jitter_ms) = (self.below(300), self.below(300));
+                let ms = self.below(300);
+                let jitter_ms = self.below(300);
                 let seed = Random(self.random.next_u64());
                 self.add_fault(at, FaultKind::Delay(Delay { ms, jitter_ms, seed }));
             }
@@ -276,14 +283,15 @@ impl Generator<'_> {
         self.system.programs().map(|(_, name, _)| name.to_string()).collect()
     }
 
-    fn target(&mut self, bridges: bool) -> StepTarget {
+    /// A random broker or program, or possibly a bridge.
+    fn target(&mut self, includes_bridges: bool) -> StepTarget {
         let brokers = self.system.brokers();
         let mut all: Vec<_> =
             brokers.map(|(_, host, _)| StepTarget::Broker(host.name.to_string())).collect();
         // Brokers are in the list twice, because there are more programs than brokers.
         all.extend(all.clone());
         all.extend(self.programs().into_iter().map(StepTarget::Program));
-        if bridges {
+        if includes_bridges {
             all.extend(self.bridges().into_iter().map(StepTarget::Bridge));
         }
         self.choose(&all)

@@ -1,4 +1,7 @@
-//! Runs random schedules, one for each seed.
+//! Searches a range of seeds for runs that fail, for example by losing a message. Each seed gives a
+//! random *schedule* of user actions and failures, which is simulated and judged.
+//!
+//! The search advances in batches on several threads, so that its caller can show progress.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -1,4 +1,6 @@
-//! Reduces a schedule to the smallest one that still fails in the same way.
+//! Reduces a failing *schedule*, a random list of timed user actions and failures, to a small one
+//! that still fails in the same way, as a property-testing library shrinks its input. A user then
+//! has to read only the steps that matter. Each candidate is simulated with the original seed.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -20,7 +22,8 @@ pub fn shrink(
     must_end: &AtomicBool,
     mut on_shrunk: impl FnMut(usize),
 ) -> Attempt {
-    let (failures, best) = (failed.failures(&system.breaches), failed.clone());
+    let failures = failed.failures(&system.breaches);
+    let best = failed.clone();
     let mut shrinker = Shrinker { system, must_end, failures, best, runs_left: MAX_RUNS };
     loop {
         let before = shrinker.best.steps.len();

@@ -1,4 +1,6 @@
-//! Random schedules of the built-in scenarios break no promise.
+//! Checks the search for failing runs. Random *schedules* of user actions and failures must not
+//! break the built-in scenarios, a shrunk schedule must need each of its steps, and no result may
+//! depend on the number of threads.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -18,7 +20,8 @@ pub(crate) fn attempt(system: &Arc<System>, seed: u64, steps: Vec<Step>) -> Atte
 }
 
 fn search(system: &Arc<System>, seeds: Range<u64>, threads: usize) -> SearchReport {
-    let (continue_after_failure, must_end) = (false, Arc::default());
+    let continue_after_failure = false;
+    let must_end = Arc::default();
     let options = Options { threads, continue_after_failure, max_failures: 1, must_end };
     let mut search = Search::new(Arc::clone(system), seeds, options);
     while search.advance() {}
@@ -62,7 +65,8 @@ fn the_smallest_schedule_needs_each_of_its_steps() {
             .pop()
             .expect("a run that breaks a promise")
     };
-    let (found, same) = (find(1), find(2));
+    let found = find(1);
+    let same = find(2);
     assert_eq!((found.seed, &found.steps), (same.seed, &same.steps), "the lowest seed that fails");
     let smallest = shrink::shrink(&system, &found, &AtomicBool::new(false), |_| {});
     assert!(smallest.steps.len() <= found.steps.len());
@@ -90,7 +94,8 @@ fn every_order_and_cut_after_a_user_action() {
         while search.advance() {}
         search.visited
     };
-    let (one, two) = (visit(1), visit(2));
+    let one = visit(1);
+    let two = visit(2);
     assert!(one.states > 100 && one.revisited > 50 && one.judged > 50, "{one:?}");
     assert_eq!((one.states, one.revisited, one.judged), (two.states, two.revisited, two.judged));
     assert_eq!(one.failed, 0, "{:?}", one.shortest);

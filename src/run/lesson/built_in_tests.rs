@@ -1,4 +1,6 @@
-//! The built-in lessons also hold for mosquitto, and their exercises reject what a student would try in vain.
+//! Checks the built-in lessons. What they claim must also hold for mosquitto, both simulated and
+//! real. And each exercise must reject typical wrong solutions with one sentence that says what is
+//! missing.
 
 use super::*;
 use crate::conf::builtin::LESSONS;
@@ -41,7 +43,7 @@ fn each_part_holds_for_the_real_mosquitto() {
             let Ok(()) =
                 Checker { folder: &folder, task, mistakes: &mut mistakes }.play(&mut player);
         }
-        Vec::from_iter(mistakes.iter().map(|mistake| format!("{name}: {mistake}")))
+        mistakes.iter().map(|mistake| format!("{name}: {mistake}")).collect::<Vec<_>>()
     };
     let mistakes: Vec<String> = std::thread::scope(|scope| {
         let mut threads = Vec::new();
@@ -65,8 +67,8 @@ fn each_part_holds_for_the_real_mosquitto() {
     assert!(mistakes.is_empty(), "{}", mistakes.join("\n"));
 }
 
-/// A silent cable does not show when a real mosquitto closes its connection. So these tasks read the notification of
-/// its bridge, in place of the state of that bridge.
+/// A silent cable does not show when a real mosquitto closes its connection. So these tasks read
+/// the notification of its bridge, in place of the state of that bridge.
 #[cfg(all(feature = "live", target_os = "linux"))]
 fn ask_for_notification(tasks: &mut [Task]) {
     use crate::conf::scenario::{Condition, PrivateStep};
@@ -94,7 +96,8 @@ fn ask_for_notification(tasks: &mut [Task]) {
     }
 }
 
-/// For each exercise, two texts in place of the new text of its solution, each with the sentence that it gets.
+/// For each exercise, two texts in place of the new text of its solution, each with the sentence
+/// that it gets.
 const WRONG_SOLUTIONS: [(&str, [(&str, &str); 2]); 16] = [
     (
         "first-message",

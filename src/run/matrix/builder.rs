@@ -1,4 +1,10 @@
-//! Builds the scenario files of a trial step by step.
+//! Builds the scenario and the config files for a trial of `twinboard matrix`, which compares how
+//! brokers get through one fault. The trials that cut a QoS 2 exchange at each packet are made
+//! here, too.
+//!
+//! A *board* is a host with a broker. The *counter* publishes numbered messages, and the *tally*
+//! subscribes and counts them. A *cable* is the link of a client or a bridge, on which faults are
+//! set.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -120,36 +126,36 @@ impl TrialBuilder {
 
     /// Waits until this many numbers have arrived, each once and in order.
     pub(super) fn counted(self, count: u64) -> Self {
-        self.wait_for_tally(count, [Some(0); 3])
+        self.wait_for_tally(Counts {
+            missing: Some(0),
+            doubled: Some(0),
+            out_of_order: Some(0),
+            ..at_least(count)
+        })
     }
 
     /// Waits until this many numbers have arrived, each once. A dropped packet arrives later.
     pub(super) fn counted_any_order(self, count: u64) -> Self {
-        self.wait_for_tally(count, [Some(0), Some(0), None])
+        self.wait_for_tally(Counts { missing: Some(0), doubled: Some(0), ..at_least(count) })
     }
 
     /// Waits until this many numbers have arrived; duplicates are allowed.
     pub(super) fn counted_with_duplicates(self, count: u64) -> Self {
-        self.wait_for_tally(count, [Some(0), None, None])
+        self.wait_for_tally(Counts { missing: Some(0), ..at_least(count) })
     }
 
     /// Waits until this many numbers have arrived; earlier ones may be missing.
     pub(super) fn received(self, count: u64) -> Self {
-        self.wait_for_tally(count, [None; 3])
+        self.wait_for_tally(at_least(count))
     }
 
-    fn wait_for_tally(
-        self,
-        count: u64,
-        [missing, doubled, out_of_order]: [Option<u64>; 3],
-    ) -> Self {
-        let counts =
-            Counts { received: Some(count), missing, min_missing: None, doubled, out_of_order };
+    fn wait_for_tally(self, counts: Counts) -> Self {
         self.wait_until(Condition::Counted { program: TALLY.to_owned(), counts }, WITHIN)
     }
 
     pub(super) fn shows_ko(self, program: &str, sensor: u8) -> Self {
-        let (program, shown) = (program.to_owned(), "ko".to_owned());
+        let program = program.to_owned();
+        let shown = "ko".to_owned();
         self.wait_until(Condition::Shows { program, sensor: sensor.into(), shown }, WITHIN)
     }
 
@@ -167,6 +173,17 @@ impl TrialBuilder {
         let mut files = self.confs;
         files.insert(SCENARIO_FILE.to_owned(), self.scenario.text());
         Trial { name: self.scenario.title, files }
+    }
+}
+
+/// Asks for this many received numbers, and for nothing else.
+fn at_least(count: u64) -> Counts {
+    Counts {
+        received: Some(count),
+        missing: None,
+        min_missing: None,
+        doubled: None,
+        out_of_order: None,
     }
 }
 
@@ -210,7 +227,7 @@ pub(super) fn client_cuts() -> Vec<Trial> {
     trials
 }
 
-/// The same at a bridge, after each packet only.
+/// Cuts after each packet of a QoS 2 exchange on a bridge.
 pub(super) fn bridge_cuts() -> Vec<Trial> {
     let trial = |(packet, by_sender)| {
         let cut = Fault::one_way(direction(by_sender), CutAfter(PacketSelector::next_of(packet)));

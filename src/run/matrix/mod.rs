@@ -1,4 +1,10 @@
-//! The trials for the comparison of brokers: small scenarios in which one thing goes wrong.
+//! The trials with which `twinboard matrix` compares brokers. Each is a small scenario in which one
+//! thing goes wrong, and becomes one row of the table. (`run::trials` tests clients instead.)
+//!
+//! In most of them, a *counter* publishes numbered messages, and a *tally* subscribes and counts
+//! them. Two numbers arrive before the fault, so `publish(3)` is followed by `counted(5)`. Faults
+//! are set on a *cable*, the link of a client or a bridge, on which `Out` leads away from the side
+//! that connects.
 //!
 //! To add a trial, add it to a function that [`all`] calls.
 

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! A built-in scenario is saved as its name and a digest of its files. Any other scenario is saved
-//! with its files, so the run can be repeated on another machine. They have no secrets.
+//! with its files, so the run can be repeated on another machine. Secrets are removed from them.
 
 mod text;
 
@@ -171,7 +171,7 @@ fn open(folder: &Folder) -> Result<CheckedScenario, ConfError> {
     folder.open_with(HOST, &simulated_engines(folder))
 }
 
-/// The native engine for all boards whose own cannot be simulated.
+/// Overrides that put Twinboard's own broker on each board whose broker cannot be simulated.
 pub(crate) fn simulated_engines(folder: &Folder) -> Vec<EngineOverride> {
     let others = folder
         .boards()
@@ -186,14 +186,15 @@ fn digest(folder: &Folder) -> String {
     for (name, text) in &folder.files {
         crc.update(name.as_bytes());
         crc.update(&[0]);
-        let simulated = (name == SCENARIO_FILE).then(|| without_other_engines(text)).flatten();
+        let simulated = if name == SCENARIO_FILE { without_other_engines(text) } else { None };
         crc.update(simulated.as_ref().unwrap_or(text).replace("\r\n", "\n").as_bytes());
         crc.update(&[0]);
     }
     format!("{:08x}", crc.sum())
 }
 
-/// A scenario without the steps for other engines, which a saved run of a built-in scenario never plays.
+/// A scenario without the steps for other engines, which a saved run of a built-in scenario never
+/// plays.
 fn without_other_engines(scenario: &str) -> Option<String> {
     let mut document: toml_edit::DocumentMut = scenario.parse().ok()?;
     let steps = document.get_mut("step")?.as_array_of_tables_mut()?;

@@ -1,4 +1,5 @@
-//! Runs are written and read, and errors are reported.
+//! Checks that a [`RunSpec`], which defines a simulated run, is the same after it was saved as a
+//! file or a link and read again, and that damaged or outdated ones get a clear message.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -71,8 +72,8 @@ fn every_explorer_schedule_is_written_and_read() {
 fn only_changed_scenarios_are_saved_with_their_files() {
     let dual = Folder::builtin("dual-board").expect("a built-in scenario");
     let mut files: BTreeMap<_, _> = dual.files.clone();
-    let own = RunSpec::new(Folder::of("dual-board", files.clone()), 1);
-    assert_eq!(own.scenario, Source::Builtin("dual-board".to_owned()), "the same files");
+    let unchanged = RunSpec::new(Folder::of("dual-board", files.clone()), 1);
+    assert_eq!(unchanged.scenario, Source::Builtin("dual-board".to_owned()), "the same files");
     files.insert("scenario.toml".to_owned(), format!("{}\n# 'it''s'\n'''", dual.scenario()));
     let other = RunSpec::new(Folder::of("mine", files.clone()), 1);
     assert!(matches!(other.scenario, Source::Files(_)));

@@ -1,4 +1,7 @@
-//! Writes a run as a file or as a compact string, and reads both.
+//! Writes and reads a [`RunSpec`], which has all that is needed to repeat a simulated run.
+//!
+//! A saved run is a TOML file like the one below. The *compact string* in a link is the same text,
+//! compressed with zlib and encoded as Base64, after the prefix `tb1:`.
 //!
 //! ```toml
 //! # A run of the scenario dual-board. Play it: twinboard replay FILE
@@ -50,6 +53,7 @@ pub(super) const VERSION: u64 = 1;
 /// The start of a compact string. The number is the format version.
 const PREFIX: &str = "tb1:";
 
+/// The keys of a run's file, before they are checked.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Raw {
@@ -109,15 +113,15 @@ impl RunSpec {
     /// # Errors
     /// When the text is not a valid run.
     pub fn read(text: &str) -> Result<Self, RunSpecError> {
-        let Some((version, letters)) = Self::find_string(text) else { return body(text) };
+        let Some((version, letters)) = Self::find_string(text) else { return parse_body(text) };
         if format!("tb{version}:") != PREFIX {
             return Err(RunSpecError::Version(version.to_owned()));
         }
-        body(&decompress(letters)?)
+        parse_body(&decompress(letters)?)
     }
 
-    /// The version and the letters of a compact string, alone or at the end of a link. Chats and mails put brackets,
-    /// quotes or a full stop around it.
+    /// The version and the letters of a compact string, alone or at the end of a link. Chats and
+    /// mails put brackets, quotes or a full stop around it.
     pub(crate) fn find_string(text: &str) -> Option<(&str, &str)> {
         // A comment of a run's file begins with `#`.
         let text =
@@ -128,26 +132,30 @@ impl RunSpec {
             link.map_or(text, |(_, run)| run).strip_prefix("tb")?.split_once(':')?;
         let is_end = |letter: char| letter.is_ascii_punctuation() && !matches!(letter, '-' | '_');
         let is_number = !version.is_empty() && version.bytes().all(|byte| byte.is_ascii_digit());
-        is_number.then(|| (version, rest.split(is_end).next().unwrap_or(rest)))
+        if !is_number {
+            return None;
+        }
+        Some((version, rest.split(is_end).next().unwrap_or(rest)))
     }
 
+    /// The TOML text of the run, without the comment in its first line.
     fn body(&self) -> Result<String, RunSpecError> {
         let mut text = format!("run = {VERSION}\nscenario = {}\n", quoted(self.scenario.name()));
         if let Source::Builtin(_) = &self.scenario {
-            line(&mut text, "digest", &quoted(&digest(&self.scenario.folder()?)));
+            write_key(&mut text, "digest", &quoted(&digest(&self.scenario.folder()?)));
         }
         let is_large = i64::try_from(self.seed).is_err();
         let seed = if is_large { format!("\"{}\"", self.seed) } else { self.seed.to_string() };
-        line(&mut text, "seed", &seed);
+        write_key(&mut text, "seed", &seed);
         if self.steps.is_some() {
-            line(&mut text, "script", "false");
+            write_key(&mut text, "script", "false");
         }
         if self.moment != Moment::default() {
-            line(&mut text, "position", &self.moment.position.to_string());
-            line(&mut text, "time", &format!("{:?}", self.moment.at.as_secs_f64()));
+            write_key(&mut text, "position", &self.moment.position.to_string());
+            write_key(&mut text, "time", &format!("{:?}", self.moment.at.as_secs_f64()));
         }
         if let Some(checksum) = self.checksum {
-            line(&mut text, "checksum", &checksum.to_string());
+            write_key(&mut text, "checksum", &checksum.to_string());
         }
         self.refuse_passwords()?;
         for step in self.steps.iter().flatten() {
@@ -156,20 +164,21 @@ impl RunSpec {
         }
         for manual_step in &self.manual_steps {
             text.push_str("\n[[by_hand]]\n");
-            line(&mut text, "after", &manual_step.after_turn.to_string());
+            write_key(&mut text, "after", &manual_step.after_turn.to_string());
             text.push_str(&manual_step.step().to_toml()?);
         }
         if let Source::Files(folder) = &self.scenario {
             text.push_str("\n[files]\n");
             for (name, file) in &folder.files {
-                line(&mut text, &quoted(name), &literal(file));
+                write_key(&mut text, &quoted(name), &literal(file));
             }
         }
         Ok(text)
     }
 
-    /// A typed password cannot be replaced, because the files have only its hash. The `password` of a program
-    /// is in the saved files anyway.
+    /// Fails if saving the run would reveal a password that was typed in the console. Such a
+    /// password cannot be replaced, because the files have only its hash. The `password` of a
+    /// program is in the saved files anyway.
     fn refuse_passwords(&self) -> Result<(), RunSpecError> {
         let by_hand = self.manual_steps.iter().map(|step| &step.action);
         let actions = self.steps.iter().flatten().map(|step| &step.action).chain(by_hand);
@@ -177,7 +186,8 @@ impl RunSpec {
         for password in lines.filter_map(|line| line.link.password) {
             let key = format!("password = {}", quoted(&password));
             if !self.scenario.folder()?.files.values().any(|text| text.contains(&key)) {
-                let why = "a command in the console has a password, and passwords must not be saved in a run";
+                let why = "a command in the console has a password, and passwords must not be \
+                           saved in a run";
                 return Err(RunSpecError::System(why.to_owned()));
             }
         }
@@ -185,7 +195,7 @@ impl RunSpec {
     }
 }
 
-fn line(text: &mut String, key: &str, value: &str) {
+fn write_key(text: &mut String, key: &str, value: &str) {
     writeln!(text, "{key} = {value}").expect("writing to a string cannot fail");
 }
 
@@ -206,7 +216,8 @@ fn decompress(letters: &str) -> Result<String, RunSpecError> {
     text_file::read_from(ZlibDecoder::new(&*bytes)).map_err(|why| damaged(why.to_string()))
 }
 
-fn body(text: &str) -> Result<RunSpec, RunSpecError> {
+/// Reads the TOML text of a run.
+fn parse_body(text: &str) -> Result<RunSpec, RunSpecError> {
     let invalid = |why: &toml::de::Error| {
         let before = text.get(..why.span().map_or(0, |span| span.start)).unwrap_or_default();
         let line = before.matches('\n').count() + 1;
@@ -234,22 +245,24 @@ fn body(text: &str) -> Result<RunSpec, RunSpecError> {
     let checked = open(&scenario.folder()?)?;
     let mut steps = Vec::new();
     for (index, table) in raw.step.iter().enumerate() {
-        steps.push(step(&checked, table, || format!("step {}", index + 1))?);
+        steps.push(parse_step(&checked, table, || format!("step {}", index + 1))?);
     }
     let mut manual_steps = Vec::new();
     for (index, table) in raw.by_hand.into_iter().enumerate() {
         manual_steps
             .push(parse_manual_step(&checked, table, || format!("step {} by hand", index + 1))?);
     }
-    let steps = (!raw.script || !steps.is_empty()).then_some(steps);
+    let steps = if raw.script && steps.is_empty() { None } else { Some(steps) };
     let at = Duration::try_from_secs_f64(raw.time);
     let at = at.map_err(|why| RunSpecError::Invalid(format!("`time`: {why}")))?;
-    let (seed, moment) = (raw.seed.0, Moment { position: raw.position, at });
+    let seed = raw.seed.0;
+    let moment = Moment { position: raw.position, at };
     let checksum = raw.checksum;
     Ok(RunSpec { scenario, seed, steps, manual_steps, moment, checksum, is_changed })
 }
 
-fn step(
+/// Reads one step. `which` names it in an error: "step 3".
+fn parse_step(
     scenario: &CheckedScenario,
     table: &Table,
     which: impl Fn() -> String,
@@ -275,7 +288,7 @@ fn parse_manual_step(
         Some(toml::Value::Integer(after)) if after >= 0 => after.unsigned_abs(),
         Some(_) => return Err(to_error("`after` must be a whole number, 0 or more")),
     };
-    let step = step(scenario, &table, &which)?;
+    let step = parse_step(scenario, &table, &which)?;
     let Some(at) = step.at else {
         return Err(to_error("`at` is missing: add the time in seconds"));
     };

@@ -1,4 +1,9 @@
-//! What a teacher does with the dual board, as random sequences of values, and the commands for them.
+//! Generates the random classroom demos on which the tests compare Twinboard's broker with
+//! mosquitto.
+//!
+//! A demo is a sequence of [`Act`]s on the *dual board*, the built-in system of two bridged brokers
+//! with sensors. [`Files`] turns each act into a command, and rewrites the bridge's config file for
+//! it if necessary.
 
 use std::sync::Arc;
 
@@ -17,7 +22,8 @@ const PATTERNS: [&str; 3] = ["sensors/card1", "sensors/all", "sensors/#"];
 const DIRECTIONS: [&str; 3] = ["in", "out", "both"];
 const PREFIXES: [&str; 3] = ["", "b1/ \"\"", "\"\" b2/"];
 
-/// A rule is named by a number, which is taken modulo the number of rules.
+/// One thing that a teacher does. A rule of the bridge is named by a number, which is taken modulo
+/// the number of rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Act {
     Click(u8),
@@ -42,7 +48,7 @@ pub(super) struct Rule {
     prefixes: &'static str,
 }
 
-/// Half of the sequences undo all changes at their end, as a teacher does after a demo.
+/// The demo for a seed. Half of them undo all changes at their end, as a teacher does.
 pub(super) fn sequence(seed: u64) -> Vec<Act> {
     let mut random = Random(seed);
     let mut pick = |count: u64| usize::try_from(random.next_u64() % count).expect("it is small");
@@ -109,7 +115,7 @@ impl Files {
         (System::build(&folder.name, scenario).expect("a system"), folder)
     }
 
-    /// None if the act changes nothing.
+    /// The command that carries out an act. None if the act changes nothing.
     pub(super) fn command(&mut self, act: Act) -> Option<Command> {
         let cable = |command| Command::Cable { cable: CableName::new(BRIDGE), command };
         let node = |name, action| Command::Node { node: NodeName::new(name), action };

@@ -1,5 +1,9 @@
-//! Plays what a teacher does with the dual board on Twinboard's broker and on mosquitto, and compares how both end.
-//! `TWINBOARD_DEMOS=0..200` chooses the seeds.
+//! Plays random classroom demos on Twinboard's broker and on mosquitto, and compares how they end.
+//!
+//! The system is the *dual board*: two brokers with a bridge, and programs that show each other's
+//! sensors on *tiles*. A demo clicks sensors, edits the bridge and stops parts. Both brokers must
+//! end with the same displays and retained messages, unless the *label* that explains a wrong tile
+//! says that mosquitto differs. `TWINBOARD_DEMOS=0..200` chooses the seeds.
 
 mod actions;
 
@@ -37,6 +41,8 @@ struct End {
     wrong_tiles: Vec<String>,
 }
 
+/// Whether all programs that can connect have done so, and the bridge is connected exactly if it
+/// can be.
 fn is_connected(snapshot: &Snapshot) -> bool {
     let runs = |board: Option<&_>| {
         let mut brokers = snapshot.brokers();
@@ -53,7 +59,8 @@ fn is_connected(snapshot: &Snapshot) -> bool {
     are_programs_online && can_connect == matches!(bridge.state, BridgeState::Connected { .. })
 }
 
-/// Mosquitto repeats its notification at each failed attempt of the bridge, so those on `$SYS` do not count.
+/// The number of the last packet in the trace. Messages on `$SYS` do not count, because mosquitto
+/// repeats its notification at each failed attempt of the bridge.
 fn last_packet(snapshot: &Snapshot) -> Option<u64> {
     let mut packets = snapshot.entries.iter().filter(|entry| {
         let Event::Packet(packet) = &entry.event else { return false };
@@ -151,14 +158,16 @@ fn unexplained_difference(ours: &End, mosquitto: &End) -> Option<String> {
             lines.push(format!("{tile}: {state}, mosquitto: {}", mosquitto.displays[tile]));
         }
     }
-    // Mosquitto also sends back what has come over its bridge. That leaves copies under prefixes, which nobody reads,
-    // and can replace a copy by an older one.
+    // Mosquitto also sends back what has come over its bridge. That leaves copies under prefixes,
+    // which nobody reads, and can replace a copy by an older one.
     for (topic, publisher) in [("sensors/card1", "board1"), ("sensors/all", "board2")] {
         let newest = ours.retained.get(&format!("{publisher} {topic}"));
         for key in ["board1", "board2"].map(|board| format!("{board} {topic}")) {
-            let (own, theirs) = (ours.retained.get(&key), mosquitto.retained.get(&key));
-            if own != theirs && (own != newest || key.starts_with(publisher)) {
-                lines.push(format!("{key}: {own:?}, mosquitto: {theirs:?}"));
+            let our_payload = ours.retained.get(&key);
+            let their_payload = mosquitto.retained.get(&key);
+            if our_payload != their_payload && (our_payload != newest || key.starts_with(publisher))
+            {
+                lines.push(format!("{key}: {our_payload:?}, mosquitto: {their_payload:?}"));
             }
         }
     }
@@ -253,7 +262,7 @@ fn random_demos_end_alike_with_the_real_mosquitto() {
         Some(format!("seed {seed}: {acts:?}\n{difference}"))
     };
     let mut failures = Vec::new();
-    for seeds in Vec::from_iter(seeds(0..10)).chunks(AT_ONCE) {
+    for seeds in seeds(0..10).collect::<Vec<_>>().chunks(AT_ONCE) {
         std::thread::scope(|scope| {
             let threads: Vec<_> = seeds.iter().map(|seed| scope.spawn(|| compare(*seed))).collect();
             failures

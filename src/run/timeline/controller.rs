@@ -1,4 +1,10 @@
-//! Plays a timeline: simulated time follows the real time, and commands are carried out.
+//! The playback controls of a simulated run: play, pause, speed, jumps, sharing and saving.
+//!
+//! A [`Timeline`] is a simulated run that can go to any of its moments. The [`Controller`] lets it
+//! follow the real time, carries out the requests of a window, and makes the snapshots that the
+//! window shows. `worker.rs` drives it in a thread, and the web version once per frame. Long
+//! requests are done in slices of a few *turns* (events or commands), so that they can be
+//! abandoned.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -34,8 +40,9 @@ const MAX_CATCH_UP: Duration = Duration::from_millis(100);
 /// How many turns a slice of a long jump has.
 const TURNS_PER_SLICE: usize = 100;
 
-/// The rest of a request that takes long. It is done in slices, so that a browser can paint frames meanwhile.
-enum Task {
+/// The rest of a request that takes long. It is done in slices, so that a browser can paint frames
+/// meanwhile.
+enum LongRequest {
     /// Plays the run until this time.
     CatchUp(Duration),
     WhatIf(WhatIf),
@@ -81,14 +88,18 @@ pub struct Controller {
     speed: Speed,
     /// The requests that wait until `task` is done.
     requests: VecDeque<Request>,
-    task: Option<Task>,
+    /// The long request that is in progress.
+    task: Option<LongRequest>,
+    /// The link to the run, and the result of saving it, after the user has asked for either.
     shared: Option<Arc<Shared>>,
     /// Why the last command failed.
     error: Option<String>,
+    /// A warning that this replay may differ from the run that was saved.
     note: Option<Arc<str>>,
     marks: Marks,
     what_if: Option<Arc<[FailureOutcome]>>,
-    /// The runs before the last fresh starts, newest first, each with its name among the archived states.
+    /// The runs before the last fresh starts, newest first, each with its name among the archived
+    /// states.
     archived: Vec<(PathBuf, Timeline)>,
     fresh_starts: u64,
     /// The address of the web page, for links.
@@ -100,10 +111,11 @@ pub struct Controller {
 struct Marks {
     /// Clicks and faults.
     commands: Vec<Mark>,
-    /// How many entries were read for them.
+    /// How many trace entries have been searched for `commands`.
     read: usize,
-    /// As the latest known moment shows them.
+    /// The violations that the verdict has at the latest simulated moment.
     breaches: Vec<Mark>,
+    /// Both kinds of marks, sorted.
     all: Arc<[Mark]>,
 }
 
@@ -174,13 +186,14 @@ impl Controller {
         self.playing = true;
     }
 
-    /// The run as a string that also names the current moment. A link has the checksum of the trace, too.
+    /// The run as a string that also names the current moment. A link has the checksum of the
+    /// trace, too.
     ///
     /// # Errors
     /// When it cannot be written; the text says why.
     pub fn string(&self, checksum: Option<u32>) -> Result<String, String> {
-        let (spec, moment) = (self.timeline.spec().clone(), self.timeline.moment());
-        let spec = RunSpec { moment, checksum, ..spec };
+        let moment = self.timeline.moment();
+        let spec = RunSpec { moment, checksum, ..self.timeline.spec().clone() };
         spec.to_compact_string().map_err(|why| why.to_string())
     }
 
@@ -204,8 +217,9 @@ impl Controller {
         self.work_while(|| true)
     }
 
-    /// Adds requests to those that [`Self::work_while`] carries out. A pause or another jump abandons a long jump, and any
-    /// request abandons *What if*. Of several jumps in a row only the last one is done, because dragging the slider sends many.
+    /// Adds requests to those that [`Self::work_while`] carries out. A pause or another jump
+    /// abandons a long jump, and any request abandons *What if*. Of several jumps in a row only the
+    /// last one is done, because dragging the slider sends many.
     pub(crate) fn submit(&mut self, requests: impl Iterator<Item = Request>) {
         let is_jump = |request: &Request| {
             matches!(request, Request::Command(Command::RunControl(RunControl::Jump(_))))
@@ -217,7 +231,8 @@ impl Controller {
                     Request::Command(Command::Quit | Command::RunControl(RunControl::Pause))
                 );
             // Requests that wait depend on the time at which the jump ends.
-            if stops_jump && self.requests.is_empty() || matches!(self.task, Some(Task::WhatIf(_)))
+            if stops_jump && self.requests.is_empty()
+                || matches!(self.task, Some(LongRequest::WhatIf(_)))
             {
                 self.task = None;
             }
@@ -233,7 +248,8 @@ impl Controller {
         self.task.is_some() || !self.requests.is_empty()
     }
 
-    /// Works on the requests until all are done, or until `has_time` says no after a slice. Breaks at [`Command::Quit`].
+    /// Works on the requests until all are done, or until `has_time` says no after a slice. Breaks
+    /// at [`Command::Quit`].
     pub(crate) fn work_while(&mut self, has_time: impl Fn() -> bool) -> ControlFlow<()> {
         loop {
             if let Some(task) = self.task.take() {
@@ -258,15 +274,15 @@ impl Controller {
     }
 
     /// Does one slice of a task, and returns the rest.
-    fn work_on(&mut self, task: Task) -> Option<Task> {
+    fn work_on(&mut self, task: LongRequest) -> Option<LongRequest> {
         match task {
-            Task::CatchUp(until) => {
+            LongRequest::CatchUp(until) => {
                 let is_behind = (0..TURNS_PER_SLICE).all(|_| self.timeline.advance(Some(until)));
-                is_behind.then_some(task)
+                if is_behind { Some(task) } else { None }
             }
-            Task::WhatIf(mut what_if) => {
+            LongRequest::WhatIf(mut what_if) => {
                 if what_if.try_next(&self.timeline) {
-                    return Some(Task::WhatIf(what_if));
+                    return Some(LongRequest::WhatIf(what_if));
                 }
                 self.what_if = Some(what_if.outcomes.into());
                 None
@@ -276,7 +292,7 @@ impl Controller {
 
     fn begin_jump(&mut self, to: Duration) {
         self.timeline.rewind_before(to);
-        self.task = Some(Task::CatchUp(to));
+        self.task = Some(LongRequest::CatchUp(to));
     }
 
     fn carry_out(&mut self, command: Command) -> Result<(), String> {
@@ -292,11 +308,12 @@ impl Controller {
 
     fn take_step(&mut self, action: StepAction) {
         self.timeline.take_step(action);
-        (self.shared, self.what_if) = (None, None);
+        self.shared = None;
+        self.what_if = None;
     }
 
-    /// Runs another system. What the user did so far is done in it, too, and it goes on at the same time. A lesson
-    /// begins again, with those steps of the system that have a time.
+    /// Runs another system. What the user did so far is done in it, too, and it goes on at the same
+    /// time. A lesson begins again, with those steps of the system that have a time.
     fn change_system(&mut self, system: Arc<System>, files: &Folder) -> Result<(), String> {
         let old = self.timeline.spec();
         let is_lesson = files.files.contains_key(LESSON_FILE);
@@ -328,8 +345,12 @@ impl Controller {
 
     /// Begins the run again, without what the user has done, and archives the old one.
     fn fresh_start(&mut self) -> Result<(), String> {
-        let (manual_steps, moment) = (Vec::new(), Moment::default());
-        let spec = RunSpec { manual_steps, moment, checksum: None, ..self.timeline.spec().clone() };
+        let spec = RunSpec {
+            manual_steps: Vec::new(),
+            moment: Moment::default(),
+            checksum: None,
+            ..self.timeline.spec().clone()
+        };
         let old =
             self.replace(Timeline::new(Arc::new(self.timeline.system().without_console()), spec)?);
         self.fresh_starts += 1;
@@ -339,8 +360,9 @@ impl Controller {
         Ok(())
     }
 
+    /// Goes on with the archived run of this name.
     fn restore(&mut self, name: &Path) -> Result<(), String> {
-        let index = self.archived.iter().position(|(own, _)| own == name);
+        let index = self.archived.iter().position(|(archived, _)| archived == name);
         let (_, old) = self.archived.remove(
             index.ok_or("a simulated run keeps only the runs before its last few fresh starts")?,
         );
@@ -350,7 +372,9 @@ impl Controller {
 
     /// Goes on with another timeline, and returns the old one.
     fn replace(&mut self, timeline: Timeline) -> Timeline {
-        (self.shared, self.what_if, self.note) = (None, None, None);
+        self.shared = None;
+        self.what_if = None;
+        self.note = None;
         self.marks = Marks::default();
         std::mem::replace(&mut self.timeline, timeline)
     }
@@ -379,7 +403,7 @@ impl Controller {
             RunControl::Jump(at) => self.begin_jump(at),
             RunControl::WhatIf => {
                 self.playing = false;
-                self.task = Some(Task::WhatIf(WhatIf::new(&self.timeline)));
+                self.task = Some(LongRequest::WhatIf(WhatIf::new(&self.timeline)));
             }
             RunControl::Share => self.shared = Some(Arc::new(self.shared(None))),
             RunControl::Save(path) => {
@@ -635,10 +659,11 @@ pub(super) mod tests {
             Timeline::new(Arc::new(link.to_system().expect("a valid scenario")), link)
                 .expect("a run"),
         );
-        let (was, is) = (controller.snapshot(), opened.snapshot());
+        let original = controller.snapshot();
+        let replayed = opened.snapshot();
         assert_eq!(
-            (is.now, is.verdict.counts, opened.is_playing()),
-            (was.now, was.verdict.counts, false)
+            (replayed.now, replayed.verdict.counts, opened.is_playing()),
+            (original.now, original.verdict.counts, false)
         );
         assert_eq!(opened.timeline.entries(), controller.timeline.entries());
         let again =

@@ -6,6 +6,10 @@
 //!                  checkpoints               +--- Command: changes the run and its RunSpec
 //! ```
 //!
+//! A [`RunSpec`] defines the run. It advances in *turns*, each of which is one event or one
+//! command, and its *position* is their number so far. The *known* part is what has been simulated,
+//! which reaches beyond the present after a step back.
+//!
 //! To go back, the run is restored from the nearest checkpoint and played forward. The trace
 //! entries are kept, because the same run always has the same ones.
 
@@ -101,8 +105,8 @@ impl Timeline {
         Ok(Self { spec, run, checkpoints, spacing: SPACING, near_checkpoint: None, entries, known })
     }
 
-    /// Goes to the moment that windows show first. Returns a note if the run differs from the one that was saved,
-    /// or may differ.
+    /// Goes to the moment that windows show first. Returns a note if the run differs from the one
+    /// that was saved, or may differ.
     pub fn go_to_first_moment(&mut self) -> Option<String> {
         let RunSpec { moment, checksum, is_changed, .. } = self.spec;
         self.jump_to(moment.position.min(FURTHEST.position));
@@ -113,13 +117,15 @@ impl Timeline {
         match (is_changed, differs) {
             (_, Some(false)) | (false, None) => None,
             (true, _) => Some(format!(
-                "the built-in scenario {name} has changed since this run was saved, so the run {} another one",
+                "the built-in scenario {name} has changed since this run was saved, so the run {} \
+                 another one",
                 if differs.is_some() { "is" } else { "may be" }
             )),
-            (false, Some(true)) => Some(
-                "this replay differs from the original run, because that run was saved by another version of Twinboard"
-                    .to_owned(),
-            ),
+            (false, Some(true)) => {
+                let note = "this replay differs from the original run, because that run was saved \
+                            by another version of Twinboard";
+                Some(note.to_owned())
+            }
         }
     }
 
@@ -161,7 +167,7 @@ impl Timeline {
     /// The checksum of the entries up to the current position: the same on every machine.
     pub fn checksum(&self) -> u32 {
         let mut crc = CrcWriter::new(io::sink());
-        for entry in without_facts(self.entries().iter().map(|known| &*known.entry)) {
+        for entry in without_facts(self.entries().iter().map(|placed| &*placed.entry)) {
             // Nothing can fail here: see `trace::Entry`.
             let _ = serde_json::to_writer(&mut crc, &entry);
         }
@@ -187,8 +193,8 @@ impl Timeline {
     /// Goes forward until the trace has a new entry, at most one minute.
     pub fn next_entry(&mut self) {
         let until = self.run.now() + MAX_SEARCH_TIME;
-        let known = self.entries().len();
-        while self.entries()[known..].iter().all(|new| new.entry.event.is_fact())
+        let count_before = self.entries().len();
+        while self.entries()[count_before..].iter().all(|new| new.entry.event.is_fact())
             && self.advance(Some(until))
         {}
     }
@@ -199,11 +205,8 @@ impl Timeline {
         let earlier = self
             .entries()
             .iter()
-            .rev()
-            .filter(|known| !known.entry.event.is_fact())
-            .map(|entry| entry.position);
-        let earlier = earlier.into_iter().find(|earlier| *earlier < position);
-        self.jump_to(earlier.unwrap_or_default());
+            .rfind(|placed| placed.position < position && !placed.entry.event.is_fact());
+        self.jump_to(earlier.map_or(0, |placed| placed.position));
     }
 
     /// Goes to this position, or to the last turn if there are fewer.
@@ -281,7 +284,7 @@ impl Timeline {
         Ok(())
     }
 
-    /// The same for a step.
+    /// Like [`Self::command`], for the action of a step.
     fn take_step(&mut self, action: StepAction) {
         let position = self.position();
         self.entries.truncate(self.entries().len());
@@ -301,8 +304,8 @@ impl Timeline {
         (run.world().verdict(), unsettled)
     }
 
-    /// The verdict if this command were carried out now, and everything were repaired after a while. The
-    /// run stays the same.
+    /// The verdict if this command were carried out now, and everything were repaired after a
+    /// while. The run stays the same.
     pub fn verdict_after(&self, command: Command, failure_time: Duration) -> Arc<Verdict> {
         let mut run = self.run.clone();
         run.execute(command);
@@ -311,6 +314,7 @@ impl Timeline {
         run.world().verdict()
     }
 
+    /// Goes one turn forward if one is due by `until`, and returns whether it did.
     fn advance(&mut self, until: Option<Duration>) -> bool {
         let advanced = self.run.step_until(until);
         self.record_progress();
@@ -331,6 +335,7 @@ impl Timeline {
         self.known = self.known.max(self.moment());
     }
 
+    /// Adds a checkpoint if the last one is `spacing` turns ago.
     fn add_checkpoint(&mut self) {
         let newest = self.checkpoints.last().map_or(0, |checkpoint| checkpoint.position());
         if self.position() < newest + self.spacing {

@@ -1,4 +1,9 @@
-//! A simulated run: a world, the script that plays in it, and steps that are done at their times.
+//! Advances a simulated system (a *world*) one *turn* at a time: one event, or one command. The
+//! timeline keeps clones of a run as checkpoints, to go back in time.
+//!
+//! Commands come from the scenario's script, or from a schedule of timed steps that replaces it,
+//! and from the steps that a user did by hand. Their order is fixed, so that a run can be repeated
+//! exactly.
 //!
 //! ```text
 //! the order at one time:
@@ -48,7 +53,7 @@ impl SimRun {
     /// # Errors
     /// When the system cannot be simulated.
     pub fn new(system: Arc<System>, spec: &RunSpec) -> Result<Self, String> {
-        let steps = spec.steps.is_none().then(|| system.steps.clone());
+        let steps = if spec.steps.is_none() { Some(system.steps.clone()) } else { None };
         let mut run = Self::without_script(system, spec)?;
         run.script = steps.map(|steps| ActiveScript {
             script: Script::new(steps, run.commands_done()),
@@ -57,7 +62,7 @@ impl SimRun {
         Ok(run)
     }
 
-    /// The same without a script. The caller can play one with a
+    /// A run at its start, without the script. The caller can play one with a
     /// [`ScriptPlayer`](crate::run::player::ScriptPlayer).
     ///
     /// # Errors
@@ -126,7 +131,7 @@ impl SimRun {
     /// to `until`. Without `until`, waits for the next turn, and returns false if there is none.
     pub fn step_until(&mut self, until: Option<Duration>) -> bool {
         loop {
-            if let Some(command) = self.due() {
+            if let Some(command) = self.take_due_command() {
                 self.execute(command);
                 return true;
             }
@@ -198,7 +203,7 @@ impl SimRun {
     }
 
     /// The command of the next scheduled or manual step, if it is due.
-    fn due(&mut self) -> Option<Command> {
+    fn take_due_command(&mut self) -> Option<Command> {
         let now = self.now();
         let no_event_due = self.world.next_at().is_none_or(|at| at > now);
         let scheduled = self.schedule.get(self.schedule_done);
@@ -243,7 +248,8 @@ impl SimRun {
     /// Gives the script a snapshot. Returns true if it sent a command.
     fn check_script(&mut self) -> bool {
         let Some(mut active) = self.script.take() else { return false };
-        let (snapshot, now) = (self.snapshot(), self.now());
+        let snapshot = self.snapshot();
+        let now = self.now();
         loop {
             match active.script.next_action(&snapshot, now) {
                 ScriptAction::Send(_, command) => {

@@ -1,4 +1,6 @@
-//! A timeline goes forward and back, accepts commands, and can be written and read.
+//! Checks that a [`Timeline`], a simulated run that can be rewound, is deterministic: it has the
+//! same trace of packets and events after going back, after being saved and read, and as a plain
+//! run of the same steps. A *turn* is one event or one command.
 
 use std::fmt::Write as _;
 
@@ -51,7 +53,7 @@ const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// Its old connection ends after the new one has begun.
+/// The client's old connection ends after its new one has begun.
 #[test]
 fn a_restarted_client_has_one_connection() {
     for seed in 0..20 {
@@ -215,13 +217,13 @@ fn a_command_removes_later_ones() {
 fn a_command_comes_before_the_scripts_check() {
     // The script gets a snapshot every 16 ms. Users who step through frames act at these times.
     for ms in [2_000, 2_016, 2_032, 3_008, 4_016] {
-        let mut one = timeline(run_spec("dual-board", 4));
-        one.jump_to_time(Duration::from_millis(ms));
-        one.command(&toggle(6)).expect("a step can do this");
-        one.play_until(secs(9));
-        let mut again = timeline(one.spec().clone());
+        let mut original = timeline(run_spec("dual-board", 4));
+        original.jump_to_time(Duration::from_millis(ms));
+        original.command(&toggle(6)).expect("a step can do this");
+        original.play_until(secs(9));
+        let mut again = timeline(original.spec().clone());
         again.play_until(secs(9));
-        assert!(trace_text(&again) == trace_text(&one), "{ms}");
+        assert!(trace_text(&again) == trace_text(&original), "{ms}");
     }
 }
 
@@ -266,7 +268,8 @@ fn failures_are_tried_without_a_change_of_the_run() {
         assert!(controller.execute([command].into_iter()).is_continue());
     };
     run(&mut controller, Command::RunControl(RunControl::Jump(secs(5))));
-    let (cable, command) = (CableName::new("bridge_to_broker2"), CableCommand::cut());
+    let cable = CableName::new("bridge_to_broker2");
+    let command = CableCommand::cut();
     run(&mut controller, Command::Cable { cable, command });
     run(&mut controller, Command::RunControl(RunControl::WhatIf));
     let before = controller.timeline.moment();

@@ -1,5 +1,7 @@
-//! Plays a timeline in a thread, as [`live::start`](crate::world::live::start) does for a live world. While
-//! the run is paused, the thread sleeps.
+//! Plays a [`Timeline`], a simulated run that can be paused and rewound, in a thread. A window
+//! sends it requests and gets snapshots, just as with a system that
+//! [`live::start`](crate::world::live::start) runs in real time. While the run is paused, the
+//! thread sleeps.
 //!
 //! ```text
 //! Request --> thread "timeline" --> Snapshot with RunStatus
@@ -25,8 +27,8 @@ const IDLE_INTERVAL: Duration = Duration::from_millis(100);
 /// The time between two snapshots during a long jump. A shorter one shows only its end.
 const LONG_TASK: Duration = Duration::from_millis(200);
 
-/// Plays a run from its current position. Links begin with `page`. Calls `changed`, which must not block, after each new
-/// snapshot.
+/// Plays a run from its current position. Links begin with `page`. Calls `changed`, which must not
+/// block, after each new snapshot.
 ///
 /// # Errors
 /// When the thread cannot be started.
@@ -45,35 +47,37 @@ pub fn play(
 }
 
 fn run(mut controller: Controller, requests: &Receiver<Request>, snapshot_sender: SnapshotSender) {
-    let mut last = Instant::now();
-    let (mut shown_position, mut shown_at) = (None, last);
+    let mut advanced_at = Instant::now();
+    let mut shown_position = None;
+    let mut shown_at = advanced_at;
     loop {
         let position = Some(controller.timeline.position());
-        if position != shown_position || last >= shown_at + IDLE_INTERVAL {
+        if position != shown_position || advanced_at >= shown_at + IDLE_INTERVAL {
             snapshot_sender.put(controller.snapshot());
-            (shown_position, shown_at) = (position, last);
+            shown_position = position;
+            shown_at = advanced_at;
         }
         let was_busy = controller.is_busy();
         let next = if was_busy {
             requests.recv_timeout(Duration::ZERO)
         } else if controller.playing {
-            requests.recv_deadline(last + FRAME)
+            requests.recv_deadline(advanced_at + FRAME)
         } else {
             requests.recv().map_err(|_| RecvTimeoutError::Disconnected)
         };
-        let first = match next {
+        let first_request = match next {
             Ok(request) => Some(request),
             Err(RecvTimeoutError::Timeout) => None,
             Err(RecvTimeoutError::Disconnected) => break,
         };
         let now = Instant::now();
-        controller.advance(now - last);
-        last = now;
-        if first.is_some() || was_busy {
+        controller.advance(now - advanced_at);
+        advanced_at = now;
+        if first_request.is_some() || was_busy {
             shown_position = None;
         }
         let waiting = requests.try_iter().take(MAX_WAITING_REQUESTS);
-        controller.submit(first.into_iter().chain(waiting));
+        controller.submit(first_request.into_iter().chain(waiting));
         if controller.work_while(|| now.elapsed() < LONG_TASK).is_break() {
             break;
         }
