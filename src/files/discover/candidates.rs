@@ -1,4 +1,8 @@
-//! Tells the conf files of brokers from other files, by their names and their lines, and names their brokers.
+//! Guesses which files in the user's folder are the config files of brokers, and what to call these
+//! brokers.
+//!
+//! A project may also have an `nginx.conf`, an ACL, a template or a `mosquitto.conf.example`. The
+//! search asks [`objection`] about each file, which judges by its path and its first lines.
 
 use std::path::Path;
 
@@ -12,7 +16,7 @@ const EXAMPLES: [&str; 12] = [
     "doc", "docs",
 ];
 const TEMPLATES: [&str; 7] = ["template", "templates", "tmpl", "tpl", "j2", "jinja", "erb"];
-/// Words that tell the files of one broker apart.
+/// Words that mark a *variant*: one of several config files for the same broker.
 const VARIANTS: [&str; 22] = [
     "dev",
     "development",
@@ -60,7 +64,7 @@ const GENERAL: [&str; 18] = [
 ];
 
 /// Options besides listeners that the main file of a broker has, and that an added file seldom has.
-const OF_MAIN_FILES: [&str; 8] = [
+const MAIN_FILE_OPTIONS: [&str; 8] = [
     "allow_anonymous",
     "password_file",
     "persistence",
@@ -70,17 +74,18 @@ const OF_MAIN_FILES: [&str; 8] = [
     "include_dir",
     "user",
 ];
-/// The files in these folders are included, whatever their names are. The second one is that of Home Assistant's add-on.
-const OF_INCLUDED_FILES: [&str; 2] = ["conf.d", "share/mosquitto"];
+/// The files in these folders are included, whatever their names are. The second one is that of
+/// Home Assistant's add-on.
+const INCLUDED_FOLDERS: [&str; 2] = ["conf.d", "share/mosquitto"];
 
 /// Whether the name or a line of a file shows that a broker is started with it.
 pub(super) fn is_main_file(path: &Path, text: &str) -> bool {
-    let is_included = OF_INCLUDED_FILES.iter().any(|folder| parent(path).ends_with(folder));
+    let is_included = INCLUDED_FOLDERS.iter().any(|folder| parent(path).ends_with(folder));
     (name(path) == "mosquitto.conf" && !is_included) || has_main_option(text)
 }
 
 pub(super) fn has_main_option(text: &str) -> bool {
-    Document::new(text).entries().any(|entry| OF_MAIN_FILES.contains(&entry.name()))
+    Document::new(text).entries().any(|entry| MAIN_FILE_OPTIONS.contains(&entry.name()))
 }
 
 /// Whether a file with this name may be that of a broker.
@@ -107,45 +112,55 @@ pub(super) fn objection(path: &str, text: &str) -> Option<Objection> {
         .filter(|line| !line.text.trim().is_empty() && !line.text.trim().starts_with(['#', ';']))
         .take(200)
         .collect();
-    let has = |option: &str| lines.iter().any(|line| line.name() == option);
-    let is_rule = |line: &&Line<'_>| matches!(line.name(), "user" | "topic" | "pattern");
-    let is_option = |line: &&Line<'_>| {
-        let is_known = options::find(line.name()).is_some()
-            || (lines.len() < 4 && options::similar(line.name()).is_some());
-        is_known
-            && !line.value.starts_with('=')
-            && !line.option.contains(['=', ':'])
-            && !line.text.ends_with(';')
-    };
-    let is_open = |line: &Line<'_>| {
-        !line.is_secret() && ["{{", "{%", "<%", "${"].iter().any(|sign| line.text.contains(sign))
-    };
+    if is_acl(&lines) {
+        return Some(Objection::Acl);
+    }
     let file = name(Path::new(path)).to_lowercase();
-    let is_broker = (!file.contains("emq") || file.contains("vernemq"))
+    let is_of_emqx = file.contains("emq") && !file.contains("vernemq");
+    let is_of_broker = !is_of_emqx
         && (file.contains("mosquitto")
             || vernemq::as_conf(text).is_some()
-            || lines
-                .iter()
-                .filter(is_option)
-                .any(|line| matches!(line.name(), "listener" | "allow_anonymous"))
-            || 2 * lines.iter().filter(is_option).count() > lines.len()
+            || has_mosquitto_options(&lines)
             || (lines.is_empty() && !path.contains('/') && !file.contains("acl")));
-    let has_settings = has("connection") || has("listener") || has("port");
-    if (has("topic") || has("pattern"))
-        && !has_settings
-        && 2 * lines.iter().filter(is_rule).count() > lines.len()
-    {
-        Some(Objection::Acl)
-    } else if !is_broker {
+    if !is_of_broker {
         Some(Objection::OtherProgram)
     } else if lines.is_empty() && !file.contains("mosquitto") {
         Some(Objection::OnlyComments)
-    } else if lines.iter().any(is_open) || has_word(path, &TEMPLATES) {
+    } else if lines.iter().any(has_placeholder) || has_word(path, &TEMPLATES) {
         Some(Objection::Template)
+    } else if has_word(path, &EXAMPLES) || words(path).last().is_none_or(|end| end != "conf") {
+        Some(Objection::Example)
     } else {
-        (has_word(path, &EXAMPLES) || words(path).last().is_none_or(|end| end != "conf"))
-            .then_some(Objection::Example)
+        None
     }
+}
+
+/// Whether most lines are those of an ACL, and none begins a listener or a bridge.
+fn is_acl(lines: &[Line<'_>]) -> bool {
+    let has = |option: &str| lines.iter().any(|line| line.name() == option);
+    let has_settings = has("connection") || has("listener") || has("port");
+    let rules = lines.iter().filter(|line| matches!(line.name(), "user" | "topic" | "pattern"));
+    (has("topic") || has("pattern")) && !has_settings && 2 * rules.count() > lines.len()
+}
+
+/// Whether most lines are options of mosquitto, or one is typical of it. In a very short file,
+/// misspelled options count, too.
+fn has_mosquitto_options(lines: &[Line<'_>]) -> bool {
+    let option_lines = lines.iter().filter(|line| {
+        let is_known = options::find(line.name()).is_some()
+            || (lines.len() < 4 && options::similar(line.name()).is_some());
+        let has_other_syntax = line.value.starts_with('=')
+            || line.option.contains(['=', ':'])
+            || line.text.ends_with(';');
+        is_known && !has_other_syntax
+    });
+    option_lines.clone().any(|line| matches!(line.name(), "listener" | "allow_anonymous"))
+        || 2 * option_lines.count() > lines.len()
+}
+
+/// Whether a line has the placeholder of a template. One in a secret does not count.
+fn has_placeholder(line: &Line<'_>) -> bool {
+    !line.is_secret() && ["{{", "{%", "<%", "${"].iter().any(|sign| line.text.contains(sign))
 }
 
 /// Whether the path has a word such as `test` or `prod`.
@@ -160,8 +175,8 @@ pub(super) fn family(path: &str) -> Vec<String> {
     words
 }
 
-/// `east` for `east.conf` and for `east/config/mosquitto.conf`. A folder `mosquitto` is named by the one around it
-/// only if there are `several` brokers.
+/// Names a broker by its file: `east` for `east.conf` and for `east/config/mosquitto.conf`. The
+/// folders above one called `mosquitto` count only if there are `several` brokers.
 pub(super) fn broker_name(path: &Path, several: bool) -> String {
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     let folders = parent(path).iter().rev().map(|folder| folder.to_string_lossy());
@@ -174,7 +189,8 @@ pub(super) fn broker_name(path: &Path, several: bool) -> String {
         .map_or("mosquitto".to_owned(), Into::into)
 }
 
-/// The name of the broker in the releases that looked only one level down; none if they did not find it.
+/// The name of the broker in the releases that looked only one level down; none if they did not
+/// find it.
 pub(super) fn old_name(path: &str) -> Option<&str> {
     path.strip_suffix("/mosquitto.conf")
         .or(path.strip_suffix(".conf"))

@@ -1,5 +1,9 @@
-//! Reads compose files: the containers, their names, their ports, and where their files come from. It reads no conf
-//! file. Values of `.env` may be secret, so nothing that is shown has them.
+//! Reads Docker Compose files, to learn which config file a broker runs with and who can reach it.
+//!
+//! Each service becomes a [`Container`] with its image, command, host names, ports and mounts. What
+//! cannot be followed, such as a start script, is noted as [`Unfollowed`], so that later findings
+//! can say that they are uncertain. No config file of a broker is read here. The values in `.env`
+//! may be secret, so texts that are shown keep the names of their variables.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -9,7 +13,7 @@ use super::dockerfile::Build;
 use super::startup::{IMAGE_ENTRYPOINT, Startup};
 use super::tree::Tree;
 use super::variables::Variables;
-use super::yaml::{self, Node};
+use super::yaml::{self, YamlValue};
 use crate::broker::is_loopback;
 use crate::compat::markers::unreadable;
 use crate::conf::error::{Mistake, MistakeKind};
@@ -35,9 +39,10 @@ pub(crate) fn is_compose(file: &str) -> bool {
     })
 }
 
-/// The services of the compose files of one folder. For each, first what `docker compose up` starts, then what each
-/// further file makes of it. Files that one of them includes or extends are added to `parts`, and those in `parts` are
-/// not read by themselves.
+/// Reads the compose files of one folder. Returns the versions of each service: first what `docker
+/// compose up` starts, then what each further file makes of it.
+///
+/// Files that are included or extended are added to `parts`, and are not read by themselves.
 pub(super) fn read(
     tree: &Tree,
     files: &[PathBuf],
@@ -51,38 +56,41 @@ pub(super) fn read(
         if parts.contains(path) {
             continue;
         }
-        let file = File::read(tree, path, parent(path), &Variables::default());
-        for file in File::with_included(file, 0, parts, mistakes) {
-            for (service, node) in &file.services().entries {
-                let all = services.entry(service.clone()).or_default();
-                let (place, hosts) = (file.place(node), vec![service.to_lowercase()]);
+        let file = ComposeFile::read(tree, path, parent(path), &Variables::default());
+        for file in ComposeFile::with_included(file, 0, parts, mistakes) {
+            for (service, definition) in &file.services().entries {
+                let versions = services.entry(service.clone()).or_default();
+                let place = file.place(definition);
+                let hosts = vec![service.to_lowercase()];
                 let new =
                     Container { service: service.clone(), place, hosts, ..Container::default() };
-                let mut container = all.first().cloned().unwrap_or(new);
-                file.add(&mut container, node, 0, parts);
-                if rank(path) == 1 {
-                    all.clear();
+                let mut container = versions.first().cloned().unwrap_or(new);
+                file.add(&mut container, definition, 0, parts);
+                if rank(path) == Rank::Override {
+                    versions.clear();
                 }
-                all.push(container);
+                versions.push(container);
             }
         }
     }
-    let firsts: BTreeMap<_, _> =
-        services.iter().map(|(name, all)| (name.clone(), all[0].clone())).collect();
+    let usual_versions: BTreeMap<_, _> =
+        services.iter().map(|(name, versions)| (name.clone(), versions[0].clone())).collect();
     for container in services.values_mut().flatten() {
-        if let Some(other) = container.network_of.as_ref().and_then(|name| firsts.get(name)) {
+        if let Some(other) = container.network_of.as_ref().and_then(|name| usual_versions.get(name))
+        {
             container.ports.clone_from(&other.ports);
             container.hosts.extend(other.hosts.iter().cloned());
-            (container.has_host_network, container.is_in_the_network) =
-                (other.has_host_network, other.is_in_the_network);
+            container.has_host_network = other.has_host_network;
+            container.is_in_the_network = other.is_in_the_network;
         }
         note_commands(container);
-        note_writers(container, firsts.values());
+        note_writers(container, usual_versions.values());
     }
     services.into_values().collect()
 }
 
-/// Notes the services that are no brokers, have a command of their own, and can write into one of its volumes.
+/// Notes the other services that may put files into a container's volumes: they are not brokers,
+/// have a command of their own, and can write there.
 fn note_writers<'a>(container: &mut Container, others: impl Iterator<Item = &'a Container>) {
     for other in others.filter(|other| other.service != container.service) {
         let startup = startup(other);
@@ -102,14 +110,14 @@ fn note_writers<'a>(container: &mut Container, others: impl Iterator<Item = &'a 
     }
 }
 
-/// Notes that its command may change its files.
+/// Notes in a container if its command may add or change files.
 pub(super) fn note_commands(container: &mut Container) {
     if let Some(effect) = startup(container).effect {
         if container.command_place.0.is_empty() {
             container.command_place = container.place.clone();
         }
         container.is_custom = true;
-        let what = format!("the container runs commands that may {}", may(effect));
+        let what = format!("the container runs commands that may {}", effect_text(effect));
         container.unfollowed.push(Unfollowed {
             place: container.command_place.clone(),
             what,
@@ -118,13 +126,26 @@ pub(super) fn note_commands(container: &mut Container) {
     }
 }
 
-/// 0 for the file that `docker compose up` reads, 1 for its override, and 2 for all others.
-fn rank(file: &Path) -> usize {
-    let stem = name(file).rsplit_once('.').unwrap_or_default().0.trim_start_matches("docker-");
-    ["compose", "compose.override"].iter().position(|usual| *usual == stem).unwrap_or(2)
+/// The order in which the compose files of a folder are read.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    /// The file that `docker compose up` reads.
+    Main,
+    /// The file that it merges into the main one.
+    Override,
+    Other,
 }
 
-/// What its `entrypoint` and `command` do together.
+fn rank(file: &Path) -> Rank {
+    let (stem, _) = name(file).rsplit_once('.').unwrap_or_default();
+    match stem.trim_start_matches("docker-") {
+        "compose" => Rank::Main,
+        "compose.override" => Rank::Override,
+        _ => Rank::Other,
+    }
+}
+
+/// What a container's `entrypoint` and `command` do together.
 pub(super) fn startup(container: &Container) -> Startup {
     let has_own_entrypoint = container.mounts.contains_key(Path::new(IMAGE_ENTRYPOINT));
     let entrypoint = container.entrypoint.as_deref().unwrap_or(IMAGE_ENTRYPOINT);
@@ -134,24 +155,26 @@ pub(super) fn startup(container: &Container) -> Startup {
     )
 }
 
-pub(super) fn may(effect: Effect) -> &'static str {
+/// The words that complete "commands that may …".
+pub(super) fn effect_text(effect: Effect) -> &'static str {
     match effect {
         Effect::AddsFiles => "add files",
         Effect::ChangesConfig => "change the config",
     }
 }
 
-struct File<'a> {
+struct ComposeFile<'a> {
     tree: &'a Tree,
     path: PathBuf,
     /// Its relative paths begin here.
     folder: PathBuf,
-    top: Rc<Node>,
+    top: Rc<YamlValue>,
     variables: Variables,
 }
 
-impl<'a> File<'a> {
-    /// `outer` are the variables of the project that includes or extends the file.
+impl<'a> ComposeFile<'a> {
+    /// Reads a file with its `.env`. `outer` are the variables of the project that includes or
+    /// extends it.
     fn read(
         tree: &'a Tree,
         path: &Path,
@@ -164,11 +187,11 @@ impl<'a> File<'a> {
                 ..Mistake::new(unreadable("the file", why))
             })
         };
-        // A folder of that name is a virtual environment of Python.
-        let env = Some(folder.join(".env"))
-            .filter(|env| tree.exists(env) && !(tree.is_on_disk() && env.is_dir()));
-        let variables =
-            Variables::parse(&env.map(|env| text(&env)).transpose()?.unwrap_or_default());
+        // A folder called `.env` is a virtual environment of Python.
+        let env = folder.join(".env");
+        let has_env = tree.exists(&env) && !(tree.is_on_disk() && env.is_dir());
+        let env_text = if has_env { text(&env)? } else { String::new() };
+        let variables = Variables::parse(&env_text);
         let top = yaml::parse(&text(path)?)
             .map_err(|mistake| Mistake { file: tree.shown(path), ..mistake })?;
         Ok(Self {
@@ -187,14 +210,20 @@ impl<'a> File<'a> {
         parts: &mut BTreeSet<PathBuf>,
         mistakes: &mut Vec<Mistake>,
     ) -> Vec<Self> {
-        let Ok(file) = file.map_err(|mistake| mistakes.push(mistake)) else { return Vec::new() };
+        let file = match file {
+            Ok(file) => file,
+            Err(mistake) => {
+                mistakes.push(mistake);
+                return Vec::new();
+            }
+        };
         let mut all = Vec::new();
         for entry in &file.top.get("include").items {
             let named = entry.entries.get("path").unwrap_or(entry);
             let folder = entry.entries.get("project_directory");
-            let folder = folder.map(|folder| file.beside(&file.text(folder)));
+            let folder = folder.map(|folder| file.resolve(&file.text(folder)));
             for named in named.items.iter().chain([named]).filter(|named| !named.text.is_empty()) {
-                let path = file.beside(&file.text(named));
+                let path = file.resolve(&file.text(named));
                 if depth >= MAX_EXTENDS || file.text(named).contains("://") {
                     let what = "this included file is not read, so its brokers are not checked";
                     let help = "check a local copy of it by itself";
@@ -215,27 +244,30 @@ impl<'a> File<'a> {
         all
     }
 
-    fn place(&self, node: &Node) -> (String, usize) {
-        (self.tree.shown(&self.path), node.line)
+    /// The file and the line of a value, for messages.
+    fn place(&self, value: &YamlValue) -> (String, usize) {
+        (self.tree.shown(&self.path), value.line)
     }
 
-    /// In the first version of the format, they are at the top.
-    fn services(&self) -> Rc<Node> {
+    /// The map of the services. In the first version of the format, that is the whole file.
+    fn services(&self) -> Rc<YamlValue> {
         let is_first_version =
             ["services", "include"].iter().all(|key| !self.top.entries.contains_key(*key));
         if is_first_version { Rc::clone(&self.top) } else { self.top.get("services") }
     }
 
-    fn text(&self, node: &Node) -> String {
-        self.variables.fill(&node.text)
+    /// The text of a value, with its variables filled in.
+    fn text(&self, value: &YamlValue) -> String {
+        self.variables.fill(&value.text)
     }
 
     /// The text of a value in its short form, or of a key in its long form.
-    fn short_or(&self, node: &Node, key: &str) -> String {
-        self.text(node.entries.get(key).map_or(node, |value| value))
+    fn short_or(&self, value: &YamlValue, key: &str) -> String {
+        self.text(value.entries.get(key).map_or(value, |value| value))
     }
 
-    fn beside(&self, path: &str) -> PathBuf {
+    /// Resolves a path that this file names.
+    fn resolve(&self, path: &str) -> PathBuf {
         clean(&self.folder.join(path.replace('\\', "/")))
     }
 
@@ -243,67 +275,73 @@ impl<'a> File<'a> {
     fn add(
         &self,
         container: &mut Container,
-        node: &Node,
+        service: &YamlValue,
         depth: usize,
         parts: &mut BTreeSet<PathBuf>,
     ) {
-        if let Some(extends) = node.entries.get("extends").filter(|_| depth < MAX_EXTENDS) {
-            let path = extends.entries.get("file").map(|file| self.beside(&self.text(file)));
-            if let Ok(other) = path
-                .as_ref()
-                .map(|path| Self::read(self.tree, path, parent(path), &self.variables))
-                .transpose()
-            {
-                let file = other.as_ref().unwrap_or(self);
-                file.add(
-                    container,
-                    &file.services().get(&self.short_or(extends, "service")),
-                    depth + 1,
-                    parts,
-                );
-            } else {
-                let what = "the file of `extends` cannot be read".to_owned();
-                container.unfollowed.push(Unfollowed {
-                    place: self.place(extends),
-                    what,
-                    effect: Some(Effect::AddsFiles),
-                });
-            }
-            // A file with the usual name is a project of its own, too.
-            parts.extend(path.filter(|path| rank(path) > 0));
+        if depth < MAX_EXTENDS
+            && let Some(extends) = service.entries.get("extends")
+        {
+            self.add_extended(container, extends, depth, parts);
         }
-        if let Some(name) = node.entries.get("image") {
+        if let Some(name) = service.entries.get("image") {
             set_image(container, &self.text(name), &name.text);
         }
-        if let Some(build) = node.entries.get("build") {
+        if let Some(build) = service.entries.get("build") {
             self.add_build(container, build);
         }
         for key in ["entrypoint", "command"] {
-            let Some(command) = node.entries.get(key) else { continue };
+            let Some(command) = service.entries.get(key) else { continue };
             let words: Vec<_> =
                 command.items.iter().chain([command]).map(|word| self.text(word)).collect();
             set_command(container, key == "entrypoint", words.join(" "), self.place(command));
         }
-        if let Some(folder) = node.entries.get("working_dir") {
+        if let Some(folder) = service.entries.get("working_dir") {
             container.working_dir = self.text(folder).into();
         }
-        self.add_network(container, node);
-        self.add_mounts(container, node);
-        self.add_unread(container, node);
+        self.add_network(container, service);
+        self.add_volumes(container, service);
+        self.add_tmpfs(container, service);
+        self.add_configs_and_secrets(container, service);
+        self.add_unread(container, service);
+    }
+
+    /// Adds the service that `extends` names, which is in this file or in another one.
+    fn add_extended(
+        &self,
+        container: &mut Container,
+        extends: &YamlValue,
+        depth: usize,
+        parts: &mut BTreeSet<PathBuf>,
+    ) {
+        let service = self.short_or(extends, "service");
+        let Some(file) = extends.entries.get("file") else {
+            return self.add(container, &self.services().get(&service), depth + 1, parts);
+        };
+        let path = self.resolve(&self.text(file));
+        match Self::read(self.tree, &path, parent(&path), &self.variables) {
+            Ok(file) => file.add(container, &file.services().get(&service), depth + 1, parts),
+            Err(_) => container.unfollowed.push(Unfollowed {
+                place: self.place(extends),
+                what: "the file of `extends` cannot be read".to_owned(),
+                effect: Some(Effect::AddsFiles),
+            }),
+        }
+        // A file with the usual name is a project of its own, too.
+        if rank(&path) != Rank::Main {
+            parts.insert(path);
+        }
     }
 
     /// Notes the keys that are not read, and the variables that only the user's shell can have.
-    fn add_unread(&self, container: &mut Container, node: &Node) {
-        let mut add = |node: &Node, what, effect| {
-            container.unfollowed.push(Unfollowed { place: self.place(node), what, effect });
+    fn add_unread(&self, container: &mut Container, service: &YamlValue) {
+        let mut add = |value: &YamlValue, what, effect| {
+            container.unfollowed.push(Unfollowed { place: self.place(value), what, effect });
         };
-        for (key, value) in &node.entries {
+        for (key, value) in &service.entries {
             if UNREAD_KEYS.contains(&key.as_str()) {
-                add(
-                    value,
-                    format!("the compose key `{key}` is not read"),
-                    (key == "volumes_from").then_some(Effect::AddsFiles),
-                );
+                let effect = if key == "volumes_from" { Some(Effect::AddsFiles) } else { None };
+                add(value, format!("the compose key `{key}` is not read"), effect);
             } else if key == "networks" && self.top.get("networks").entries.len() > 1 {
                 add(value, "all containers count as one network".to_owned(), None);
             } else if matches!(key.as_str(), "image" | "ports" | "volumes") {
@@ -322,51 +360,52 @@ impl<'a> File<'a> {
         }
     }
 
-    fn add_network(&self, container: &mut Container, node: &Node) {
-        let networks = node.get("networks");
+    fn add_network(&self, container: &mut Container, service: &YamlValue) {
+        let networks = service.get("networks");
         let aliases = networks.entries.values().flat_map(|network| {
             network.get("aliases").items.clone().into_iter().chain([network.get("ipv4_address")])
         });
-        let hosts = aliases.chain(["container_name", "hostname"].map(|key| node.get(key)));
+        let hosts = aliases.chain(["container_name", "hostname"].map(|key| service.get(key)));
         container.hosts.extend(
             hosts.map(|host| self.text(&host).to_lowercase()).filter(|host| !host.is_empty()),
         );
-        let mode = self.text(&node.get("network_mode"));
+        let mode = self.text(&service.get("network_mode"));
         container.has_host_network |= mode == "host";
-        container.network_of =
-            mode.strip_prefix("service:").map(str::to_owned).or(container.network_of.take());
-        let pairs = |key| {
-            let list = node.get(key);
-            let short = list.items.iter().filter_map(|item| {
-                self.text(item)
-                    .to_lowercase()
-                    .split_once([':', '='])
-                    .map(|(one, other)| (one.to_owned(), other.to_owned()))
-            });
-            short
-                .chain(
-                    list.entries
-                        .iter()
-                        .map(|(name, value)| (name.to_lowercase(), self.text(value))),
-                )
-                .collect::<Vec<_>>()
-        };
-        container
-            .aliases
-            .extend(pairs("links").into_iter().map(|(service, alias)| (alias, service)));
-        container.aliases.extend(pairs("extra_hosts"));
+        if let Some(other) = mode.strip_prefix("service:") {
+            container.network_of = Some(other.to_owned());
+        }
+        for (other, alias) in self.pairs(&service.get("links")) {
+            container.aliases.insert(alias, other);
+        }
+        container.aliases.extend(self.pairs(&service.get("extra_hosts")));
         let driver =
             |network: &String| self.text(&self.top.get("networks").get(network).get("driver"));
         let mut names =
             networks.entries.keys().chain(networks.items.iter().map(|network| &network.text));
         container.is_in_the_network |= names.any(|network| driver(network).ends_with("vlan"));
-        let ports = node.get("ports");
-        container.ports.retain(|_| !ports.replaces);
+        let ports = service.get("ports");
+        if ports.replaces {
+            container.ports.clear();
+        }
         container.ports.extend(ports.items.iter().filter_map(|port| self.port(port)));
     }
 
-    fn add_mounts(&self, container: &mut Container, node: &Node) {
-        let volumes = node.get("volumes");
+    /// Reads a list of `NAME:VALUE` or `NAME=VALUE`, or a map.
+    fn pairs(&self, list: &YamlValue) -> Vec<(String, String)> {
+        let mut pairs = Vec::new();
+        for item in &list.items {
+            if let Some((name, value)) = self.text(item).to_lowercase().split_once([':', '=']) {
+                pairs.push((name.to_owned(), value.to_owned()));
+            }
+        }
+        for (name, value) in &list.entries {
+            pairs.push((name.to_lowercase(), self.text(value)));
+        }
+        pairs
+    }
+
+    fn add_volumes(&self, container: &mut Container, service: &YamlValue) {
+        let volumes = service.get("volumes");
         if volumes.replaces {
             container.mounts.retain(|target, _| container.copies.contains(target));
         }
@@ -382,7 +421,8 @@ impl<'a> File<'a> {
             } else {
                 container.read_only.remove(&target);
             }
-            // A folder of the machine hides what the build has copied there. A new volume gets those files.
+            // A folder of the machine hides what the build has copied there. A new volume gets
+            // those files.
             if matches!(mount, Mount::Path(_)) {
                 for hidden in container.copies.extract_if(.., |copy| copy.starts_with(&target)) {
                     container.mounts.remove(&hidden);
@@ -390,33 +430,40 @@ impl<'a> File<'a> {
             }
             container.mounts.insert(target, mount);
         }
-        let tmpfs = node.get("tmpfs");
-        for folder in tmpfs.items.iter().chain([&tmpfs]).map(|folder| self.text(folder)) {
-            let folder = folder.split(':').next().filter(|folder| !folder.is_empty());
-            container.mounts.extend(folder.map(|folder| (clean(Path::new(folder)), Mount::Memory)));
-        }
-        for (key, folder) in [("configs", "/"), ("secrets", "/run/secrets")] {
-            for used in &node.get(key).items {
-                let source = self.short_or(used, "source");
-                let target =
-                    used.entries.get("target").map_or(source.clone(), |target| self.text(target));
-                let defined = self.top.get(key).get(&source);
-                let file = defined
-                    .entries
-                    .get("file")
-                    .map(|file| Mount::Path(self.beside(&self.text(file))));
-                let text = defined
-                    .entries
-                    .get("content")
-                    .map(|content| Mount::Text(self.filled(&content.text)));
-                container
-                    .mounts
-                    .insert(Path::new(folder).join(target), file.or(text).unwrap_or(Mount::Volume));
+    }
+
+    fn add_tmpfs(&self, container: &mut Container, service: &YamlValue) {
+        let tmpfs = service.get("tmpfs");
+        for entry in tmpfs.items.iter().chain([&tmpfs]) {
+            if let Some(folder) = self.text(entry).split(':').next()
+                && !folder.is_empty()
+            {
+                container.mounts.insert(clean(Path::new(folder)), Mount::Memory);
             }
         }
     }
 
-    /// The text of a config with the values of its variables. Secrets get only their defaults: this text gets into links.
+    fn add_configs_and_secrets(&self, container: &mut Container, service: &YamlValue) {
+        for (key, folder) in [("configs", "/"), ("secrets", "/run/secrets")] {
+            for used in &service.get(key).items {
+                let source = self.short_or(used, "source");
+                let target =
+                    used.entries.get("target").map_or(source.clone(), |target| self.text(target));
+                let defined = self.top.get(key).get(&source);
+                let mount = if let Some(file) = defined.entries.get("file") {
+                    Mount::Path(self.resolve(&self.text(file)))
+                } else if let Some(content) = defined.entries.get("content") {
+                    Mount::Text(self.filled(&content.text))
+                } else {
+                    Mount::Volume
+                };
+                container.mounts.insert(Path::new(folder).join(target), mount);
+            }
+        }
+    }
+
+    /// The text of a config with the values of its variables. Secrets get only their defaults: this
+    /// text may be shared in a link.
     fn filled(&self, content: &str) -> String {
         let lines = content.split_inclusive('\n').map(|line| {
             let is_public = Line::parse(0, line)
@@ -433,14 +480,15 @@ impl<'a> File<'a> {
     }
 
     /// Adds the image, the files and the command of a Dockerfile.
-    fn add_build(&self, container: &mut Container, build: &Node) {
+    fn add_build(&self, container: &mut Container, build: &YamlValue) {
         container.is_custom = true;
-        let context = self.beside(&self.short_or(build, "context"));
+        let context = self.resolve(&self.short_or(build, "context"));
         let file =
             build.entries.get("dockerfile").map_or("Dockerfile".to_owned(), |file| self.text(file));
         let path = clean(&context.join(file));
         let Ok(text) = self.tree.text(&path) else {
-            let (place, what) = (self.place(build), "the Dockerfile cannot be read".to_owned());
+            let place = self.place(build);
+            let what = "the Dockerfile cannot be read".to_owned();
             return container.unfollowed.push(Unfollowed {
                 place,
                 what,
@@ -453,75 +501,74 @@ impl<'a> File<'a> {
     }
 
     /// Reads `[[ADDRESS:]OUTSIDE:]INSIDE[/tcp]`, or the long form.
-    fn port(&self, node: &Node) -> Option<Published> {
+    fn port(&self, value: &YamlValue) -> Option<Published> {
         let long =
-            ["host_ip", "published", "target"].map(|key| node.get(key).text.clone()).join(":");
-        let text =
-            if node.text.is_empty() { long.trim_start_matches(':') } else { &node.text }.to_owned();
+            ["host_ip", "published", "target"].map(|key| value.get(key).text.clone()).join(":");
+        let text = if value.text.is_empty() { long.trim_start_matches(':') } else { &value.text }
+            .to_owned();
         let filled = self.variables.fill(&text);
         let mut parts = filled.trim_end_matches("/tcp").rsplitn(3, ':');
         let range = |text: &str| {
             let (first, last) = text.split_once('-').unwrap_or((text, text));
             Some(first.trim().parse::<u16>().ok()?..=last.trim().parse().ok()?)
         };
-        // Without its variable, it may be any port.
-        let (inside, outside) = (
-            range(parts.next()?).or(text.contains('$').then_some(1..=u16::MAX))?,
-            parts.next().and_then(range).map(|ports| *ports.start()),
-        );
+        let inside = match range(parts.next()?) {
+            Some(inside) => inside,
+            // Without its variable, it may be any port.
+            None if text.contains('$') => 1..=u16::MAX,
+            None => return None,
+        };
+        let outside = parts.next().and_then(range).map(|ports| *ports.start());
         let is_local = parts.next().is_some_and(|host| is_loopback(host.trim_matches(['[', ']'])));
-        Some(Published {
-            inside,
-            outside,
-            is_local,
-            text,
-            place: (self.tree.shown(&self.path), node.line),
-        })
+        Some(Published { inside, outside, is_local, text, place: self.place(value) })
     }
 
     /// Reads `[SOURCE:]TARGET[:MODE]`, or the long form.
-    fn source_and_target(&self, node: &Node) -> Option<(String, PathBuf)> {
-        let short = self.text(node);
+    fn source_and_target(&self, volume: &YamlValue) -> Option<(String, PathBuf)> {
+        let short = self.text(volume);
         let (source, target) = match short.rsplit_once(":/") {
             Some((source, rest)) => (source.to_owned(), rest.split(':').next()?.to_owned()),
             None if short.starts_with('/') => (String::new(), short.split(':').next()?.to_owned()),
-            None => (self.text(&node.get("source")), self.text(node.entries.get("target")?)),
+            None => (self.text(&volume.get("source")), self.text(volume.entries.get("target")?)),
         };
         Some((source, clean(&Path::new("/").join(target))))
     }
 
     /// What the source of an entry of `volumes` is.
-    fn mount(&self, node: &Node, source: &str) -> Mount {
+    fn mount(&self, volume: &YamlValue, source: &str) -> Mount {
         let options = self.top.get("volumes").get(source).get("driver_opts");
-        if [node, &*options].iter().any(|settings| settings.get("type").text == "tmpfs") {
+        if [volume, &*options].iter().any(|settings| settings.get("type").text == "tmpfs") {
             return Mount::Memory;
         }
         let is_path = source.starts_with('.')
             || source.contains(['/', '\\'])
-            || node.get("type").text == "bind";
-        let device = || options.entries.get("device").map(|device| self.text(device));
-        let is_namesake = !source.is_empty() && self.tree.exists(&self.beside(source));
-        let volume = match source {
-            "" => Mount::Nameless,
-            _ if is_namesake => Mount::Namesake(source.to_owned()),
-            _ => Mount::Volume,
-        };
-        let source = if is_path { Some(source.to_owned()) } else { device() };
-        // `/opt/stack/mosquitto` is a path of the owner's machine. Its end may be here.
-        source.map_or(volume, |source| {
-            let ends = source
-                .match_indices('/')
-                .filter(|_| !source.starts_with('.'))
-                .map(|(at, _)| &source[at + 1..]);
-            let mut ends = ends.filter(|end| !end.is_empty()).map(|end| self.beside(end));
-            Mount::Path(
-                ends.find(|path| self.tree.exists(path)).unwrap_or_else(|| self.beside(&source)),
-            )
-        })
+            || volume.get("type").text == "bind";
+        if is_path {
+            Mount::Path(self.find_source(source))
+        } else if let Some(device) = options.entries.get("device") {
+            Mount::Path(self.find_source(&self.text(device)))
+        } else if source.is_empty() {
+            Mount::Nameless
+        } else if self.tree.exists(&self.resolve(source)) {
+            Mount::Namesake(source.to_owned())
+        } else {
+            Mount::Volume
+        }
+    }
+
+    /// Where the source of a bind mount is. A path such as `/opt/stack/mosquitto` is one of the
+    /// owner's machine, but `stack/mosquitto` or `mosquitto` may be beside this file.
+    fn find_source(&self, source: &str) -> PathBuf {
+        if source.starts_with('.') {
+            return self.resolve(source);
+        }
+        let ends = source.match_indices('/').map(|(at, _)| &source[at + 1..]);
+        let mut paths = ends.filter(|end| !end.is_empty()).map(|end| self.resolve(end));
+        paths.find(|path| self.tree.exists(path)).unwrap_or_else(|| self.resolve(source))
     }
 }
 
-/// A new entrypoint removes the command of the image.
+/// Sets the entrypoint or the command of a container. `place` is the file and the line that do so.
 pub(super) fn set_command(
     container: &mut Container,
     is_entrypoint: bool,
@@ -530,8 +577,11 @@ pub(super) fn set_command(
 ) {
     if is_entrypoint {
         let is_of_same_file = container.command_place.0 == place.0;
-        (container.entrypoint, container.command) =
-            (Some(text), container.command.take().filter(|_| is_of_same_file));
+        container.entrypoint = Some(text);
+        // A new entrypoint removes the command of the image.
+        if !is_of_same_file {
+            container.command = None;
+        }
     } else {
         container.command = Some(text);
     }
@@ -540,12 +590,12 @@ pub(super) fn set_command(
     }
 }
 
-/// `written` is the same `reference` with the names of its variables.
+/// Sets the image of a container. `written` is the `reference` before its variables were filled in.
 pub(super) fn set_image(container: &mut Container, reference: &str, written: &str) {
     let last = reference.split('@').next().and_then(|name| name.rsplit('/').next());
     let last = last.unwrap_or_default();
     let (name, tag) = last.split_once(':').unwrap_or((last, ""));
-    container.image = name.ends_with("mosquitto").then(|| version(tag));
+    container.image = if name.ends_with("mosquitto") { Some(version(tag)) } else { None };
     container.is_official_image = name == "eclipse-mosquitto";
     written.clone_into(&mut container.image_name);
 }

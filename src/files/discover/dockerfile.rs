@@ -1,9 +1,13 @@
-//! Reads a Dockerfile: its stages, their images, the files that they copy, and their commands. What a step does to the
-//! files is either followed or marked as unseen, so that no later check takes a file for missing.
+//! Reads a Dockerfile without building it, to learn which config files a broker in its image gets,
+//! and with which command it starts.
+//!
+//! The result is a [`Container`], in which each copied file counts as a mount. A step whose effect
+//! cannot be known, such as a `RUN` of a script, is noted as [`Unfollowed`], and files from
+//! elsewhere as [`Mount::Unseen`]. So no later check reports such a file as missing.
 
 use std::path::{Path, PathBuf};
 
-use super::compose::{CONF, DATA, may, note_commands, set_command, set_image};
+use super::compose::{CONF, DATA, effect_text, note_commands, set_command, set_image};
 use super::startup::{Startup, words};
 use super::tree::Tree;
 use super::variables::Variables;
@@ -22,8 +26,8 @@ pub(super) fn is_dockerfile(file: &str) -> bool {
         .any(|word| matches!(word, "dockerfile" | "containerfile"))
 }
 
-/// The container of a Dockerfile without a compose file, if it has mosquitto's image. `docker run` is assumed to publish
-/// all its ports, and to give it a volume for its data.
+/// The container of a Dockerfile without a compose file, if it has mosquitto's image. `docker run`
+/// is assumed to publish all its ports, and to give it a volume for its data.
 pub(super) fn container(tree: &Tree, path: &Path) -> Option<Container> {
     let place = (tree.shown(path), 1);
     let mut container = Container {
@@ -43,7 +47,7 @@ pub(super) fn container(tree: &Tree, path: &Path) -> Option<Container> {
     let build = Build { tree, dockerfile: path, context: parent(path), target: "" };
     build.follow(&tree.text(path).ok()?, &mut container);
     note_commands(&mut container);
-    container.image.is_some().then_some(container)
+    if container.image.is_some() { Some(container) } else { None }
 }
 
 /// What `docker build` is started with.
@@ -67,7 +71,7 @@ struct Stage {
 }
 
 /// A `COPY` or an `ADD`.
-struct Copy<'a> {
+struct CopyInstruction<'a> {
     sources: &'a [String],
     target: &'a str,
     /// The value of `--from`.
@@ -100,7 +104,7 @@ impl Build<'_> {
                     let (flags, paths) = arguments(&filled());
                     let Some((target, sources)) = paths.split_last() else { continue };
                     let from = flags.iter().find_map(|flag| flag.strip_prefix("--from="));
-                    let copy = Copy { sources, target, from, is_add: key == "ADD" };
+                    let copy = CopyInstruction { sources, target, from, is_add: key == "ADD" };
                     self.copy(&copy, stage, earlier, &place);
                 }
                 _ => {}
@@ -111,7 +115,14 @@ impl Build<'_> {
         }
     }
 
-    fn copy(&self, copy: &Copy<'_>, stage: &mut Stage, earlier: &[Stage], place: &(String, usize)) {
+    /// Adds the files of a `COPY` or an `ADD` to a stage. `place` is its file and line.
+    fn copy(
+        &self,
+        copy: &CopyInstruction<'_>,
+        stage: &mut Stage,
+        earlier: &[Stage],
+        place: &(String, usize),
+    ) {
         let target = stage.path(copy.target);
         let is_into_folder = copy.sources.len() > 1
             || copy.target.ends_with('/')
@@ -135,8 +146,9 @@ impl Build<'_> {
         }
     }
 
-    /// The files and folders of the user that a source stands for; none if its contents are not known.
-    fn find(&self, source: &str, copy: &Copy<'_>, earlier: &[Stage]) -> Vec<PathBuf> {
+    /// The files and folders of the user that a source stands for; none if its contents are not
+    /// known.
+    fn find(&self, source: &str, copy: &CopyInstruction<'_>, earlier: &[Stage]) -> Vec<PathBuf> {
         if is_unpacked(source, copy) {
             return Vec::new();
         }
@@ -144,44 +156,45 @@ impl Build<'_> {
             return wildcards::expand(self.tree, self.context, source);
         };
         // The commands of a stage may have changed what it has copied.
-        let stage = earlier.iter().find(|stage| stage.name.eq_ignore_ascii_case(from));
-        match stage.map(|stage| (stage.container.source(source), &stage.container.unfollowed)) {
-            Some((Some(Mount::Path(path)), steps))
-                if steps.is_empty() && self.tree.exists(&path) =>
-            {
-                vec![path]
-            }
-            _ => Vec::new(),
+        if let Some(stage) = earlier.iter().find(|stage| stage.name.eq_ignore_ascii_case(from))
+            && stage.container.unfollowed.is_empty()
+            && let Some(Mount::Path(path)) = stage.container.source(source)
+            && self.tree.exists(&path)
+        {
+            return vec![path];
         }
+        Vec::new()
     }
 }
 
 impl Stage {
-    /// `written` follows `FROM`, and `filled` is the same with the values of its variables. `empty` is the container
-    /// before the build.
+    /// Begins a stage. `written` is the text behind `FROM`, and `filled` is that text with the
+    /// values of its variables. `empty` is the container before the build.
     fn begin(written: &str, filled: &str, earlier: &[Self], empty: &Container) -> Self {
-        let words = arguments(filled).1;
+        let (_, words) = arguments(filled);
         let base = words.first().map_or("", String::as_str);
         let name = words.get(2).map_or(earlier.len().to_string(), |name| name.to_lowercase());
         if let Some(stage) = earlier.iter().find(|stage| stage.name.eq_ignore_ascii_case(base)) {
             return Self { name, ..stage.clone() };
         }
         let mut container = empty.clone();
-        set_image(&mut container, base, arguments(written).1.first().map_or("", String::as_str));
+        let (_, written_words) = arguments(written);
+        set_image(&mut container, base, written_words.first().map_or("", String::as_str));
         Self { name, container, folders: Vec::new() }
     }
 
-    /// The absolute path of one that may begin in the working folder.
+    /// Makes a path in the image absolute. A relative one begins in the working folder.
     fn path(&self, path: &str) -> PathBuf {
         clean(&Path::new("/").join(&self.container.working_dir).join(path))
     }
 
     fn has_folder(&self, path: &Path) -> bool {
-        let known = self.folders.iter().map(PathBuf::as_path).chain(FOLDERS.map(Path::new));
-        let filled = self.container.mounts.keys().map(|target| parent(target));
-        path.ends_with("config") || known.chain(filled).any(|folder| folder.starts_with(path))
+        let made = self.folders.iter().map(PathBuf::as_path).chain(FOLDERS.map(Path::new));
+        let with_files = self.container.mounts.keys().map(|target| parent(target));
+        path.ends_with("config") || made.chain(with_files).any(|folder| folder.starts_with(path))
     }
 
+    /// Notes the folders that a `RUN` makes, and whether it may change other files.
     fn run(&mut self, command: &str, place: (String, usize)) {
         for part in command.split(['&', ';']) {
             let mut words = words(part);
@@ -191,12 +204,13 @@ impl Stage {
             }
         }
         if let Some(effect) = Startup::of(command, false).effect {
-            let what = format!("the build runs commands that may {}", may(effect));
+            let what = format!("the build runs commands that may {}", effect_text(effect));
             self.container.unfollowed.push(Unfollowed { place, what, effect: Some(effect) });
         }
     }
 
-    /// Unlike a mount, a copied folder hides nothing: its files join those that are there.
+    /// Adds a copied file or folder. Unlike a mount, a copied folder hides nothing: its files join
+    /// those that are there.
     fn add_copy(&mut self, tree: &Tree, source: PathBuf, target: PathBuf) {
         let has_files = Path::new(CONF).starts_with(&target)
             || self.container.mounts.keys().any(|other| other.starts_with(&target));
@@ -222,7 +236,7 @@ impl Stage {
     }
 }
 
-fn is_unpacked(source: &str, copy: &Copy<'_>) -> bool {
+fn is_unpacked(source: &str, copy: &CopyInstruction<'_>) -> bool {
     copy.is_add && source.rsplit('.').next().is_some_and(|end| ARCHIVES.contains(&end))
 }
 
@@ -231,7 +245,8 @@ fn fill(text: &str, variables: &Variables) -> String {
     if variables.first_unset(text).is_some() { text.to_owned() } else { variables.fill(text) }
 }
 
-/// The variables of an `ARG` or an `ENV`, as the lines of a `.env` file. `ENV NAME VALUE` is an old form.
+/// The variables of an `ARG` or an `ENV`, as the lines of a `.env` file. `ENV NAME VALUE` is an old
+/// form.
 fn as_assignments(key: &str, rest: &str) -> String {
     match rest.split_once(' ') {
         Some((name, value)) if key == "ENV" && !name.contains('=') => format!("{name}={value}\n"),
@@ -255,7 +270,8 @@ fn arguments(text: &str) -> (Vec<String>, Vec<String>) {
     (flags, words)
 }
 
-/// The instructions of a Dockerfile with the numbers of their first lines. A backslash continues a line.
+/// The instructions of a Dockerfile with the numbers of their first lines. A backslash continues a
+/// line.
 fn instructions(text: &str) -> Vec<(usize, String)> {
     let mut all = Vec::<(usize, String)>::new();
     let mut goes_on = false;

@@ -1,4 +1,9 @@
-//! The map of hosts: to which broker of a folder each address of a bridge leads.
+//! Works out to which broker of the user's folder each address of a bridge leads.
+//!
+//! No name is looked up in the network. `address west.example.org` leads to the broker of
+//! `west.conf` because of its name; other clues are the names of containers, bind addresses and
+//! ports. The answer is a [`Lead`], which also says how certain it is. Where the files leave it
+//! unclear, the user decides with `--address`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,8 +18,8 @@ use crate::conf::site::Lead;
 
 /// Stands for a broker outside the folder.
 const SIMULATED: &str = "simulated";
-/// By these, a container reaches its machine.
-const MACHINE: [&str; 4] =
+/// The hosts by which a container reaches the machine on which it runs.
+const DOCKER_HOSTS: [&str; 4] =
     ["host-gateway", "host.docker.internal", "host.containers.internal", "172.17.0.1"];
 
 /// `--address HOST:PORT=BROKER`: the broker of the folder that has this address.
@@ -53,35 +58,28 @@ impl fmt::Display for KnownAddress {
     }
 }
 
-/// For each broker, where its addresses lead. `others` are hosts that run none of the brokers.
+/// For each broker, where its addresses lead. `other_hosts` are hosts that run none of the brokers.
 pub(super) fn map(
     brokers: &[Found],
-    known: &[KnownAddress],
-    others: &[String],
+    choices: &[KnownAddress],
+    other_hosts: &[String],
 ) -> Vec<BTreeMap<Address, Lead>> {
-    let mut map =
-        Map { brokers, known, others, by_host: BTreeMap::new(), by_port: BTreeMap::new() };
+    let mut map = HostMap {
+        brokers,
+        choices,
+        other_hosts,
+        by_host: BTreeMap::new(),
+        by_port: BTreeMap::new(),
+    };
     for (index, broker) in brokers.iter().enumerate() {
-        let folder = broker.path.ends_with("mosquitto.conf").then(|| name(parent(&broker.path)));
-        let short =
-            broker.name.strip_prefix("mosquitto").map(|rest| rest.trim_start_matches(['-', '_']));
-        let names =
-            [Some(&*broker.name), broker.old_name.as_deref(), folder, short].into_iter().flatten();
-        let container = broker.paths.container.iter();
-        let bound =
-            broker.conf.listeners.iter().filter_map(|listener| listener.bind_address.as_deref());
-        for host in names
-            .chain(bound)
-            .chain(container.clone().flat_map(|own| &own.hosts).map(String::as_str))
-        {
+        for host in host_names(broker) {
             map.by_host.entry(host.to_lowercase()).or_default().push(index);
         }
-        for port in broker
-            .conf
-            .ports()
-            .into_iter()
-            .chain(container.flat_map(|own| &own.ports).filter_map(|ports| ports.outside))
-        {
+        let mut ports = broker.conf.ports();
+        if let Some(container) = &broker.paths.container {
+            ports.extend(container.ports.iter().filter_map(|published| published.outside));
+        }
+        for port in ports {
             map.by_port.entry(port).or_default().push(index);
         }
     }
@@ -92,109 +90,166 @@ pub(super) fn map(
     brokers.iter().enumerate().map(of_broker).collect()
 }
 
-struct Map<'a> {
+/// All names and addresses by which a bridge may refer to a broker.
+fn host_names(broker: &Found) -> Vec<&str> {
+    let mut names = vec![broker.name.as_str()];
+    if let Some(old_name) = &broker.old_name {
+        names.push(old_name);
+    }
+    if broker.path.ends_with("mosquitto.conf") {
+        names.push(name(parent(&broker.path)));
+    }
+    if let Some(rest) = broker.name.strip_prefix("mosquitto") {
+        names.push(rest.trim_start_matches(['-', '_']));
+    }
+    names.extend(
+        broker.conf.listeners.iter().filter_map(|listener| listener.bind_address.as_deref()),
+    );
+    if let Some(container) = &broker.paths.container {
+        names.extend(container.hosts.iter().map(String::as_str));
+    }
+    names
+}
+
+/// Finds brokers by hosts and ports. A broker is named by its index, and `from` is always the
+/// broker that has the bridge.
+struct HostMap<'a> {
     brokers: &'a [Found],
-    known: &'a [KnownAddress],
-    others: &'a [String],
+    /// The user's `--address` options.
+    choices: &'a [KnownAddress],
+    other_hosts: &'a [String],
     by_host: BTreeMap<String, Vec<usize>>,
     by_port: BTreeMap<u16, Vec<usize>>,
 }
 
-impl Map<'_> {
+/// A listener to which an address may lead.
+struct Target {
+    broker: usize,
+    /// The port as the broker's config file names it.
+    port: u16,
+}
+
+impl HostMap<'_> {
     fn lead(&self, address: &Address, from: usize) -> Lead {
-        let (port, brokers, own) =
-            (address.port, self.brokers, self.brokers[from].paths.container.as_ref());
-        let host =
-            own.and_then(|own| own.aliases.get(&address.host)).unwrap_or(&address.host).as_str();
-        // The port of a broker behind this port of its machine.
-        let behind = |at: usize| {
-            let inside = brokers[at]
-                .paths
-                .container
-                .as_ref()
-                .map_or(Some(port), |container| container.port_behind(port));
-            inside.filter(|port| brokers[at].conf.listens_on(*port)).map(|port| (at, port))
-        };
-        if let Some(known) = self.known.iter().rev().find(|known| known.address == *address) {
-            let told = known.broker.as_ref().and_then(|name| super::position(brokers, name));
-            return told.map_or(Lead::Outside, |at| {
-                Lead::Told(at, behind(at).map_or(port, |(_, port)| port))
-            });
+        if let Some(choice) = self.choices.iter().rev().find(|choice| choice.address == *address) {
+            return self.chosen_by_user(choice);
         }
-        let one_of = |found: Vec<(usize, u16)>, lead: fn(usize, u16) -> Lead| match (
-            found.iter().find(|(at, _)| *at == from),
-            &found[..],
-        ) {
-            // Only one broker of a machine can listen on a port. The files may be from several machines.
-            (Some(&(at, port)), _) | (_, &[(at, port)]) => Some(lead(at, port)),
-            (_, []) => None,
-            _ => Some(Lead::Unclear(found.iter().map(|(at, _)| *at).collect())),
-        };
-        let with_port =
-            || self.by_port.get(&port).into_iter().flatten().filter_map(|at| behind(*at));
-        if address.is_loopback()
-            && brokers[from].paths.container.as_ref().is_some_and(|own| !own.has_host_network)
-        {
-            return if brokers[from].conf.listens_on(port) {
-                Lead::Named(from, port)
-            } else {
-                Lead::Outside
-            };
-        } else if address.is_loopback() || MACHINE.contains(&host) {
-            let is_bound = |(at, _): &(usize, u16)| reachable(&brokers[*at]).is_bound_to(address);
-            let bound = one_of(with_port().filter(is_bound).collect(), Lead::Named);
-            return bound
-                .or_else(|| one_of(with_port().collect(), Lead::Named))
-                .unwrap_or(Lead::Outside);
+        let container = self.brokers[from].paths.container.as_ref();
+        if address.is_loopback() && container.is_some_and(|container| !container.has_host_network) {
+            // In a container, the loopback leads only to the broker itself.
+            let listens = self.brokers[from].conf.listens_on(address.port);
+            return if listens { Lead::Named(from, address.port) } else { Lead::Outside };
         }
-        let with_name = |name: &str| self.by_host.get(name).into_iter().flatten().copied();
-        let is_container = |at: &usize| {
-            brokers[*at]
-                .paths
-                .container
-                .as_ref()
-                .is_some_and(|own| own.hosts.iter().any(|name| name == host))
+        let alias = container.and_then(|container| container.aliases.get(&address.host));
+        let host = alias.unwrap_or(&address.host).as_str();
+        if address.is_loopback() || DOCKER_HOSTS.contains(&host) {
+            return self.on_same_machine(address, from).unwrap_or(Lead::Outside);
+        }
+        if let Some(lead) = self.in_container(host, address, from) {
+            return lead;
+        }
+        if service::find(host).is_some() || self.other_hosts.iter().any(|other| other == host) {
+            return Lead::Outside;
+        }
+        self.by_name(host, address.port, from)
+            .or_else(|| self.guess_by_port(address, from))
+            .unwrap_or(Lead::Outside)
+    }
+
+    fn chosen_by_user(&self, choice: &KnownAddress) -> Lead {
+        let broker = choice.broker.as_ref().and_then(|name| super::position(self.brokers, name));
+        let Some(broker) = broker else { return Lead::Outside };
+        let port = choice.address.port;
+        Lead::Told(broker, self.listener_behind(broker, port).map_or(port, |target| target.port))
+    }
+
+    /// Looks for a broker with this port, and prefers one that is bound to this very address.
+    fn on_same_machine(&self, address: &Address, from: usize) -> Option<Lead> {
+        let is_bound =
+            |target: &Target| reachable(&self.brokers[target.broker]).is_bound_to(address);
+        choose(self.with_port(address.port).filter(is_bound), from, Lead::Named)
+            .or_else(|| choose(self.with_port(address.port), from, Lead::Named))
+    }
+
+    /// Looks for a container called `host`, which is the host of `address` after aliases.
+    fn in_container(&self, host: &str, address: &Address, from: usize) -> Option<Lead> {
+        let container = |at: usize| self.brokers[at].paths.container.as_ref();
+        let is_called_so = |at: &usize| {
+            container(*at).is_some_and(|container| container.hosts.iter().any(|name| name == host))
         };
-        let containers = one_of(
-            with_name(host).filter(is_container).map(|at| (at, port)).collect(),
-            Lead::Named,
-        );
-        let is_beside =
-            |at: usize| at != from && is_container(&at) && brokers[at].is_beside(&brokers[from]);
-        if own.is_some_and(|own| own.has_host_network)
+        let is_sibling =
+            |at: usize| at != from && self.brokers[at].shares_compose_project(&self.brokers[from]);
+        // In the network of the machine, the names of other services cannot be looked up.
+        if container(from).is_some_and(|container| container.has_host_network)
             && host == address.host
-            && with_name(host).any(is_beside)
+            && self.with_name(host).filter(is_called_so).any(is_sibling)
         {
-            return Lead::UnknownName;
+            return Some(Lead::UnknownName);
         }
-        if containers.is_some()
-            || service::find(host).is_some()
-            || self.others.iter().any(|other| other == host)
-        {
-            return containers.unwrap_or(Lead::Outside);
+        let brokers = self.with_name(host).filter(is_called_so);
+        choose(brokers.map(|broker| Target { broker, port: address.port }), from, Lead::Named)
+    }
+
+    /// Looks for a broker that is called like the host, or else like its first part.
+    fn by_name(&self, host: &str, port: u16, from: usize) -> Option<Lead> {
+        let listener = |broker| self.listener_behind(broker, port);
+        // A file with only a bridge is often named after the remote broker.
+        let named = self.with_name(host).filter(|at| *at != from || !self.brokers[from].is_part());
+        if let Some(lead) = choose(named.filter_map(listener), from, Lead::Named) {
+            return Some(lead);
         }
         // `mqtt.example.org` in `mqtt.conf` is another machine.
-        let by_first_part = || {
-            one_of(
-                with_name(remote::short_name(host))
-                    .filter(|at| *at != from)
-                    .filter_map(behind)
-                    .collect(),
-                Lead::Named,
-            )
+        let named = self.with_name(remote::short_name(host)).filter(|at| *at != from);
+        choose(named.filter_map(listener), from, Lead::Named)
+    }
+
+    /// Looks for a broker on another machine that has this port open, and that does not itself
+    /// connect to the address.
+    fn guess_by_port(&self, address: &Address, from: usize) -> Option<Lead> {
+        let possible = self.with_port(address.port).filter(|target| {
+            let broker = &self.brokers[target.broker];
+            reachable(broker).is_open_on(target.port)
+                && broker.addresses().all(|other| other != address)
+                && !broker.shares_compose_project(&self.brokers[from])
+        });
+        choose(possible, from, Lead::Guessed)
+    }
+
+    fn with_name(&self, host: &str) -> impl Iterator<Item = usize> {
+        self.by_host.get(host).into_iter().flatten().copied()
+    }
+
+    fn with_port(&self, port: u16) -> impl Iterator<Item = Target> {
+        let brokers = self.by_port.get(&port).into_iter().flatten();
+        brokers.filter_map(move |broker| self.listener_behind(*broker, port))
+    }
+
+    /// The listener of a broker behind a port of its machine, which Docker may map to another port.
+    fn listener_behind(&self, broker: usize, machine_port: u16) -> Option<Target> {
+        let Found { paths, conf, .. } = &self.brokers[broker];
+        let port = match &paths.container {
+            Some(container) => container.port_behind(machine_port)?,
+            None => machine_port,
         };
-        // The other machine has an open port, and no bridge to itself.
-        let is_possible = |(at, port): &(usize, u16)| {
-            reachable(&brokers[*at]).is_open_on(*port)
-                && brokers[*at].addresses().all(|own| own != address)
-                && !brokers[*at].is_beside(&brokers[from])
-        };
-        // A file with only a bridge is often named after the remote broker.
-        let named = with_name(host).filter(|at| *at != from || !brokers[from].is_part());
-        one_of(named.filter_map(behind).collect(), Lead::Named)
-            .or_else(by_first_part)
-            .or_else(|| one_of(with_port().filter(is_possible).collect(), Lead::Guessed))
-            .unwrap_or(Lead::Outside)
+        if conf.listens_on(port) { Some(Target { broker, port }) } else { None }
+    }
+}
+
+/// Makes a `lead` of the only target. Several targets are unclear, unless `from` is among them.
+fn choose(
+    targets: impl Iterator<Item = Target>,
+    from: usize,
+    lead: fn(usize, u16) -> Lead,
+) -> Option<Lead> {
+    let targets: Vec<_> = targets.collect();
+    // Only one broker of a machine can listen on a port, so the others are on other machines.
+    if let Some(itself) = targets.iter().find(|target| target.broker == from) {
+        return Some(lead(from, itself.port));
+    }
+    match &targets[..] {
+        [] => None,
+        [only] => Some(lead(only.broker, only.port)),
+        several => Some(Lead::Unclear(several.iter().map(|target| target.broker).collect())),
     }
 }
 

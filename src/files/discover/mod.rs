@@ -1,5 +1,10 @@
-//! Somebody's folder with the files of brokers, and without a `scenario.toml`. Every command, the windows and the page
-//! find its brokers, hosts and files here. It changes nothing, and starts nothing.
+//! Finds the brokers in a [`Project`]: a folder of the user that has config files, perhaps Docker
+//! files, and no `scenario.toml`. The commands, the windows and the web version all open such a
+//! folder through this module, which changes nothing and starts nothing.
+//!
+//! Each broker is a [`Found`]. Its [`Site`] says where it runs, and its [`Lead`]s say which
+//! other broker each address of its bridges means. *Variants* are alternative files for one broker,
+//! as for tests and for production. A broker's *store* is its persistence file.
 //!
 //! ```text
 //! tree --> search --+-- candidates                 which files are those of brokers
@@ -45,7 +50,7 @@ use crate::conf::mosquitto::{
 use crate::conf::paths::{name as file_name, parent};
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::scenario::read::suggestion;
-use crate::conf::site::{Image, Lead, Site, Source};
+use crate::conf::site::{Image, Lead, Site, Source, StoreRival};
 use crate::conf::{Engine, vernemq};
 use crate::text::with_slashes;
 
@@ -55,11 +60,11 @@ const MAX_LISTED: usize = 6;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Project {
     pub brokers: Vec<Found>,
-    /// The files of each broker that has several, the one that is taken first.
+    /// For each broker with variants, their paths. The first one is used.
     pub variants: Vec<Vec<String>>,
-    /// Each file with the reason.
+    /// The files that were passed over, each with the reason.
     left_out: Vec<String>,
-    /// Those that belong to no broker.
+    /// The mistakes that belong to no broker.
     pub mistakes: Vec<Mistake>,
     /// What the user has said about addresses that no bridge has.
     unused: Vec<KnownAddress>,
@@ -69,7 +74,7 @@ pub(crate) struct Project {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Choices {
     pub addresses: Vec<KnownAddress>,
-    /// The ends of paths.
+    /// The variants to use, as the ends of their paths.
     pub variants: Vec<String>,
 }
 
@@ -82,7 +87,9 @@ pub(crate) struct Found {
     pub path: PathBuf,
     pub source: Source,
     pub text: String,
+    /// Its text together with the files that it includes.
     pub(crate) joined: Joined,
+    /// Its container, and the way to the files that it names.
     pub paths: Paths,
     pub conf: Config,
     pub mistakes: Vec<Mistake>,
@@ -94,7 +101,8 @@ impl Project {
         Self::read_changed(targets, choices, host, &BTreeMap::new())
     }
 
-    /// The same as if some files had other texts. Their paths are absolute.
+    /// Works as [`Project::read`], as if the `changed` files had these texts. Their paths are
+    /// absolute.
     pub(crate) fn read_changed(
         targets: &[&Path],
         choices: &Choices,
@@ -105,20 +113,24 @@ impl Project {
         let trees = targets.iter().map(|target| {
             let mut tree = Tree::on_disk(if target.is_dir() { target } else { parent(target) });
             tree.changed = Arc::clone(&changed);
-            let only =
-                (!target.is_dir()).then(|| tree.root.join(target.file_name().unwrap_or_default()));
-            (tree, only)
+            if target.is_dir() {
+                return (tree, None);
+            }
+            let file = tree.root.join(target.file_name().unwrap_or_default());
+            (tree, Some(file))
         });
         Self::search(&trees.collect::<Vec<_>>(), choices, host)
     }
 
-    /// The same for trees. Of each, only one file may be meant.
+    /// The brokers of these trees, as one system. If a tree comes with a path, only that file of it
+    /// is meant.
     pub(crate) fn search(
         trees: &[(Tree, Option<PathBuf>)],
         choices: &Choices,
         host: &str,
     ) -> Result<Self, Mistake> {
-        let (mut project, mut other_hosts) = (Self::default(), Vec::new());
+        let mut project = Self::default();
+        let mut other_hosts = Vec::new();
         for (tree, only) in trees {
             let folder =
                 if tree.is_on_disk() { with_slashes(&tree.given) } else { "the files".to_owned() };
@@ -133,18 +145,7 @@ impl Project {
                     .map(|(file, why)| format!("{} ({why})", tree.relative(file))),
             );
             if search.found.is_empty() && search.mistakes.is_empty() {
-                let what = format!(
-                    "there is no {SCENARIO_FILE} and no .conf file of a broker in this folder"
-                );
-                let help = match listed(project.left_out.drain(..)) {
-                    none if none.is_empty() => {
-                        "name a scenario's folder, or config files".to_owned()
-                    }
-                    files => format!(
-                        "to open one of these files anyway, give its path. Left out: {files}"
-                    ),
-                };
-                search.mistakes.push(Mistake::of_file(&folder, what, help));
+                search.mistakes.push(no_broker_in(&folder, std::mem::take(&mut project.left_out)));
             }
             project.mistakes.extend(search.mistakes);
             other_hosts.extend(search.other_hosts);
@@ -152,38 +153,21 @@ impl Project {
         }
         let mut seen = BTreeSet::new();
         project.brokers.retain(|broker| {
-            seen.insert((
-                broker.path.clone(),
-                broker.paths.container.as_ref().map(|own| own.service.clone()),
-            ))
+            seen.insert((broker.path.clone(), broker.service().map(str::to_owned)))
         });
         give_names(&mut project.brokers, trees.len() > 1);
-        project.check(choices)?;
+        project.check_choices(choices)?;
         store::check(&mut project.brokers);
         let leads = hosts::map(&project.brokers, &choices.addresses, &other_hosts);
         let rivals =
             store::rivals(&project.brokers, &trees.iter().flat_map(|(_, only)| only).collect());
         for ((broker, leads), store_rival) in project.brokers.iter_mut().zip(leads).zip(rivals) {
-            let (source, container) = (broker.source, broker.paths.container.clone());
-            broker.conf.origins.site = Some(Arc::new(Site {
-                source,
-                container,
-                leads,
-                store: broker.store(),
-                store_fault: broker.store_fault(),
-                location: broker.location(),
-                may_be_included: broker.may_be_included(),
-                is_part: broker.is_part(),
-                image_files: broker.image_files(),
-                store_rival,
-                folder: broker.paths.folder.clone(),
-            }));
-            broker.conf.origins.other_broker = (source == Source::VerneMq).then_some("VerneMQ");
+            broker.set_site(leads, store_rival);
         }
         Ok(project)
     }
 
-    /// Adds one of the files of each broker.
+    /// Adds one variant of each broker: the one that the user has chosen, or else the usual one.
     fn add(&mut self, mut files: Vec<Found>, choices: &Choices, other_hosts: &[String]) {
         give_names(&mut files, false);
         let mut groups =
@@ -205,56 +189,46 @@ impl Project {
         }
     }
 
-    fn check(&mut self, choices: &Choices) -> Result<(), Mistake> {
-        for known in &choices.addresses {
-            if let Some(name) =
-                known.broker.as_ref().filter(|name| position(&self.brokers, name).is_none())
+    /// Refuses choices that name no broker or file, and notes addresses that no bridge has.
+    fn check_choices(&mut self, choices: &Choices) -> Result<(), Mistake> {
+        for choice in &choices.addresses {
+            if let Some(name) = &choice.broker
+                && position(&self.brokers, name).is_none()
             {
-                let help = suggestion(name, self.brokers.iter().map(|broker| broker.name.as_str()))
-                    .unwrap_or_default();
-                return Err(Mistake::of_file(
-                    &format!("--address {known}"),
-                    format!("there is no broker `{name}` in the folder"),
-                    help,
-                ));
+                let names = self.brokers.iter().map(|broker| broker.name.as_str());
+                let what = format!("there is no broker `{name}` in the folder");
+                let help = suggestion(name, names).unwrap_or_default();
+                return Err(Mistake::of_file(&format!("--address {choice}"), what, help));
             }
-            if self
-                .brokers
-                .iter()
-                .flat_map(Found::addresses)
-                .all(|address| *address != known.address)
-            {
-                self.unused.push(known.clone());
+            let mut addresses = self.brokers.iter().flat_map(Found::addresses);
+            if addresses.all(|address| *address != choice.address) {
+                self.unused.push(choice.clone());
             }
         }
-        let unknown = choices
-            .variants
-            .iter()
-            .find(|chosen| !self.brokers.iter().any(|broker| broker.path.ends_with(chosen)));
-        unknown.map_or(Ok(()), |chosen| {
-            let help = suggestion(chosen, self.variants.iter().flatten().map(String::as_str))
-                .unwrap_or("leave out this option".to_owned());
-            Err(Mistake::of_file(
-                &format!("--variant {chosen}"),
-                "no broker of the folder has this file",
-                help,
-            ))
-        })
+        for chosen in &choices.variants {
+            if !self.brokers.iter().any(|broker| broker.path.ends_with(chosen)) {
+                let files = self.variants.iter().flatten().map(String::as_str);
+                let what = "no broker of the folder has this file";
+                let help = suggestion(chosen, files).unwrap_or("leave out this option".to_owned());
+                return Err(Mistake::of_file(&format!("--variant {chosen}"), what, help));
+            }
+        }
+        Ok(())
     }
 
     /// The addresses that several brokers may have.
     pub(crate) fn unclear(&self) -> Vec<UnclearAddress> {
         let mut all = BTreeMap::new();
-        for (broker, bridge) in self.brokers.iter().flat_map(|broker| {
-            broker.conf.settings.bridges.iter().map(move |bridge| (broker, bridge))
-        }) {
-            for address in &bridge.addresses {
-                let Lead::Unclear(ends) = broker.lead(address) else { continue };
-                all.entry(address).or_insert_with(|| UnclearAddress {
-                    address: address.clone(),
-                    bridge: format!("`{}` of {}", bridge.name, broker.relative()),
-                    brokers: ends.iter().map(|at| self.brokers[*at].name.clone()).collect(),
-                });
+        for broker in &self.brokers {
+            for bridge in &broker.conf.settings.bridges {
+                for address in &bridge.addresses {
+                    let Lead::Unclear(ends) = broker.lead(address) else { continue };
+                    all.entry(address).or_insert_with(|| UnclearAddress {
+                        address: address.clone(),
+                        bridge: format!("`{}` of {}", bridge.name, broker.relative()),
+                        brokers: ends.iter().map(|at| self.brokers[*at].name.clone()).collect(),
+                    });
+                }
             }
         }
         all.into_values().collect()
@@ -279,14 +253,16 @@ impl Project {
             };
             format!("{} ({}{how})", broker.name, broker.relative())
         });
-        (!self.brokers.is_empty()).then(|| format!("Found: {}.", listed(brokers)))
+        if self.brokers.is_empty() { None } else { Some(format!("Found: {}.", listed(brokers))) }
     }
 
     /// The sentences on what was guessed and left out.
     pub(crate) fn remarks(&self) -> Vec<String> {
         let left_out = listed(self.left_out.iter().cloned());
-        let mut lines =
-            Vec::from_iter((!left_out.is_empty()).then(|| format!("Left out: {left_out}.")));
+        let mut lines = Vec::new();
+        if !left_out.is_empty() {
+            lines.push(format!("Left out: {left_out}."));
+        }
         for files in &self.variants {
             lines.push(format!(
                 "{} is used instead of {}: choose with `--variant {}`.",
@@ -295,84 +271,100 @@ impl Project {
                 files[1]
             ));
         }
+        lines.extend(self.guesses());
+        for UnclearAddress { address, bridge, brokers } in self.unclear() {
+            lines.push(format!(
+                "{address}, where the bridge {bridge} leads, may be one of {}: choose with \
+                 `--address {address}={}`.",
+                listed(brokers.iter().cloned()),
+                brokers[0]
+            ));
+        }
+        for choice in &self.unused {
+            let addresses: BTreeSet<_> =
+                self.brokers.iter().flat_map(Found::addresses).map(Address::to_string).collect();
+            lines.push(format!(
+                "`--address {choice}` has no effect: no bridge has this address. The bridges \
+                 have: {}.",
+                listed(addresses)
+            ));
+        }
+        lines
+    }
+
+    /// A remark for each address whose broker was guessed from its port.
+    fn guesses(&self) -> BTreeSet<String> {
         let mut guesses = BTreeSet::new();
-        for (broker, address) in self
-            .brokers
-            .iter()
-            .flat_map(|broker| broker.addresses().map(move |address| (broker, address)))
-        {
-            // A number as a host is the port of `address HOST PORT`, and has a finding.
-            if let Lead::Guessed(at, _) = broker.lead(address)
-                && address.host.parse::<u16>().is_err()
-            {
-                let name = &self.brokers[*at].name;
-                guesses.insert(format!(
-                    "{address} is assumed to be {name}, the only broker in these files that \
-                     fits. If it is another broker: `--address {address}=simulated`."
-                ));
+        for broker in &self.brokers {
+            for address in broker.addresses() {
+                // A number as a host is the port of `address HOST PORT`, and has a finding.
+                if let Lead::Guessed(at, _) = broker.lead(address)
+                    && address.host.parse::<u16>().is_err()
+                {
+                    let name = &self.brokers[*at].name;
+                    guesses.insert(format!(
+                        "{address} is assumed to be {name}, the only broker in these files that \
+                         fits. If it is another broker: `--address {address}=simulated`."
+                    ));
+                }
             }
         }
-        lines.extend(guesses);
-        lines.extend(self.unclear().iter().map(|UnclearAddress { address, bridge, brokers }| {
-            format!("{address}, where the bridge {bridge} leads, may be one of {}: choose with `--address {address}={}`.", listed(brokers.iter().cloned()), brokers[0])
-        }));
-        lines.extend(self.unused.iter().map(|known| {
-            let all: BTreeSet<_> =
-                self.brokers.iter().flat_map(Found::addresses).map(Address::to_string).collect();
-            format!(
-                "`--address {known}` has no effect: no bridge has this address. The bridges have: {}.",
-                listed(all)
-            )
-        }));
-        lines
+        guesses
     }
 }
 
-/// `a, b, c`; of a long list, the beginning and the number of the others.
+fn no_broker_in(folder: &str, left_out: Vec<String>) -> Mistake {
+    let what = format!("there is no {SCENARIO_FILE} and no .conf file of a broker in this folder");
+    let files = listed(left_out);
+    let help = if files.is_empty() {
+        "name a scenario's folder, or config files".to_owned()
+    } else {
+        format!("to open one of these files anyway, give its path. Left out: {files}")
+    };
+    Mistake::of_file(folder, what, help)
+}
+
+/// Joins parts as `a, b, c`. Of a long list, it gives the beginning and the number of the others.
 pub(crate) fn listed(parts: impl IntoIterator<Item = String>) -> String {
     crate::text::listed(parts, MAX_LISTED)
 }
 
 /// The index of the broker with this name, or old name, in any letter case.
 pub(crate) fn position(brokers: &[Found], name: &str) -> Option<usize> {
-    let by = |fits: &dyn Fn(&Found) -> bool| brokers.iter().position(fits);
-    by(&|broker| broker.name == name).or_else(|| {
-        by(&|broker| {
-            broker.old_name.iter().chain([&broker.name]).any(|own| own.eq_ignore_ascii_case(name))
-        })
-    })
+    let is_similar = |broker: &Found| {
+        broker.old_name.iter().chain([&broker.name]).any(|other| other.eq_ignore_ascii_case(name))
+    };
+    let exact = brokers.iter().position(|broker| broker.name == name);
+    exact.or_else(|| brokers.iter().position(is_similar))
 }
 
-/// With `several_trees`, the names of their folders count, too.
+/// Gives each broker a unique name: that of its compose service, or else one from its path. With
+/// `several_trees`, the path includes the folder that the user has named.
 fn give_names(brokers: &mut [Found], several_trees: bool) {
     let mut services: BTreeMap<String, usize> = BTreeMap::new();
     for container in brokers.iter().filter_map(|broker| broker.paths.container.as_ref()) {
         *services.entry(container.service.clone()).or_default() += 1;
     }
-    let (several, mut taken) = (brokers.len() > 1, BTreeSet::new());
+    let several = brokers.len() > 1;
+    let mut taken = BTreeSet::new();
     for broker in brokers {
         let path =
             if several_trees { broker.paths.tree.shown(&broker.path) } else { broker.relative() };
         let in_compose = broker.source.is_in_compose_file();
         let path =
             if in_compose { Path::new(&path).with_file_name("mosquitto") } else { path.into() };
-        let service = broker
-            .paths
-            .container
-            .as_ref()
-            .filter(|container| !container.has_only_dockerfile)
-            .map(|container| container.service.clone())
-            .filter(|service| services[service] == 1);
-        let is_elsewhere = !broker.path.starts_with(&broker.paths.tree.root);
-        let name = service.unwrap_or_else(|| {
-            candidates::broker_name(
-                if is_elsewhere { file_name(&path).as_ref() } else { &path },
-                several,
-            )
-        });
-        broker.name = unique(plain(name.strip_prefix("mosquitto.").unwrap_or(&name)), |name| {
-            taken.contains(name)
-        });
+        let name = if let Some(container) = &broker.paths.container
+            && !container.has_only_dockerfile
+            && services[&container.service] == 1
+        {
+            container.service.clone()
+        } else if broker.path.starts_with(&broker.paths.tree.root) {
+            candidates::broker_name(&path, several)
+        } else {
+            candidates::broker_name(file_name(&path).as_ref(), several)
+        };
+        let name = plain(name.strip_prefix("mosquitto.").unwrap_or(&name));
+        broker.name = unique(name, |name| taken.contains(name));
         broker.old_name =
             candidates::old_name(&broker.relative()).map(plain).filter(|old| *old != broker.name);
         taken.insert(broker.name.clone());
@@ -393,7 +385,8 @@ impl Found {
         let (mut conf, mut mistakes) = read_for(&Engine::Native, &file, &joined, host, &paths);
         conf.find_certificates(|path| paths.shown(&path.to_string_lossy()).into());
         if source == Source::VerneMq {
-            // The notes are about lines that were made for mosquitto, and the mistakes quote such lines.
+            // The notes are about lines that were made for mosquitto, and the mistakes quote such
+            // lines.
             conf.notes.clear();
             conf.origins.unexamined = vernemq::unexamined(&text);
             for mistake in &mut mistakes {
@@ -413,26 +406,51 @@ impl Found {
         };
         if found.is_mosquitto() {
             found.conf.count_plugin_as_persistence();
-            found.follow_image();
+            found.adapt_to_image();
         } else {
             found.conf.notes.retain(|note| note.kind != MistakeKind::Refused);
         }
         found
     }
 
+    /// Records in its config where the broker runs, for the checks.
+    fn set_site(&mut self, leads: BTreeMap<Address, Lead>, store_rival: Option<StoreRival>) {
+        self.conf.origins.site = Some(Arc::new(Site {
+            source: self.source,
+            container: self.paths.container.clone(),
+            leads,
+            store: self.store(),
+            store_fault: self.store_fault(),
+            location: self.location(),
+            may_be_included: self.may_be_included(),
+            is_part: self.is_part(),
+            image_files: self.image_files(),
+            store_rival,
+            folder: self.paths.folder.clone(),
+        }));
+        self.conf.origins.other_broker =
+            if self.source == Source::VerneMq { Some("VerneMQ") } else { None };
+    }
+
+    /// The name of its container's service.
+    fn service(&self) -> Option<&str> {
+        Some(&self.paths.container.as_ref()?.service)
+    }
+
     pub(crate) fn image(&self) -> Option<Image> {
         self.paths.container.as_ref()?.image
     }
 
-    /// Whether the real broker is mosquitto. With an option that only Twinboard has, it is `twinboard broker`, unless
-    /// it runs in mosquitto's image.
+    /// Whether the real broker is mosquitto. With an option that only Twinboard has, it is
+    /// `twinboard broker`, unless it runs in mosquitto's image.
     pub(crate) fn is_mosquitto(&self) -> bool {
         !matches!(self.source, Source::VerneMq | Source::Toml)
             && (self.image().is_some() || !self.conf.is_only_for_twinboard())
     }
 
-    /// Adds what the mosquitto of its image makes of the file.
-    fn follow_image(&mut self) {
+    /// Adapts the config to the version of mosquitto in the container's image, and notes the
+    /// options which that version refuses.
+    fn adapt_to_image(&mut self) {
         let Some(image) = self.image() else { return };
         let conf = &mut self.conf;
         if matches!(image, Image::V2_0(_)) {
@@ -440,7 +458,7 @@ impl Found {
         }
         for entry in Document::new(&self.joined.text).entries() {
             let help = match entry.name() {
-                own if is_own_option(own) => {
+                option if is_own_option(option) => {
                     "remove this line, or run the file with `twinboard broker`".to_owned()
                 }
                 new if is_new_in_2_1(new) && image != Image::V2_1 => {
@@ -457,7 +475,8 @@ impl Found {
             conf.origins.place(&mut note);
             conf.notes.push(note);
         }
-        // Older versions only tell an MQTT 5 client the limit, and refuse nobody. [mosquitto's change log, 2.0.12]
+        // Older versions only tell an MQTT 5 client the limit, and refuse nobody. [mosquitto's
+        // change log, 2.0.12]
         if matches!(image, Image::V1 | Image::V2_0(..12)) {
             let settings = &mut conf.settings;
             for limits in settings.limits_by_port.values_mut().chain([&mut settings.limits]) {
@@ -472,23 +491,27 @@ impl Found {
 
     /// The path of its file in the folder.
     pub(crate) fn relative(&self) -> String {
-        Some(self.paths.tree.relative(&self.path))
-            .filter(|path| !path.is_empty())
-            .unwrap_or_else(|| file_name(&self.path).to_owned())
+        let path = self.paths.tree.relative(&self.path);
+        if path.is_empty() { file_name(&self.path).to_owned() } else { path }
     }
 
     /// Its main file and the included ones, each with its name in messages, its path and its text.
     #[cfg(feature = "live")]
     pub(crate) fn conf_files(&self) -> Vec<(String, PathBuf, &str)> {
-        let main = (self.source == Source::File)
-            .then(|| (self.conf.file.clone(), self.path.clone(), self.text.as_str()));
-        let included = self.joined.included.iter().filter_map(|(named, text)| {
-            Some((self.paths.shown(named), self.paths.find(named).ok()?, text.as_str()))
-        });
-        main.into_iter().chain(included).collect()
+        let mut files = Vec::new();
+        if self.source == Source::File {
+            files.push((self.conf.file.clone(), self.path.clone(), self.text.as_str()));
+        }
+        for (named, text) in &self.joined.included {
+            if let Ok(path) = self.paths.find(named) {
+                files.push((self.paths.shown(named), path, text.as_str()));
+            }
+        }
+        files
     }
 
-    /// Why the real broker would not start, and what could make that false. A certain reason comes first.
+    /// Why the real broker would not start, and what could make that false. A certain reason comes
+    /// first.
     pub(crate) fn start_problem(&self) -> Option<(&Mistake, Option<String>)> {
         let refused = self.conf.notes.iter().filter(|note| note.kind == MistakeKind::Refused);
         let all = self.mistakes.iter().filter(|mistake| mistake.stops_mosquitto()).chain(refused);
@@ -525,7 +548,8 @@ impl Found {
             }
     }
 
-    /// The lines that name a file to read, which is not here and which the container's image may have.
+    /// The lines that name a file to read, which is not here and which the container's image may
+    /// have.
     fn image_files(&self) -> Vec<usize> {
         let document = Document::new(&self.joined.text);
         let named = document.entries().filter_map(|entry| {
@@ -549,7 +573,7 @@ impl Found {
         unseen.map(|(line, _)| line).collect()
     }
 
-    /// The addresses that it dials.
+    /// The addresses of its bridges, and that of its standby partner.
     pub(crate) fn addresses(&self) -> impl Iterator<Item = &Address> {
         let settings = &self.conf.settings;
         settings
@@ -559,29 +583,30 @@ impl Found {
             .chain(settings.standby.iter().map(|standby| &standby.other))
     }
 
+    /// Where one of its addresses leads.
     pub(crate) fn lead(&self, address: &Address) -> &Lead {
         self.conf.site().and_then(|site| site.leads.get(address)).unwrap_or(&Lead::Outside)
     }
 
-    /// Whether both run in containers of one compose project. They would dial each other by name.
-    fn is_beside(&self, other: &Self) -> bool {
+    /// Whether both run in containers of one compose project. They would reach each other by name.
+    fn shares_compose_project(&self, other: &Self) -> bool {
         let folder = |found: &Self| {
-            let container =
-                found.paths.container.as_ref().filter(|own| !own.has_only_dockerfile)?;
+            let container = found
+                .paths
+                .container
+                .as_ref()
+                .filter(|container| !container.has_only_dockerfile)?;
             Some(parent(container.place.0.as_ref()).to_owned())
         };
         folder(self).is_some() && folder(self) == folder(other)
     }
 
     fn is_same_service(&self, other: &Self) -> bool {
-        let service = |found: &Self| {
-            found.paths.container.as_ref().map(|container| container.service.clone())
-        };
-        self.is_beside(other) && service(self) == service(other)
+        self.shares_compose_project(other) && self.service() == other.service()
     }
 }
 
-/// The rest follows from the texts.
+/// Projects count as equal if their brokers have the same config texts.
 impl PartialEq for Project {
     fn eq(&self, other: &Self) -> bool {
         self.brokers

@@ -1,8 +1,9 @@
-//! Makes names that boards, bridges and programs may have.
+//! Makes valid and unique names for the boards, bridges and programs of a generated scenario, from
+//! texts that may have any character, such as the names of hosts and files.
 
 use crate::conf::remote::short_name;
 
-/// The first part of a host name, as the name of a board.
+/// A name for a host and an optional port: `hub.example.org:8883` becomes `hub_8883`.
 pub(crate) fn plain(name: &str) -> String {
     let (host, port) = name.rsplit_once(':').unwrap_or((name, ""));
     let name =
@@ -10,11 +11,12 @@ pub(crate) fn plain(name: &str) -> String {
     if name.is_empty() { "broker".to_owned() } else { name }
 }
 
-/// With only the characters that names may have.
+/// Replaces each character that a name may not have by `_`.
 pub(crate) fn plain_letters(name: &str) -> String {
     name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_")
 }
 
+/// The first of `name`, `name_2`, `name_3` and so on that is not taken.
 pub(crate) fn unique(name: String, is_taken: impl Fn(&str) -> bool) -> String {
     let numbered = (2..).map(|number| format!("{name}_{number}"));
     let mut names = std::iter::once(name.clone()).chain(numbered);

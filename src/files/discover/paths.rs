@@ -1,5 +1,8 @@
-//! Where the files that a broker's conf file names are in its folder. The paths are those of another machine, or of a
-//! container.
+//! Finds the files that a broker's config file names, such as password files and certificates.
+//!
+//! The paths in it are often those of another machine or of a container. So they are looked up
+//! through the container's mounts, or else by their ends: `/etc/mosquitto/certs/a.crt` may be
+//! `certs/a.crt` in the user's folder. The config parser reads them through [`OtherFiles`].
 
 use std::path::{Path, PathBuf};
 
@@ -8,6 +11,7 @@ use crate::conf::mosquitto::{Disk, OtherFiles};
 use crate::conf::paths::{clean, name, parent};
 use crate::conf::site::{Container, Mount};
 
+/// The files as one broker sees them.
 #[derive(Debug, Clone)]
 pub(crate) struct Paths {
     pub tree: Tree,
@@ -30,7 +34,11 @@ impl Paths {
             }
             _ => {}
         }
-        // `/etc/mosquitto/certs/a.crt` may be `certs/a.crt` or `a.crt`, beside the conf file or above it.
+        self.guess(named).ok_or_else(|| "it is not on this computer".to_owned())
+    }
+
+    /// Tries ever shorter ends of a path, beside the config file and in the folders above it.
+    fn guess(&self, named: &str) -> Option<PathBuf> {
         let parts: Vec<_> = named.split(['/', '\\']).filter(|part| !part.is_empty()).collect();
         let folders = self
             .folder
@@ -40,18 +48,13 @@ impl Paths {
         let ends = folders.flat_map(|folder| {
             (0..parts.len()).map(move |from| clean(&folder.join(parts[from..].join("/"))))
         });
-        let itself = std::path::absolute(named)
-            .ok()
-            .filter(|_| container.is_none() && self.tree.is_on_disk());
-        let in_folder = itself
+        // The path as it is written comes first if it leads into the user's folder, and else last.
+        let may_run_here = self.container.is_none() && self.tree.is_on_disk();
+        let as_written = if may_run_here { std::path::absolute(named).ok() } else { None };
+        let in_folder = as_written
             .clone()
             .filter(|path| Path::new(named).has_root() && path.starts_with(&self.tree.root));
-        in_folder
-            .into_iter()
-            .chain(ends)
-            .chain(itself)
-            .find(|path| self.tree.exists(path))
-            .ok_or_else(|| "it is not on this computer".to_owned())
+        in_folder.into_iter().chain(ends).chain(as_written).find(|path| self.tree.exists(path))
     }
 
     pub(super) fn may_be_in_image(&self, named: &str) -> bool {
@@ -97,7 +100,8 @@ impl OtherFiles for Paths {
         }
     }
 
-    /// Docker makes the folder of a volume. A path with a drive letter can be checked only on Windows.
+    /// Docker makes the folder of a volume. A path with a drive letter can be checked only on
+    /// Windows.
     fn exists(&self, path: &str) -> bool {
         self.mount(path).is_some()
             || (!cfg!(windows) && self.container.is_none() && path.get(1..2) == Some(":"))

@@ -1,4 +1,9 @@
-//! Searches a folder for what brokers would be started with. It does not know which of them are variants of one.
+//! Searches the user's folder for every config with which a broker could be started.
+//!
+//! The best evidence comes first: the services of compose files, then Dockerfiles, then the
+//! remaining files that look like a `mosquitto.conf`, and last the files in a `conf.d` that nothing
+//! includes. Files that are passed over are listed with the reason. Several results may be
+//! alternatives for one broker, which `variants.rs` sorts out later.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -15,12 +20,13 @@ use crate::conf::cluster_toml;
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::paths::{name, parent};
 use crate::conf::scenario::SCENARIO_FILE;
-use crate::conf::site::{Container, Image, Mount, Source};
+use crate::conf::site::{Container, Image, Mount, Published, Source};
 
 /// In so many folders above the opened one, compose files are looked for.
 const LEVELS_UP: usize = 3;
 const INCLUDED: &str = "conf.d";
-/// The files of the images. [mosquitto 2.1.2, `docker/`]
+/// The config files that come with mosquitto's images consist of these lines. [mosquitto 2.1.2,
+/// `docker/`]
 const NO_AUTH: &str = "listener 1883\nallow_anonymous true\n";
 const DASHBOARD: &str = "listener 9883\nprotocol http_api\n";
 
@@ -33,6 +39,14 @@ pub(super) struct Search<'a> {
     pub mistakes: Vec<Mistake>,
     /// The names of containers that run no broker of this folder.
     pub other_hosts: Vec<String>,
+}
+
+/// The compose files of one folder.
+#[derive(Default)]
+struct ComposeFolder {
+    files: Vec<PathBuf>,
+    /// Whether they are only near what the user has opened, and not a part of it.
+    is_outside: bool,
 }
 
 impl<'a> Search<'a> {
@@ -57,13 +71,7 @@ impl<'a> Search<'a> {
                 &mut search.left_out,
             )?,
         };
-        let scenarios: BTreeSet<_> = files
-            .iter()
-            .filter(|file| file.ends_with(SCENARIO_FILE))
-            .map(|file| parent(file).to_owned())
-            .collect();
-        files.retain(|file| !file.ancestors().any(|folder| scenarios.contains(folder)));
-        search.left_out.extend(scenarios.into_iter().map(|folder| (folder, Objection::Scenario)));
+        search.leave_out_scenarios(&mut files);
         let is_dockerfile =
             |file: &mut PathBuf| only.is_none() && dockerfile::is_dockerfile(name(file));
         let dockerfiles = files.extract_if(.., is_dockerfile).collect();
@@ -79,39 +87,62 @@ impl<'a> Search<'a> {
         for file in mains {
             search.add_file(file, only.is_some());
         }
-        // The compose file may say that mosquitto reads no config file.
-        search.found.retain({
-            let unread: Vec<_> = search
-                .found
-                .iter()
-                .filter(|found| found.source == Source::NoConfig)
-                .filter_map(|found| found.paths.find(CONF).ok())
-                .collect();
-            move |found| !(found.paths.container.is_none() && unread.contains(&found.path))
-        });
+        search.remove_unread_configs();
         search.add_included(&parts, only.is_some());
-        // A project may have only examples, and a file with many mistakes looks like that of another program.
+        search.fall_back_on_left_out(files.len() == 1);
+        search.remove_named_files();
+        Ok(search)
+    }
+
+    /// Removes the files in folders with a `scenario.toml`, which are systems of their own.
+    fn leave_out_scenarios(&mut self, files: &mut Vec<PathBuf>) {
+        let scenarios: BTreeSet<_> = files
+            .iter()
+            .filter(|file| file.ends_with(SCENARIO_FILE))
+            .map(|file| parent(file).to_owned())
+            .collect();
+        files.retain(|file| !file.ancestors().any(|folder| scenarios.contains(folder)));
+        self.left_out.extend(scenarios.into_iter().map(|folder| (folder, Objection::Scenario)));
+    }
+
+    /// Removes the config files of containers that start mosquitto without any. Such a file is not
+    /// a second broker.
+    fn remove_unread_configs(&mut self) {
+        let without_config = self.found.iter().filter(|found| found.source == Source::NoConfig);
+        let unread: Vec<_> =
+            without_config.filter_map(|found| found.paths.find(CONF).ok()).collect();
+        self.found.retain(|found| found.paths.container.is_some() || !unread.contains(&found.path));
+    }
+
+    /// Takes files that were left out after all, if nothing else was found. A project may have only
+    /// examples, and a single file with many mistakes looks like that of another program.
+    fn fall_back_on_left_out(&mut self, has_single_file: bool) {
         for reason in [Objection::Example, Objection::OnlyComments, Objection::OtherProgram] {
-            let is_last_hope = |(file, why): &mut (PathBuf, Objection)| {
-                search.found.is_empty()
-                    && *why == reason
+            if !self.found.is_empty() {
+                return;
+            }
+            let is_taken = |(file, why): &mut (PathBuf, Objection)| {
+                *why == reason
                     && (reason != Objection::OtherProgram
-                        || (files.len() == 1 && parent(file) == tree.root))
+                        || (has_single_file && parent(file) == self.tree.root))
             };
-            for (file, _) in search.left_out.extract_if(.., is_last_hope).collect::<Vec<_>>() {
-                search.add_file(&file, true);
+            for (file, _) in self.left_out.extract_if(.., is_taken).collect::<Vec<_>>() {
+                self.add_file(&file, true);
             }
         }
-        let named: BTreeSet<_> = search.found.iter().flat_map(Found::named_files).collect();
-        // Two files may include each other.
+    }
+
+    /// Removes the files that a broker includes or names: they are neither brokers nor left out.
+    fn remove_named_files(&mut self) {
+        let named: BTreeSet<_> = self.found.iter().flat_map(Found::named_files).collect();
+        // A file with an `include_dir` stays, because two files may include each other.
         let is_part = |found: &Found| {
             found.paths.container.is_none()
                 && named.contains(&found.path)
                 && !found.text.contains("include_dir")
         };
-        search.found.retain(|found| !is_part(found));
-        search.left_out.retain(|(file, _)| !named.contains(file));
-        Ok(search)
+        self.found.retain(|found| !is_part(found));
+        self.left_out.retain(|(file, _)| !named.contains(file));
     }
 
     /// The files of the brokers so far.
@@ -133,86 +164,83 @@ impl<'a> Search<'a> {
         Found::read(path, text, source, paths, self.host)
     }
 
-    /// Adds the brokers of the compose files. Those of files above the folder count if they run one of `confs`.
-    fn add_containers(&mut self, own: Vec<PathBuf>, confs: &[PathBuf]) {
-        let mut folders: BTreeMap<PathBuf, (Vec<PathBuf>, bool)> = BTreeMap::new();
-        for file in own {
-            folders.entry(parent(&file).to_owned()).or_insert((Vec::new(), true)).0.push(file);
+    /// Adds the brokers of the compose files. Those of files above the folder count if they run one
+    /// of `confs`.
+    fn add_containers(&mut self, compose_files: Vec<PathBuf>, confs: &[PathBuf]) {
+        let mut parts = BTreeSet::new();
+        for (folder, ComposeFolder { files, is_outside }) in self.compose_folders(compose_files) {
+            let mut mistakes = Vec::new();
+            let services = compose::read(self.tree, &files, &mut parts, &mut mistakes);
+            for container in services.into_iter().flatten() {
+                match self.broker_in(&container, &folder, confs, &mut mistakes) {
+                    Some(found) if !is_outside || confs.contains(&found.path) => {
+                        self.add_service(found, container.ports);
+                    }
+                    _ => self.other_hosts.extend(container.hosts),
+                }
+            }
+            if !is_outside {
+                self.mistakes.extend(mistakes);
+            }
+        }
+    }
+
+    /// Groups compose files by their folders, and adds those with the usual names in the folders
+    /// from the root upwards.
+    fn compose_folders(&self, files: Vec<PathBuf>) -> BTreeMap<PathBuf, ComposeFolder> {
+        let mut folders: BTreeMap<PathBuf, ComposeFolder> = BTreeMap::new();
+        for file in files {
+            folders.entry(parent(&file).to_owned()).or_default().files.push(file);
         }
         for folder in self.tree.root.ancestors().take(LEVELS_UP + 1) {
             let usual = ["compose", "docker-compose"].map(|stem| {
                 ["yaml", "yml", "override.yaml", "override.yml"]
                     .map(|end| folder.join(format!("{stem}.{end}")))
             });
-            folders.entry(folder.to_owned()).or_insert_with(|| {
-                (usual.into_iter().flatten().filter(|file| self.tree.exists(file)).collect(), false)
+            folders.entry(folder.to_owned()).or_insert_with(|| ComposeFolder {
+                files: usual.into_iter().flatten().filter(|file| self.tree.exists(file)).collect(),
+                is_outside: true,
             });
         }
-        let mut parts = BTreeSet::new();
-        for (folder, (files, is_own)) in folders {
-            let mut mistakes = Vec::new();
-            for container in
-                compose::read(self.tree, &files, &mut parts, &mut mistakes).into_iter().flatten()
-            {
-                let found = self
-                    .of_container(&container, &folder, confs, &mut mistakes)
-                    .filter(|found| is_own || confs.contains(&found.path));
-                match found {
-                    Some(found) => match self
-                        .found
-                        .iter_mut()
-                        .find(|other| other.path == found.path && other.is_same_service(&found))
-                    {
-                        // What any of the files publishes may be open.
-                        Some(same) => {
-                            if let Some(Container { ports, .. }) = &mut same.paths.container {
-                                let more: Vec<_> = container
-                                    .ports
-                                    .into_iter()
-                                    .filter(|new| ports.iter().all(|own| own.text != new.text))
-                                    .collect();
-                                ports.extend(more);
-                            }
-                        }
-                        None => self.found.push(found),
-                    },
-                    None => self.other_hosts.extend(container.hosts),
-                }
-            }
-            self.mistakes.extend(mistakes.into_iter().filter(|_| is_own));
+        folders
+    }
+
+    /// Adds the broker of a service. If another compose file has defined it already, only its
+    /// `ports` are added: what any of the files publishes may be open.
+    fn add_service(&mut self, found: Found, mut ports: Vec<Published>) {
+        let is_same =
+            |other: &&mut Found| other.path == found.path && other.is_same_service(&found);
+        let Some(same) = self.found.iter_mut().find(is_same) else { return self.found.push(found) };
+        if let Some(container) = &mut same.paths.container {
+            ports.retain(|new| container.ports.iter().all(|old| old.text != new.text));
+            container.ports.extend(ports);
         }
     }
 
     /// Adds the brokers of Dockerfiles, for those of `confs` that no compose file runs.
-    fn add_images(&mut self, own: Vec<PathBuf>, confs: &[PathBuf]) {
+    fn add_images(&mut self, dockerfiles: Vec<PathBuf>, confs: &[PathBuf]) {
         let above =
             self.tree.root.ancestors().take(LEVELS_UP + 1).map(|folder| folder.join("Dockerfile"));
-        for path in own.into_iter().chain(above) {
+        for path in dockerfiles.into_iter().chain(above) {
             let Some(mut container) = dockerfile::container(self.tree, &path) else { continue };
-            let is_usual =
+            let reads_image_config =
                 container.source(CONF).is_none() && compose::startup(&container).conf.is_none();
             let misplaced = confs.iter().find(|file| {
-                is_usual && name(file) == name(Path::new(CONF)) && is_misplaced(&container, file)
+                reads_image_config
+                    && name(file) == name(Path::new(CONF))
+                    && is_misplaced(&container, file)
             });
-            container.mounts.extend(misplaced.map(|file| (CONF.into(), Mount::Path(file.clone()))));
-            let found = self.of_container(&container, parent(&path), confs, &mut Vec::new());
-            let Some(mut found) =
-                found.filter(|own| confs.contains(&own.path) && !self.used().contains(&own.path))
-            else {
+            if let Some(file) = misplaced {
+                container.mounts.insert(CONF.into(), Mount::Path(file.clone()));
+            }
+            let found = self.broker_in(&container, parent(&path), confs, &mut Vec::new());
+            let Some(mut found) = found else { continue };
+            if !confs.contains(&found.path) || self.used().contains(&found.path) {
                 continue;
-            };
-            self.mistakes.extend(misplaced.map(|_| {
-                let what = format!(
-                    "the image reads {CONF}, and your config file is copied to another place"
-                );
-                Mistake {
-                    file: self.tree.shown(&path),
-                    ..Mistake::misleading(
-                        what,
-                        "copy it there; the other results assume that you did",
-                    )
-                }
-            }));
+            }
+            if misplaced.is_some() {
+                self.mistakes.push(copied_to_wrong_place(self.tree.shown(&path)));
+            }
             let name = candidates::broker_name(found.relative().as_ref(), true);
             if let Some(container) = &mut found.paths.container {
                 container.service = name;
@@ -221,123 +249,129 @@ impl<'a> Search<'a> {
         }
     }
 
-    fn of_container(
+    /// The broker that a container runs, if any. `folder` is that of its compose file or
+    /// Dockerfile, and `confs` are the user's files that may be config files.
+    fn broker_in(
         &self,
         container: &Container,
         folder: &Path,
         confs: &[PathBuf],
         mistakes: &mut Vec<Mistake>,
     ) -> Option<Found> {
-        let others = [
+        let startup = compose::startup(container);
+        if startup.is_client {
+            return None;
+        }
+        let conf = match &startup.conf {
+            Some(conf) => conf,
+            None if startup.starts_mosquitto && startup.effect.is_none() => {
+                return Some(self.without_file(container, "", Source::NoConfig));
+            }
+            None if container.image.is_some() => CONF,
+            None => self.conf_of_other_image(container)?,
+        };
+        if let Some(stop) = startup.stop {
+            mistakes.push(stops_at_once(container, stop));
+        }
+        if let Some(Mount::Namesake(name)) = container.source(conf) {
+            mistakes.push(volume_in_place_of_folder(container, &name));
+        }
+        match self.read_container_conf(container, conf, folder, confs) {
+            Ok(found) => Some(found),
+            Err(why) => {
+                mistakes.push(unreadable_config(container, &why));
+                None
+            }
+        }
+    }
+
+    /// The path of the config file in a container whose image is not mosquitto's. The service
+    /// must be named like a broker, and mount a file at one of the usual places.
+    fn conf_of_other_image(&self, container: &Container) -> Option<&'static str> {
+        let broker_words = ["mosquitto", "mqtt", "broker", "verne"];
+        if !broker_words.iter().any(|word| container.service.contains(word)) {
+            return None;
+        }
+        let usual = [
+            CONF,
             "/etc/mosquitto/mosquitto.conf",
             "/vernemq/etc/vernemq.conf",
             "/etc/vernemq/vernemq.conf.local",
         ];
-        let is_mounted = |conf: &&str| matches!(container.source(conf), Some(Mount::Path(path)) if self.tree.exists(&path));
-        let is_named_so = ["mosquitto", "mqtt", "broker", "verne"]
-            .iter()
-            .any(|word| container.service.contains(word));
-        let startup = compose::startup(container);
-        let (file, line) = container.place.clone();
-        let in_compose = |text: &str, source| {
-            let path = self
-                .tree
-                .root
-                .join(Path::new(&file).strip_prefix(&self.tree.given).unwrap_or(Path::new(&file)));
-            Some(self.read(&path, text.to_owned(), source, Some(container.clone())))
-        };
-        let conf = match (&startup.conf, container.image) {
-            _ if startup.is_client => return None,
-            (None, _) if startup.starts_mosquitto && startup.effect.is_none() => {
-                return in_compose("", Source::NoConfig);
+        usual.into_iter().find(|conf| match container.source(conf) {
+            Some(Mount::Path(path)) => self.tree.exists(&path),
+            _ => false,
+        })
+    }
+
+    /// A broker whose config `text` is in no file of its own. Its compose file stands in for
+    /// one.
+    fn without_file(&self, container: &Container, text: &str, source: Source) -> Found {
+        let (file, _) = &container.place;
+        let file = Path::new(file);
+        let path = self.tree.root.join(file.strip_prefix(&self.tree.given).unwrap_or(file));
+        self.read(&path, text.to_owned(), source, Some(container.clone()))
+    }
+
+    /// Reads what a container has at the path `conf`: one of the user's files, a text in the
+    /// compose file, or the file of its image. The error says why it cannot be read.
+    fn read_container_conf(
+        &self,
+        container: &Container,
+        conf: &str,
+        folder: &Path,
+        confs: &[PathBuf],
+    ) -> Result<Found, String> {
+        let with_text = |text: &str, source| Ok(self.without_file(container, text, source));
+        // If just one of the user's files has the right name, a script or the user may put it
+        // there.
+        let guess = || {
+            let fits =
+                |file: &&PathBuf| name(file) == name(Path::new(conf)) && file.starts_with(folder);
+            match confs.iter().filter(fits).collect::<Vec<_>>()[..] {
+                [only] => Some(only.clone()),
+                _ => None,
             }
-            (Some(conf), _) => conf,
-            (None, Some(_)) => CONF,
-            (None, None) => {
-                [CONF].into_iter().chain(others).find(is_mounted).filter(|_| is_named_so)?
-            }
-        };
-        mistakes.extend(startup.stop.map(|stop| stops_at_once(container, stop)));
-        if let Some(Mount::Namesake(name)) = container.source(conf) {
-            mistakes.push(volume_in_place_of_folder(container, &name));
-        }
-        let mut mistake = |why: &str| {
-            let what = unreadable(
-                format_args!("the config file of the service `{}`", container.service),
-                why,
-            );
-            let help = if container.is_custom {
-                "if a script or the build writes it, open a copy of that file"
-            } else {
-                "put it there, or correct `volumes`: without it on its machine, the container stops at once"
-            };
-            // It is not certain then that the container stops.
-            let kind = if container.unfollowed.iter().any(|own| own.effect.is_some()) {
-                MistakeKind::Misleading
-            } else {
-                MistakeKind::Invalid
-            };
-            mistakes.push(Mistake {
-                line: Some(line),
-                kind,
-                ..Mistake::of_file(&file, what, help)
-            });
-        };
-        // A script or the user may have put it there.
-        let guess = || match confs
-            .iter()
-            .filter(|file| name(file) == name(Path::new(conf)) && file.starts_with(folder))
-            .collect::<Vec<_>>()[..]
-        {
-            [only] => Some(only.clone()),
-            _ => None,
         };
         let may_be_made = container.may_change_config() || container.writer_of(conf).is_some();
         let path = match container.source(conf) {
-            Some(Mount::Text(text)) => return in_compose(&text, Source::Compose),
+            Some(Mount::Text(text)) => return with_text(&text, Source::Compose),
             Some(Mount::Path(path)) if self.tree.exists(&path) => Some(path),
             Some(Mount::Path(path)) if !path.starts_with(folder) && guess().is_some() => guess(),
             Some(Mount::Path(_)) if may_be_made => None,
             Some(Mount::Path(_)) => {
-                mistake("it is not in the folder that the volume mounts");
-                return None;
+                return Err("it is not in the folder that the volume mounts".to_owned());
             }
             Some(Mount::Volume | Mount::Nameless | Mount::Memory | Mount::Namesake(_)) => guess(),
             Some(Mount::Unseen) | None => {
                 guess().filter(|file| container.is_custom && !is_misplaced(container, file))
             }
         };
-        match (path, conf, container.image) {
-            (Some(path), ..) => {
-                let text = self.tree.text(&path).map_err(|why| mistake(&why)).ok()?;
-                Some(self.read(&path, text, Source::File, Some(container.clone())))
+        if let Some(path) = path {
+            let text = self.tree.text(&path)?;
+            return Ok(self.read(&path, text, Source::File, Some(container.clone())));
+        }
+        match conf {
+            "/mosquitto-no-auth.conf" => with_text(NO_AUTH, Source::Image),
+            _ if may_be_made || container.image_may_have(conf) => {
+                with_text(NO_AUTH, Source::Unseen)
             }
-            (None, "/mosquitto-no-auth.conf", _) => in_compose(NO_AUTH, Source::Image),
-            (None, ..) if may_be_made || container.image_may_have(conf) => {
-                in_compose(NO_AUTH, Source::Unseen)
+            CONF if container.image == Some(Image::V2_1) => {
+                with_text(&format!("{NO_AUTH}{DASHBOARD}"), Source::Image)
             }
-            (None, CONF, Some(Image::V2_1)) => {
-                in_compose(&format!("{NO_AUTH}{DASHBOARD}"), Source::Image)
-            }
-            (None, CONF, _) => in_compose("", Source::Image),
-            (None, ..) => {
-                mistake("no volume mounts it into the container");
-                None
-            }
+            CONF => with_text("", Source::Image),
+            _ => Err("no volume mounts it into the container".to_owned()),
         }
     }
 
     /// Adds a file. Unless it `is_meant`, it must look like that of a broker.
     fn add_file(&mut self, file: &Path, is_meant: bool) {
-        let (shown, is_toml) =
-            (self.tree.shown(file), file.extension().is_some_and(|end| end == "toml"));
+        let shown = self.tree.shown(file);
+        let is_toml = file.extension().is_some_and(|end| end == "toml");
+        let is_likely =
+            !is_toml && (parent(file) == self.tree.root || name(file).contains("mosquitto"));
         match self.tree.text(file) {
-            Err(why)
-                if is_meant
-                    || (!is_toml
-                        && (parent(file) == self.tree.root
-                            || name(file).contains("mosquitto"))) =>
-            {
+            Err(why) if is_meant || is_likely => {
                 let help = "check the path, and that the file can be read as text in UTF-8";
                 self.mistakes.push(Mistake::of_file(&shown, unreadable("the file", why), help));
             }
@@ -351,9 +385,8 @@ impl<'a> Search<'a> {
                 }
                 Err(mistake) => self.mistakes.push(mistake),
             },
-            Ok(text) => match candidates::objection(&self.tree.relative(file), &text)
-                .filter(|_| !is_meant)
-            {
+            Ok(text) if is_meant => self.found.push(self.read(file, text, Source::File, None)),
+            Ok(text) => match candidates::objection(&self.tree.relative(file), &text) {
                 Some(why) => self.left_out.push((file.to_owned(), why)),
                 None => self.found.push(self.read(file, text, Source::File, None)),
             },
@@ -364,35 +397,30 @@ impl<'a> Search<'a> {
     fn add_included(&mut self, parts: &[&PathBuf], is_meant: bool) {
         let mut used = self.used();
         for &part in parts {
-            let (folder, main) = (parent(part), parent(parent(part)).join("mosquitto.conf"));
-            let objection = self.tree.text(part).map_or(Some(Objection::Unreadable), |text| {
-                candidates::objection(&self.tree.relative(part), &text)
-            });
             if used.contains(part) {
                 continue;
             }
-            if let Some(why) = objection
-                .filter(|_| !is_meant)
-                .or(used.contains(&main).then_some(Objection::NotIncluded))
-            {
+            let folder = parent(part);
+            let main = parent(folder).join("mosquitto.conf");
+            let objection = match self.tree.text(part) {
+                Ok(text) => candidates::objection(&self.tree.relative(part), &text),
+                Err(_) => Some(Objection::Unreadable),
+            };
+            if !is_meant && let Some(why) = objection {
                 self.left_out.push((part.clone(), why));
                 continue;
             }
-            let own =
+            if used.contains(&main) {
+                self.left_out.push((part.clone(), Objection::NotIncluded));
+                continue;
+            }
+            // If the user has no main file that includes it, that of Debian's package is assumed.
+            let users_main =
                 self.tree.text(&main).ok().map(|text| self.read(&main, text, Source::File, None));
-            let of_package = || {
-                self.read(
-                    folder,
-                    format!("persistence true\ninclude_dir {INCLUDED}\n"),
-                    Source::Package,
-                    None,
-                )
-            };
-            match own
-                .into_iter()
-                .chain([of_package()])
-                .find(|found| found.named_files().contains(part))
-            {
+            let package_text = format!("persistence true\ninclude_dir {INCLUDED}\n");
+            let package_main = self.read(folder, package_text, Source::Package, None);
+            let mut mains = users_main.into_iter().chain([package_main]);
+            match mains.find(|found| found.named_files().contains(part)) {
                 Some(found) => {
                     used.extend(found.named_files());
                     self.found.push(found);
@@ -403,20 +431,42 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Whether the container gets this config file at a path where mosquitto's image does not look, and no script moves it.
+/// Whether the container gets this config file at a path where mosquitto's image does not look, and
+/// no script moves it.
 fn is_misplaced(container: &Container, file: &Path) -> bool {
     container.image.is_some()
-        && container.unfollowed.iter().all(|own| own.effect.is_none())
+        && container.unfollowed.iter().all(|step| step.effect.is_none())
         && container.mounts.iter().any(|(target, mount)| {
             matches!(mount, Mount::Path(source) if source == file)
                 && ["/etc", "/mosquitto"].iter().any(|folder| target.starts_with(folder))
         })
 }
 
+fn copied_to_wrong_place(dockerfile: String) -> Mistake {
+    let what = format!("the image reads {CONF}, and your config file is copied to another place");
+    let help = "copy it there; the other results assume that you did";
+    Mistake { file: dockerfile, ..Mistake::misleading(what, help) }
+}
+
+fn unreadable_config(container: &Container, why: &str) -> Mistake {
+    let what =
+        unreadable(format_args!("the config file of the service `{}`", container.service), why);
+    let help = if container.is_custom {
+        "if a script or the build writes it, open a copy of that file"
+    } else {
+        "put it there, or correct `volumes`: without it on its machine, the container stops at once"
+    };
+    // If a script may make the file, it is not certain that the container stops.
+    let may_be_made = container.unfollowed.iter().any(|step| step.effect.is_some());
+    let kind = if may_be_made { MistakeKind::Misleading } else { MistakeKind::Invalid };
+    let (file, line) = &container.place;
+    Mistake { line: Some(*line), kind, ..Mistake::of_file(file, what, help) }
+}
+
 fn volume_in_place_of_folder(container: &Container, name: &str) -> Mistake {
     let what = format!(
-        "without `./`, `{name}` is a named Docker volume, and not your folder: the service `{}` does not get your \
-         config file",
+        "without `./`, `{name}` is a named Docker volume, and not your folder: the service `{}` \
+         does not get your config file",
         container.service
     );
     let help = format!("write `./{name}` in `volumes`; the other results assume that you did");

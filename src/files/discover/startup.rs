@@ -1,4 +1,8 @@
-//! What the command of a container does before and when it starts mosquitto. It reads no file.
+//! Estimates what a shell command in a compose file or a Dockerfile does, from its words alone.
+//!
+//! For `sh -c 'envsubst < /t > /a && mosquitto -c /a'`, it finds that mosquitto starts with `/a`,
+//! and that another program may change the config first. This tells which containers are brokers,
+//! and how far the files in the user's folder can be trusted to be what the broker reads.
 
 use std::path::Path;
 
@@ -19,6 +23,7 @@ const WRAPPERS: [&str; 8] = ["sh", "bash", "ash", "exec", "-c", "-ec", "-e", "-x
 /// The entrypoint of mosquitto's image, which only changes the owner of its files.
 pub(super) const IMAGE_ENTRYPOINT: &str = "/docker-entrypoint.sh";
 
+/// What is known about a command.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Startup {
     pub starts_mosquitto: bool,
@@ -26,7 +31,7 @@ pub(super) struct Startup {
     pub conf: Option<String>,
     /// Whether it only runs a client or a tool.
     pub is_client: bool,
-    /// What its other programs may do.
+    /// The most that its programs other than mosquitto may do to the broker's files.
     pub effect: Option<Effect>,
     pub stop: Option<Stop>,
 }
@@ -40,6 +45,7 @@ pub(super) enum Stop {
     NoProgram,
 }
 
+/// The words of a command in shell or JSON form, without quotes and brackets.
 pub(super) fn words(command: &str) -> impl Iterator<Item = &str> + Clone {
     command
         .split(|c: char| c.is_whitespace() || "\"'[],;".contains(c))
@@ -47,9 +53,15 @@ pub(super) fn words(command: &str) -> impl Iterator<Item = &str> + Clone {
 }
 
 impl Startup {
-    /// `has_own_entrypoint` says that a file of the user replaces the image's entrypoint.
+    /// Reads a command. `has_own_entrypoint` says that the user has replaced the image's
+    /// entrypoint.
     pub(super) fn of(command: &str, has_own_entrypoint: bool) -> Self {
-        let (mut startup, mut has_tool, mut has_script) = (Self::default(), false, false);
+        if !has_own_entrypoint && has_only_options(command) {
+            return Self { stop: Some(Stop::NoProgram), ..Self::default() };
+        }
+        let mut startup = Self::default();
+        let mut has_tool = false;
+        let mut has_script = false;
         for part in command.split(['&', ';', '\n']) {
             let is_wrapper = |word: &&str| {
                 WRAPPERS.contains(&name(Path::new(word)))
@@ -63,23 +75,14 @@ impl Startup {
             if PRINT.contains(&program) && !part.contains(['>', '|', '`', '(']) {
                 continue;
             }
-            // The last program counts.
-            startup.stop = match program {
-                "mosquitto" => words(part)
-                    .any(|word| matches!(word, "-d" | "--daemon"))
-                    .then_some(Stop::Daemon),
-                _ => None,
-            };
+            // Only the last program decides whether the container stops.
+            let is_daemon =
+                program == "mosquitto" && words(part).any(|word| matches!(word, "-d" | "--daemon"));
+            startup.stop = if is_daemon { Some(Stop::Daemon) } else { None };
             let is_tool = HARMLESS.contains(&program)
                 || program.starts_with("mosquitto_")
                 || matches!(program, "touch" | "cp");
-            let effect = match program {
-                "mosquitto" => None,
-                _ if part.contains('>') => Some(Effect::ChangesConfig),
-                _ if MAKE_FILES.contains(&program) => Some(Effect::AddsFiles),
-                _ => (!HARMLESS.contains(&program)).then_some(Effect::ChangesConfig),
-            };
-            startup.effect = startup.effect.max(effect);
+            startup.effect = startup.effect.max(effect_on_files(program, part));
             has_tool |= is_tool || part.contains("mosquitto_");
             has_script |= !is_tool
                 && words(part).any(|word| {
@@ -94,15 +97,25 @@ impl Startup {
                 startup.conf = startup.conf.or(conf.map(str::to_owned));
             }
         }
-        let mut all = words(command);
-        if !has_own_entrypoint
-            && all.next() == Some(IMAGE_ENTRYPOINT)
-            && all.next().is_some_and(|word| word.starts_with('-'))
-        {
-            return Self { stop: Some(Stop::NoProgram), ..Self::default() };
-        }
         startup.is_client = has_tool && !has_script && !startup.starts_mosquitto;
         startup
+    }
+}
+
+/// Whether the image's entrypoint gets an option where it expects a program.
+fn has_only_options(command: &str) -> bool {
+    let mut words = words(command);
+    words.next() == Some(IMAGE_ENTRYPOINT) && words.next().is_some_and(|word| word.starts_with('-'))
+}
+
+/// What the `part` of a command that runs `program` may do. An unknown program may do anything.
+fn effect_on_files(program: &str, part: &str) -> Option<Effect> {
+    match program {
+        "mosquitto" => None,
+        _ if part.contains('>') => Some(Effect::ChangesConfig),
+        _ if MAKE_FILES.contains(&program) => Some(Effect::AddsFiles),
+        _ if HARMLESS.contains(&program) => None,
+        _ => Some(Effect::ChangesConfig),
     }
 }
 
@@ -112,7 +125,8 @@ mod tests {
 
     #[test]
     fn commands_are_read_program_by_program() {
-        let (adds, changes) = (Some(Effect::AddsFiles), Some(Effect::ChangesConfig));
+        let adds = Some(Effect::AddsFiles);
+        let changes = Some(Effect::ChangesConfig);
         for (command, starts_mosquitto, conf, is_client, effect) in [
             ("", false, None, false, None),
             ("mosquitto -v", true, None, false, None),

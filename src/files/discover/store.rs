@@ -1,4 +1,9 @@
-//! Where the store of a broker is, whether mosquitto can keep it there, and who else has that file.
+//! Works out whether the *store* of a broker in the user's folder survives a restart. The store is
+//! the file, usually `mosquitto.db`, in which `persistence true` saves sessions and messages.
+//!
+//! It is lost if its folder is missing, read-only or a tmpfs, or if another broker (a *rival*)
+//! writes the same file. `twinboard check` reports that. The questions are also answered for a
+//! broker without persistence, so that a fix which turns it on can choose a working place.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -16,16 +21,17 @@ use crate::text::with_slashes;
 
 /// In mosquitto's image, the user `mosquitto` may write only below these folders, and to volumes.
 const WRITABLE: [&str; 2] = ["/mosquitto", "/tmp"];
-const OF_IMAGE: &str = "/mosquitto/data/";
-const OF_PACKAGE: &str = "/var/lib/mosquitto/";
+const IMAGE_LOCATION: &str = "/mosquitto/data/";
+const PACKAGE_LOCATION: &str = "/var/lib/mosquitto/";
 
-/// Folders that show how a broker was installed, each with the folder for the store there, if all such systems agree on it.
+/// Folders that show how a broker was installed, each with the folder for the store there, if all
+/// such systems agree on it.
 const INSTALLATIONS: [(&str, Option<&str>); 9] = [
-    ("/mosquitto/", Some(OF_IMAGE)),
-    ("/etc/mosquitto/", Some(OF_PACKAGE)),
-    ("/var/log/", Some(OF_PACKAGE)),
-    ("/var/run/", Some(OF_PACKAGE)),
-    ("/run/", Some(OF_PACKAGE)),
+    ("/mosquitto/", Some(IMAGE_LOCATION)),
+    ("/etc/mosquitto/", Some(PACKAGE_LOCATION)),
+    ("/var/log/", Some(PACKAGE_LOCATION)),
+    ("/var/run/", Some(PACKAGE_LOCATION)),
+    ("/run/", Some(PACKAGE_LOCATION)),
     ("/usr/local/etc/", None),
     ("/opt/homebrew/", None),
     ("/var/snap/", None),
@@ -33,15 +39,15 @@ const INSTALLATIONS: [(&str, Option<&str>); 9] = [
 ];
 
 impl Found {
+    /// Whether the store is kept, lost with the container, or lost at every restart.
     pub(crate) fn store(&self) -> Store {
-        if self.conf.settings.persistence && self.store_fault().is_some() {
+        if !self.conf.settings.persistence {
+            return Store::Kept;
+        }
+        if self.store_fault().is_some() {
             return Store::Lost;
         }
-        let Some(container) =
-            self.paths.container.as_ref().filter(|_| self.conf.settings.persistence)
-        else {
-            return Store::Kept;
-        };
+        let Some(container) = &self.paths.container else { return Store::Kept };
         let file = self.store_file();
         // The image's own volume hides a mount above it.
         let is_hidden = container.image.is_some()
@@ -64,9 +70,14 @@ impl Found {
             Location::Missing(folder) => Some(StoreFault::NoLocation(folder)),
             _ => None,
         };
-        let saves_nowhere = self.conf.settings.persistence && !runs_as_root;
+        // Without a location, a service or a container saves in `/`, where only root may write.
+        let needs_location = self.conf.settings.persistence && !runs_as_root;
         let Some(container) = &self.paths.container else {
-            return no_location.filter(|_| saves_nowhere && self.has_options_of_service());
+            return if needs_location && self.has_options_of_service() {
+                no_location
+            } else {
+                None
+            };
         };
         let file = self.planned_store_file();
         let folder = parent(&file).to_owned();
@@ -79,7 +90,13 @@ impl Found {
             Some((target, _)) if container.read_only.contains(target) => {
                 Some(StoreFault::ReadOnly(folder))
             }
-            _ if no_location.is_some() => no_location.filter(|_| is_plain_image && saves_nowhere),
+            _ if no_location.is_some() => {
+                if is_plain_image && needs_location {
+                    no_location
+                } else {
+                    None
+                }
+            }
             None if is_plain_image && !WRITABLE.iter().any(|top| file.starts_with(top)) => {
                 Some(StoreFault::NoFolder(folder))
             }
@@ -87,6 +104,7 @@ impl Found {
         }
     }
 
+    /// What the files say about the folder of the store.
     pub(super) fn location(&self) -> Location {
         let file = self.store_file();
         let is_named = self.conf.persistence_location.is_some()
@@ -96,8 +114,8 @@ impl Found {
         match &self.paths.container {
             None if self.lacks_location_folder() => Location::NotFound,
             _ if is_named => Location::Named,
-            Some(own) if own.image.is_some() || own.source(DATA).is_some() => {
-                Location::Missing(OF_IMAGE)
+            Some(container) if container.image.is_some() || container.source(DATA).is_some() => {
+                Location::Missing(IMAGE_LOCATION)
             }
             Some(_) => Location::Unknown,
             None if self.is_mosquitto() => self.location_of_service(),
@@ -105,7 +123,8 @@ impl Found {
         }
     }
 
-    /// The paths in a config file show whether it is that of a service, which has no working folder.
+    /// The location for a config file that names none. The paths in the file show whether it is
+    /// that of a system service, which has no working folder to save in.
     fn location_of_service(&self) -> Location {
         let document = Document::new(&self.text);
         let named =
@@ -119,7 +138,8 @@ impl Found {
         let folders = paths
             .filter_map(|path| INSTALLATIONS.iter().find(|(start, _)| path.starts_with(start)));
         let folders: BTreeSet<_> = folders.map(|(_, folder)| *folder).collect();
-        // Any other file may be meant for `conf.d`, and mosquitto does not start with two locations.
+        // Any other file may be meant for `conf.d`, and mosquitto does not start with two
+        // locations.
         let is_main = name(&self.path) == "mosquitto.conf" || self.has_options_of_service();
         match Vec::from_iter(folders)[..] {
             [] => Location::WorkingFolder,
@@ -128,12 +148,14 @@ impl Found {
         }
     }
 
-    /// Whether it has one of the options that the main file of mosquitto's packages has for the service.
+    /// Whether it has one of the options that the main file of mosquitto's packages has for the
+    /// service.
     fn has_options_of_service(&self) -> bool {
         let document = Document::new(&self.text);
         document.has("pid_file") || document.has("include_dir")
     }
 
+    /// Whether its file may be meant for a `conf.d`, and not be the main file of a broker.
     pub(super) fn may_be_included(&self) -> bool {
         self.source == Source::File
             && self.paths.container.is_none()
@@ -149,25 +171,30 @@ impl Found {
         })
     }
 
-    /// The value of that option, which may have a folder.
+    /// The value of `persistence_file` as it is written, which may have a folder.
     fn persistence_file(&self) -> String {
         let document = Document::new(&self.joined.text);
         let named = document.all("persistence_file").last().map(|entry| entry.text());
         named.unwrap_or(&self.conf.persistence_file).to_owned()
     }
 
-    /// Mosquitto puts the location in front of the file, also if that is an absolute path. Version 1 adds no slash.
+    /// The path of the store as the broker sees it. Mosquitto puts the location in front of the
+    /// file, also if that is an absolute path. Version 1 adds no slash.
     fn store_file(&self) -> PathBuf {
         let file = self.persistence_file();
         let slash = if self.image() == Some(Image::V1) { "" } else { "/" };
         let location = self.conf.persistence_location.as_ref();
         let path =
             location.map_or(file.clone(), |folder| format!("{}{slash}{file}", folder.display()));
-        let start = self.paths.container.as_ref().map(|own| Path::new("/").join(&own.working_dir));
+        let start = self
+            .paths
+            .container
+            .as_ref()
+            .map(|container| Path::new("/").join(&container.working_dir));
         clean(&start.unwrap_or_default().join(path))
     }
 
-    /// The same after a missing `persistence_location` is added.
+    /// The path that the store has after a missing `persistence_location` is added.
     fn planned_store_file(&self) -> PathBuf {
         match self.location() {
             Location::Missing(folder) => Path::new(folder).join(&self.conf.persistence_file),
@@ -175,7 +202,8 @@ impl Found {
         }
     }
 
-    /// That file as the machine sees it; none if no other broker can reach it. Volumes are not told apart.
+    /// The planned path of the store as the machine sees it; none if no other broker can reach it.
+    /// Docker volumes are not told apart.
     fn store_on_machine(&self) -> Option<PathBuf> {
         let file = self.planned_store_file();
         let Some(container) = &self.paths.container else { return Some(file) };
@@ -195,11 +223,12 @@ impl Found {
         files.any(|file| file.starts_with(&tree.root) && tree.exists(&file))
     }
 
-    /// Whether another config file lies beside its own. That may be a broker which the user has not named this time.
+    /// Whether another config file lies beside its own. That may be a broker which the user has not
+    /// named this time.
     fn has_neighbour(&self) -> bool {
         let names = self.paths.tree.names_in(parent(&self.path)).unwrap_or_default();
-        let is_conf = |own: &str| own.to_lowercase().ends_with(".conf");
-        names.iter().any(|own| is_conf(own) && own != name(&self.path))
+        let is_conf = |file: &str| file.to_lowercase().ends_with(".conf");
+        names.iter().any(|file| is_conf(file) && file != name(&self.path))
     }
 
     /// Adds a note if mosquitto 1 saves its data beside the folder that the user means.
@@ -212,7 +241,8 @@ impl Found {
         {
             self.add_store_note(
                 format!(
-                    "mosquitto 1 adds no `/` to this folder, so it saves its data outside of it, in `{}`",
+                    "mosquitto 1 adds no `/` to this folder, so it saves its data outside of it, \
+                     in `{}`",
                     with_slashes(&file)
                 ),
                 format!("write `persistence_location {}/`", location.display()),
@@ -226,12 +256,14 @@ impl Found {
         let plugin = self.conf.persistence_plugin().map(|plugin| &plugin.line);
         let (file, line) =
             line.or(plugin).map_or(self.conf.beginning(), |line| self.conf.at(*line));
-        let (file, line) = (file.to_owned(), Some(line));
+        let file = file.to_owned();
+        let line = Some(line);
         self.conf.notes.push(Mistake { file, line, ..Mistake::misleading(what, help) });
     }
 }
 
-/// For each broker, what else has the file of its store. `named` are the files that were read without their folders.
+/// For each broker, what else has the file of its store. `named` are the config files that the user
+/// has named one by one, so that their folders were not searched.
 pub(super) fn rivals(brokers: &[Found], named: &BTreeSet<&PathBuf>) -> Vec<Option<StoreRival>> {
     // A broker with persistence may use the volume of one without it.
     let file =
@@ -246,11 +278,12 @@ pub(super) fn rivals(brokers: &[Found], named: &BTreeSet<&PathBuf>) -> Vec<Optio
         let mut others = by_file[&file].iter().filter(|other| other.name != broker.name);
         if broker.conf.settings.persistence {
             // Two brokers with the same port are on different machines, or in containers.
-            let is_near = |other: &Found| {
-                broker.is_beside(other)
+            let may_share_machine = |other: &Found| {
+                broker.shares_compose_project(other)
                     || !broker.conf.ports().iter().any(|port| other.conf.listens_on(*port))
             };
-            let other = others.find(|other| other.conf.settings.persistence && is_near(other))?;
+            let other =
+                others.find(|other| other.conf.settings.persistence && may_share_machine(other))?;
             return Some(StoreRival::SharedWith(other.name.clone()));
         }
         let is_taken = |name: &str| taken.contains(name) || broker.has_store(name);
@@ -259,11 +292,12 @@ pub(super) fn rivals(brokers: &[Found], named: &BTreeSet<&PathBuf>) -> Vec<Optio
             other.conf.settings.persistence || !other.may_be_included() || broker.may_be_included()
         });
         let may_have_other = named.contains(&broker.path) && broker.has_neighbour();
-        (has_other || may_have_other || broker.has_store(name(&file))).then(|| {
-            let stem = unique(broker.name.clone(), |stem| is_taken(&format!("{stem}.db")));
-            let file = Path::new(&broker.persistence_file()).with_file_name(stem + ".db");
-            StoreRival::NeedsOwnFile(with_slashes(&file))
-        })
+        if !has_other && !may_have_other && !broker.has_store(name(&file)) {
+            return None;
+        }
+        let stem = unique(broker.name.clone(), |stem| is_taken(&format!("{stem}.db")));
+        let free_file = Path::new(&broker.persistence_file()).with_file_name(stem + ".db");
+        Some(StoreRival::NeedsOwnFile(with_slashes(&free_file)))
     };
     brokers.iter().map(rival).collect()
 }
@@ -274,10 +308,11 @@ pub(super) fn check(brokers: &mut [Found]) {
     brokers.iter_mut().for_each(Found::check_slash);
     for broker in brokers.iter_mut().filter(|broker| broker.conf.settings.persistence) {
         let container = broker.paths.container.as_ref();
-        let store = container
-            .and_then(|own| Some((own, own.source(&broker.store_file().to_string_lossy())?)));
+        let store = container.and_then(|container| {
+            Some((container, container.source(&broker.store_file().to_string_lossy())?))
+        });
         match (broker.store_fault(), store) {
-            // The reader has a note for it.
+            // The config parser has reported the missing folder already.
             _ if broker.lacks_location_folder() => {}
             (Some(fault), _) => {
                 let help = fault.advice(container);
@@ -287,11 +322,13 @@ pub(super) fn check(brokers: &mut [Found]) {
                 let key = (container.place.0.clone(), path);
                 let owner = owners.entry(key).or_insert_with(|| broker.name.clone());
                 if *owner != broker.name {
-                    broker.add_store_note(
-                        format!("the broker `{owner}` saves its data in the same file, and each overwrites what the \
-                             other has saved"),
-                        "give each broker a folder of its own, or another `persistence_file`".to_owned(),
+                    let what = format!(
+                        "the broker `{owner}` saves its data in the same file, and each \
+                         overwrites what the other has saved"
                     );
+                    let help =
+                        "give each broker a folder of its own, or another `persistence_file`";
+                    broker.add_store_note(what, help.to_owned());
                 }
             }
             _ => {}

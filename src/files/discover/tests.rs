@@ -1,4 +1,5 @@
-//! Folders as people have them: which brokers are found, where their bridges lead, and who reaches them.
+//! Tests the search for brokers with folders as people have them, with compose files, examples and
+//! unrelated files: which brokers are found, where their bridges lead, and who can reach them.
 
 use super::*;
 use crate::files::folder::Folder;
@@ -9,7 +10,7 @@ fn files(files: &[(&str, &str)]) -> BTreeMap<String, String> {
     files.iter().map(|(path, text)| ((*path).to_owned(), (*text).to_owned())).collect()
 }
 
-/// The project, which must be the same on a disk and on a page.
+/// Searches these files, and checks that the result is the same on the disk and in memory.
 fn project(given: &[(&str, &str)]) -> Project {
     let root = tempfile::tempdir().expect("a folder");
     Folder::of("", files(given)).save_as(root.path()).expect("the files");
@@ -63,7 +64,7 @@ fn only_the_files_of_brokers_are_taken() {
 
 #[test]
 fn variants_are_one_broker_unless_a_bridge_tells_them_apart() {
-    for (one, other, text, brokers) in [
+    for (usual, other, text, brokers) in [
         ("mosquitto.conf", "mosquitto2.conf", OPEN.to_owned(), 1),
         ("mosquitto.conf", "mosquitto.prod.conf", bridge("cloud.example.org"), 1),
         ("dev/mosquitto.conf", "prod/mosquitto.conf", "listener 8883".to_owned(), 1),
@@ -71,11 +72,11 @@ fn variants_are_one_broker_unless_a_bridge_tells_them_apart() {
         ("dev/mosquitto.conf", "prod/mosquitto.conf", bridge("dev"), 2),
         ("east.conf", "west.conf", OPEN.to_owned(), 2),
     ] {
-        let given = [(one, OPEN), (other, &text)];
+        let given = [(usual, OPEN), (other, &text)];
         let found = project(&given);
         assert_eq!(
             (found.brokers.len(), &*found.brokers[0].relative()),
-            (brokers, one),
+            (brokers, usual),
             "{other}: {text}"
         );
         let choices = Choices { variants: vec![other.to_owned()], ..Choices::default() };

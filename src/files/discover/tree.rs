@@ -1,4 +1,7 @@
-//! The files of a folder, on the disk or in memory. It only reads, and knows no format.
+//! A [`Tree`] gives read access to the folder in which brokers are searched for.
+//!
+//! The files are on the disk, or in memory, as in the web version. The search works the same for
+//! both. This file knows no file format.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,8 +13,8 @@ use crate::text::with_slashes;
 
 /// The most files and folders that a search looks at.
 const MAX_ENTRIES: usize = 100_000;
-/// The folders of tools. Hidden ones are skipped, too, except those of `FOR_CONTAINERS`.
-const OF_TOOLS: [&str; 8] = [
+/// The folders of tools. Hidden ones are skipped, too, except those of `CONTAINER_FOLDERS`.
+const TOOL_FOLDERS: [&str; 8] = [
     "node_modules",
     "target",
     "vendor",
@@ -21,24 +24,25 @@ const OF_TOOLS: [&str; 8] = [
     "__MACOSX",
     "bower_components",
 ];
-const FOR_CONTAINERS: [&str; 2] = [".docker", ".devcontainer"];
+const CONTAINER_FOLDERS: [&str; 2] = [".docker", ".devcontainer"];
 
-/// Paths begin with `root`, and have no `..`.
+/// A folder with all below it. The paths that its methods take begin with `root`, and have no `..`.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Tree {
-    /// Absolute on the disk, empty in memory.
+    /// The absolute path of the folder on the disk; empty for files in memory.
     pub root: PathBuf,
     /// The root as the user has named it.
     pub given: PathBuf,
     /// Texts that count in place of those on the disk.
     pub changed: Arc<BTreeMap<PathBuf, String>>,
+    /// All files, if they are not on the disk.
     memory: Option<Arc<BTreeMap<PathBuf, String>>>,
 }
 
 /// Files that are left out, each with the reason.
 pub(super) type LeftOut = Vec<(PathBuf, Objection)>;
 
-/// Why no broker of a project has a file.
+/// Why a file is not taken for the config file of a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Objection {
     Example,
@@ -91,7 +95,8 @@ impl Tree {
         left_out: &mut LeftOut,
     ) -> Result<Vec<PathBuf>, String> {
         let is_skipped = |name: &str| {
-            OF_TOOLS.contains(&name) || (name.starts_with('.') && !FOR_CONTAINERS.contains(&name))
+            TOOL_FOLDERS.contains(&name)
+                || (name.starts_with('.') && !CONTAINER_FOLDERS.contains(&name))
         };
         if let Some(memory) = &self.memory {
             let paths = memory
@@ -99,7 +104,9 @@ impl Tree {
                 .filter(|path| !path.iter().any(|part| is_skipped(&part.to_string_lossy())));
             return Ok(paths.filter(|path| is_wanted(name(path))).cloned().collect());
         }
-        let (mut folders, mut found, mut count) = (vec![self.root.clone()], Vec::new(), 0);
+        let mut folders = vec![self.root.clone()];
+        let mut found = Vec::new();
+        let mut count = 0;
         while let Some(folder) = folders.pop() {
             let entries = match std::fs::read_dir(&folder) {
                 Ok(entries) => entries,
@@ -116,20 +123,20 @@ impl Tree {
                 if count > MAX_ENTRIES {
                     return Err(format!("the folder has more than {MAX_ENTRIES} files"));
                 }
-                let (Ok(kind), Ok(name)) = (entry.file_type(), entry.file_name().into_string())
-                else {
-                    continue;
-                };
+                let Ok(kind) = entry.file_type() else { continue };
+                let Ok(name) = entry.file_name().into_string() else { continue };
                 if is_skipped(&name) {
                     // A broker may have the name of a tool's folder.
-                    found.extend(
-                        Some(entry.path().join("mosquitto.conf"))
-                            .filter(|main| !name.starts_with('.') && main.is_file()),
-                    );
+                    let main = entry.path().join("mosquitto.conf");
+                    if !name.starts_with('.') && main.is_file() {
+                        found.push(main);
+                    }
                 } else if kind.is_dir() {
                     folders.push(entry.path());
                 } else if kind.is_symlink() && entry.path().is_dir() {
-                    found.extend(self.behind_link(entry.path(), left_out));
+                    if let Some(main) = self.behind_link(entry.path(), left_out) {
+                        found.push(main);
+                    }
                 } else if is_wanted(&name) {
                     found.push(entry.path());
                 }
@@ -139,14 +146,17 @@ impl Tree {
         Ok(found)
     }
 
-    /// Behind a link to a folder elsewhere, only a `mosquitto.conf` counts. So no search goes round.
+    /// The `mosquitto.conf` behind a link to a folder outside the tree. Nothing else there is
+    /// searched, so links cannot lead the search in a circle.
     fn behind_link(&self, link: PathBuf, left_out: &mut LeftOut) -> Option<PathBuf> {
-        let (target, main) = (link.canonicalize().ok()?, link.join("mosquitto.conf"));
+        let target = link.canonicalize().ok()?;
+        let main = link.join("mosquitto.conf");
         if parent(&link).canonicalize().ok()?.starts_with(&target) {
             left_out.push((link, Objection::CircularLink));
             return None;
         }
-        (!target.starts_with(self.root.canonicalize().ok()?) && main.is_file()).then_some(main)
+        let is_outside = !target.starts_with(self.root.canonicalize().ok()?);
+        if is_outside && main.is_file() { Some(main) } else { None }
     }
 
     pub(crate) fn text(&self, path: &Path) -> Result<String, String> {

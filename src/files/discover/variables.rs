@@ -1,18 +1,22 @@
-//! The variables of a `.env` file, and texts of compose files with their values. Those of this process do not count.
+//! Reads the variables of a `.env` file, and fills them into the texts of Docker Compose files and
+//! Dockerfiles: with `TAG=2.0`, `mosquitto:${TAG:-2}` becomes `mosquitto:2.0`.
+//!
+//! The environment of this process is never used, so the result depends only on the files.
 
 use std::collections::BTreeMap;
 
 use crate::conf::characters::MARK;
 
-/// No path, port or name is longer, in bytes.
+/// Filling stops when a text has more bytes than this. No path, port or name is that long.
 const MAX_TEXT: usize = 4096;
 
 #[derive(Clone, Default)]
 pub(super) struct Variables(BTreeMap<String, String>);
 
 impl Variables {
+    /// Parses the `NAME=VALUE` lines of a `.env` file. A value may use the variables above it.
     pub(crate) fn parse(text: &str) -> Self {
-        let mut all = Self([("PWD".to_owned(), ".".to_owned())].into());
+        let mut variables = Self([("PWD".to_owned(), ".".to_owned())].into());
         for (name, value) in
             text.trim_start_matches(MARK).lines().filter_map(|line| line.split_once('='))
         {
@@ -20,12 +24,12 @@ impl Variables {
             let quoted = ['"', '\'']
                 .into_iter()
                 .find_map(|quote| value.strip_prefix(quote)?.split(quote).next());
-            let value = all.fill(
+            let value = variables.fill(
                 quoted.unwrap_or_else(|| value.split(" #").next().unwrap_or_default().trim()),
             );
-            all.0.insert(name.trim().trim_start_matches("export ").to_owned(), value);
+            variables.0.insert(name.trim().trim_start_matches("export ").to_owned(), value);
         }
-        all
+        variables
     }
 
     /// Adds the variables of an outer project, which win.
@@ -38,30 +42,30 @@ impl Variables {
     pub(super) fn first_unset<'a>(&self, text: &'a str) -> Option<&'a str> {
         text.split("$$").flat_map(|part| part.split('$').skip(1)).find_map(|rest| {
             let rest = rest.trim_start_matches('{');
-            let (name, rule) = rest.split_at(
-                rest.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(rest.len()),
-            );
-            let has_default = rule.trim_start_matches(':').starts_with(['-', '+']);
-            (!name.is_empty() && !has_default && !self.0.contains_key(name)).then_some(name)
+            let (name, modifier) = split_name(rest);
+            let has_default = modifier.trim_start_matches(':').starts_with(['-', '+']);
+            let is_unset = !name.is_empty() && !has_default && !self.0.contains_key(name);
+            if is_unset { Some(name) } else { None }
         })
     }
 
-    /// Replaces `$A`, `${A}`, `${A:-default}` and similar forms, from the right: so inner ones come first.
+    /// Replaces `$A`, `${A}`, `${A:-default}` and similar forms, from the right: so inner ones come
+    /// first.
     pub(crate) fn fill(&self, text: &str) -> String {
+        // `$$` is a literal dollar sign, which is hidden until the end.
         let mut text = text.replace("$$", "\0");
         let mut before = text.len();
-        while let Some(start) = text[..before].rfind('$').filter(|_| text.len() <= MAX_TEXT) {
+        while text.len() <= MAX_TEXT
+            && let Some(start) = text[..before].rfind('$')
+        {
             let rest = &text[start + 1..];
             let braces = rest.strip_prefix('{').and_then(|rest| Some(rest.split_once('}')?.0));
-            let name = braces
-                .unwrap_or(rest)
-                .split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
-                .next()
-                .unwrap_or_default();
-            let rule = braces.map_or("", |inside| &inside[name.len()..]);
+            let (name, _) = split_name(braces.unwrap_or(rest));
+            let modifier = braces.map_or("", |inside| &inside[name.len()..]);
+            // With a colon, an empty variable counts as unset.
             let value =
-                self.0.get(name).filter(|value| !(value.is_empty() && rule.starts_with(':')));
-            let new = match (value, rule.trim_start_matches(':').split_at_checked(1)) {
+                self.0.get(name).filter(|value| !(value.is_empty() && modifier.starts_with(':')));
+            let new = match (value, modifier.trim_start_matches(':').split_at_checked(1)) {
                 (None, Some(("-", other))) | (Some(_), Some(("+", other))) => other.to_owned(),
                 (value, _) => value.cloned().unwrap_or_default(),
             };
@@ -71,4 +75,10 @@ impl Variables {
         }
         text.replace('\0', "$")
     }
+}
+
+/// Splits a text behind the name of the variable with which it begins.
+fn split_name(text: &str) -> (&str, &str) {
+    let end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    text.split_at(end.unwrap_or(text.len()))
 }

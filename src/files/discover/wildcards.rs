@@ -1,4 +1,5 @@
-//! The wildcards in the sources of a Dockerfile's `COPY`: `*`, `?` and `[a-z]`. [Go, `filepath.Match`]
+//! Expands the wildcards `*`, `?` and `[a-z]` in the sources of a Dockerfile's `COPY`, so that
+//! `dockerfile.rs` knows which of the user's files get into an image. [Go, `filepath.Match`]
 
 use std::path::{Path, PathBuf};
 
@@ -26,10 +27,13 @@ pub(super) fn expand(tree: &Tree, start: &Path, pattern: &str) -> Vec<PathBuf> {
 
 fn matches(pattern: &str, name: &str) -> bool {
     let name: Vec<_> = name.chars().collect();
-    // The lengths of the beginnings of the name that the pattern has matched so far, in ascending order.
+    // The lengths of the beginnings of the name that the pattern has matched so far, in ascending
+    // order.
     let mut lengths = vec![0];
     let mut pattern = pattern.chars();
-    while let (Some(sign), Some(&shortest)) = (pattern.next(), lengths.first()) {
+    while let Some(sign) = pattern.next()
+        && let Some(&shortest) = lengths.first()
+    {
         if sign == '*' {
             lengths = (shortest..=name.len()).collect();
             continue;
@@ -51,7 +55,7 @@ fn matches(pattern: &str, name: &str) -> bool {
     lengths.contains(&name.len())
 }
 
-/// `class` is what stands between the brackets.
+/// Whether a class such as `[^a-c]` matches a letter. `class` is the text between the brackets.
 fn is_in_class(class: &[char], letter: char) -> bool {
     let is_negated = class.first() == Some(&'^');
     let mut rest = &class[usize::from(is_negated)..];
