@@ -1,4 +1,5 @@
-//! The files of a system. They pass these steps in this order, and a step imports only those before it.
+//! The files of a system. They pass these steps in this order, and a step imports only those before
+//! it.
 //!
 //! ```text
 //! discover/   finds the brokers and containers in somebody's folder

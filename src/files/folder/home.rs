@@ -1,4 +1,8 @@
-//! What a folder knows of the real machines, and which of its files have secrets.
+//! A system's [`Home`] is what Twinboard knows about the real machines on which it will run: the
+//! user's original config files, and the passwords and certificates made for them.
+//!
+//! This file also names the files that keep such data, and tells which files have secrets. Those
+//! are saved with private permissions, and are left out when a system is shared.
 
 use std::path::Path;
 
@@ -10,15 +14,17 @@ use crate::conf::paths::is_conf;
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::files::localize::originals::Originals;
 
-/// It has the [`Home`], beside `scenario.toml`.
+/// The file beside `scenario.toml` that stores the [`Home`].
 pub(crate) const HOME_FILE: &str = "machines.json";
-/// In a draft: the folder that it came from, and the texts of the files there.
+/// The file in which a draft (an unsaved system) notes the folder that it came from, and the texts
+/// of the files there.
 pub(crate) const ORIGIN_FILE: &str = "origin.json";
 /// The folder with a folder of files for each real machine.
 pub(crate) const MACHINES: &str = "machines";
+/// The list of the users and passwords at the real brokers.
 pub(crate) const LOGINS_FILE: &str = "machines/logins.txt";
 
-/// What the real machines have, and the lab has not. It gets into no link.
+/// What only the real machines need. It is never a part of a shared link.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Home {

@@ -1,7 +1,10 @@
-//! A scenario's folder: `scenario.toml` and the boards' conf files. It is read from the disk or is
-//! built into the program.
+//! A [`Folder`] holds the texts that describe one system: `scenario.toml`, and a config file for
+//! the broker of each board (each simulated machine).
 //!
-//! It owns the texts of the files, and how several of them are changed as one.
+//! It is read from the disk or is built into the program. If the user opens a project that has no
+//! `scenario.toml`, it holds a generated one, and *copies* of the user's config files that can run
+//! on this machine. `read.rs` loads the texts, `open.rs` parses them, and `transaction.rs` writes
+//! several files as one change.
 
 pub(crate) mod home;
 mod open;
@@ -40,11 +43,11 @@ pub struct Folder {
     prefix: String,
     /// The folder on the disk; none if the scenario is built in.
     path: Option<PathBuf>,
-    /// Of a folder with only conf files: the addresses that several of its brokers may have.
+    /// If the config files are copies: the addresses of bridges that fit several of the brokers.
     pub unclear_addresses: Option<Vec<UnclearAddress>>,
-    /// The same folder on the disk, with the files as the user wrote them.
+    /// If the config files are copies: the folder on the disk with the files that the user wrote.
     pub originals: Option<PathBuf>,
-    /// The paths in that folder, and the texts, of which the conf files are copies.
+    /// For the name of each copy, the path of its original in that folder, and the original's text.
     pub original_texts: BTreeMap<String, (String, String)>,
     /// The language of its lesson, if that is a translation.
     language: Option<String>,
@@ -52,6 +55,7 @@ pub struct Folder {
     pub(crate) project: Option<Arc<Project>>,
     /// How the copies differ from them, in a few words each.
     pub(crate) differences: Box<[String]>,
+    /// What is known about the real machines: their original files, passwords and certificates.
     pub(crate) home: Arc<Home>,
 }
 
@@ -65,7 +69,7 @@ impl Folder {
     /// The built-in lesson with this name. [`builtin::LESSONS`] lists them.
     pub fn builtin_lesson(name: &str) -> Option<Self> {
         let owned = |(name, text): &(&str, &str)| ((*name).to_owned(), (*text).to_owned());
-        let (_, files) = builtin::LESSONS.iter().find(|(known, _)| *known == name)?;
+        let (_, files) = builtin::LESSONS.iter().find(|(lesson, _)| *lesson == name)?;
         Some(Self::of(name, files.iter().map(owned).collect()))
     }
 
@@ -74,8 +78,8 @@ impl Folder {
         self.files.keys().filter_map(|file| language_of(file)).map(str::to_owned).collect()
     }
 
-    /// The same folder with the lesson in this language, if it is translated. `language` is that of a system or a browser, such
-    /// as `de_AT.UTF-8` or `de-AT`.
+    /// The same folder with the lesson in this language, if it is translated. `language` is that of
+    /// a system or a browser, such as `de_AT.UTF-8` or `de-AT`.
     #[must_use]
     pub fn in_language(mut self, language: &str) -> Self {
         let language = language.split(['_', '-', '.']).next().unwrap_or_default();
@@ -90,11 +94,10 @@ impl Folder {
 
     /// A scenario from names and texts of files.
     pub fn of(name: &str, files: BTreeMap<String, String>) -> Self {
-        let (name, prefix) = (name.to_owned(), String::new());
         Self {
-            name,
+            name: name.to_owned(),
             files,
-            prefix,
+            prefix: String::new(),
             path: None,
             unclear_addresses: None,
             originals: None,
@@ -106,7 +109,7 @@ impl Folder {
         }
     }
 
-    /// Without a `scenario.toml` of the user, nothing is expected of bridges that are not in the conf files any more.
+    /// If `scenario.toml` is generated, removes its expectations of bridges that no longer exist.
     pub fn forget_removed_bridges(&mut self) {
         if self.project.is_some() {
             localize::forget_removed_bridges(&mut self.files);
@@ -133,7 +136,7 @@ impl Folder {
         self.path.as_deref()
     }
 
-    /// Lets it read the files that it does not have from another folder, or from none.
+    /// Sets the folder on the disk in which further files, such as included ones, are looked up.
     pub(crate) fn set_path(&mut self, path: Option<PathBuf>) {
         self.prefix = path.as_ref().map(|path| with_slashes(path.join(""))).unwrap_or_default();
         self.path = path;
@@ -364,9 +367,9 @@ mod tests {
             ("fr-CH", "# The first"),
             ("", "# The first"),
         ] {
-            let own = folder.clone().in_language(language);
-            assert!(own.files[LESSON_FILE].starts_with(title), "{language}");
-            assert!(own.languages().is_empty(), "it is one lesson now");
+            let translated = folder.clone().in_language(language);
+            assert!(translated.files[LESSON_FILE].starts_with(title), "{language}");
+            assert!(translated.languages().is_empty(), "it is one lesson now");
         }
     }
 }

@@ -1,4 +1,9 @@
-//! Parses the files of a folder, with the engines that were chosen.
+//! Opens a [`Folder`]: parses its `scenario.toml` and the config file of each board, and collects
+//! their mistakes.
+//!
+//! A board is one simulated machine, and its *engine* is the broker that it runs, such as
+//! Twinboard's own or mosquitto. The engine decides which options are valid, and the command line
+//! can override it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -20,7 +25,7 @@ use crate::files::discover;
 #[derive(Debug, Clone)]
 pub struct PartialScenario {
     pub scenario: Scenario,
-    /// In the order of the boards; none for a board without a conf file.
+    /// The parsed config files, in the order of the boards; none if a board lacks a needed file.
     pub confs: Vec<Option<Config>>,
     /// The texts of the conf files, in the same order; empty if there is none.
     pub texts: Vec<ConfText>,
@@ -83,10 +88,11 @@ impl Folder {
         });
         override_engines(&mut scenario, &engines.collect::<Vec<_>>())?;
         leave_out_steps(&mut scenario);
-        let (source, unused) =
-            (SourceFile::new(&file, self.scenario()), self.unused_confs(&scenario));
+        let source = SourceFile::new(&file, self.scenario());
+        let unused = self.unused_confs(&scenario);
         let mut mistakes = Vec::new();
-        let (mut confs, mut texts) = (Vec::new(), Vec::new());
+        let mut confs = Vec::new();
+        let mut texts = Vec::new();
         let originals: BTreeMap<_, _> = self
             .project
             .iter()
@@ -102,29 +108,14 @@ impl Folder {
             });
             confs.push(match &mut text {
                 Some(text) => {
-                    let others = ScenarioFiles { files: &self.files, folder: self.path() };
-                    let joined = include::join(&text.file, &text.text, &others);
-                    let mut read = read_for(&board.engine, &text.file, &joined, host, &others);
-                    if let Some(folder) = &text.folder {
-                        read.0.find_certificates(|path| folder.join(path));
-                    }
-                    mistakes.extend(read.1);
-                    (text.text, text.origins) = (joined.text, joined.origins);
-                    crate::conf::compatibility::ignore_logins(&board.engine, text, &mut read.0);
-                    text.origins.text_listeners.clone_from(&read.0.origins.text_listeners);
-                    text.origins.holds_text_clients = read.0.origins.holds_text_clients;
-                    mistakes.extend(self.leaving_bridges(&read.0));
-                    text.origins.reach = originals
-                        .get(&board.name)
-                        .map_or_else(|| read.0.reach(), |conf| conf.reach());
-                    let named = crate::conf::mosquitto::parse_lines(&text.text)
-                        .filter(|line| matches!(line.option, "password_file" | "acl_file"));
-                    let named = named.filter_map(|line| self.files.get_key_value(line.value));
-                    text.origins.unsaved =
-                        named.map(|(name, text)| (name.clone(), text.clone())).collect();
-                    Some(read.0)
+                    let conf = self.parse_conf(&board.engine, text, host, &mut mistakes);
+                    // Who can connect depends on the user's real file, and not on the lab's copy.
+                    let real_conf = originals.get(&board.name).copied().unwrap_or(&conf);
+                    text.origins.reach = real_conf.reach();
+                    Some(conf)
                 }
-                None => board.needs_no_conf().then(Config::default),
+                None if board.needs_no_conf() => Some(Config::default()),
+                None => None,
             });
             let mut text = text.unwrap_or_default();
             let folder = self.path().unwrap_or(Path::new(""));
@@ -140,7 +131,36 @@ impl Folder {
         Ok(PartialScenario { scenario, confs, texts, mistakes })
     }
 
-    /// The name that a board has today.
+    /// Parses a config file, and completes `text` with the files that it includes or names.
+    fn parse_conf(
+        &self,
+        engine: &Engine,
+        text: &mut ConfText,
+        host: &str,
+        mistakes: &mut Vec<Mistake>,
+    ) -> Config {
+        let others = ScenarioFiles { files: &self.files, folder: self.path() };
+        let joined = include::join(&text.file, &text.text, &others);
+        let (mut conf, conf_mistakes) = read_for(engine, &text.file, &joined, host, &others);
+        if let Some(folder) = &text.folder {
+            conf.find_certificates(|path| folder.join(path));
+        }
+        mistakes.extend(conf_mistakes);
+        text.text = joined.text;
+        text.origins = joined.origins;
+        crate::conf::compatibility::ignore_logins(engine, text, &mut conf);
+        text.origins.text_listeners.clone_from(&conf.origins.text_listeners);
+        text.origins.holds_text_clients = conf.origins.holds_text_clients;
+        mistakes.extend(self.leaving_bridges(&conf));
+        text.origins.unsaved = crate::conf::mosquitto::parse_lines(&text.text)
+            .filter(|line| matches!(line.option, "password_file" | "acl_file"))
+            .filter_map(|line| self.files.get_key_value(line.value))
+            .map(|(name, text)| (name.clone(), text.clone()))
+            .collect();
+        conf
+    }
+
+    /// The current name of a board, which the user may still call by that of an earlier release.
     fn board_name<'a>(&'a self, name: &'a str) -> &'a str {
         let brokers = self.project.as_ref().map_or(&[][..], |project| &project.brokers);
         discover::position(brokers, name).map_or(name, |at| &brokers[at].name)
@@ -154,8 +174,8 @@ impl Folder {
         files.filter(|file| is_conf(Path::new(file)) && !used.contains(file)).collect()
     }
 
-    /// The text of a board's conf file; none for a remote broker without one. If the file is missing, one of `unused`
-    /// may be meant.
+    /// The text of a board's conf file; none for a remote broker without one. If the file is
+    /// missing, one of `unused` may be meant.
     fn conf_text(
         &self,
         board: &Board,
@@ -175,7 +195,8 @@ impl Folder {
                 .unwrap_or("write this file, or correct `conf`".to_owned());
             return Err(source.mistake(board.line, what, Some(help)));
         };
-        let (file, text) = (self.shown_name(name), text.clone());
+        let file = self.shown_name(name);
+        let text = text.clone();
         Ok(Some(ConfText { file, text, folder: self.path.clone(), ..ConfText::default() }))
     }
 
@@ -185,44 +206,53 @@ impl Folder {
         confs: &mut [Option<Config>],
         source: &SourceFile<'_>,
     ) -> Vec<Mistake> {
-        let boards = scenario.boards.iter().zip(confs.iter_mut());
-        let mut nodes: Vec<_> = boards
-            .filter(|(board, _)| board.engine == Engine::Native)
-            .filter_map(|(board, conf)| {
-                let conf = conf.as_mut()?;
+        let mut nodes = Vec::new();
+        let mut node_confs = Vec::new();
+        for (board, conf) in scenario.boards.iter().zip(confs) {
+            if board.engine == Engine::Native
+                && let Some(conf) = conf
+                && let Some(cluster) = conf.settings.cluster.clone()
+            {
                 let address = Address { host: "127.0.0.1".to_owned(), port: conf.ports()[0] };
-                Some((board, conf.settings.cluster.clone()?, address, conf))
-            })
-            .collect();
-        let names: Vec<_> = nodes
-            .iter()
-            .map(|(board, cluster, address, _)| (*board, cluster.node.clone(), address.clone()))
-            .collect();
+                nodes.push(ClusterNode { board, name: cluster.node.clone(), address });
+                node_confs.push((cluster, conf));
+            }
+        }
         let mut mistakes = Vec::new();
-        for (at, (board, own, _, conf)) in nodes.iter_mut().enumerate() {
-            if let Some((other, ..)) = names[..at].iter().find(|(_, name, _)| *name == own.node) {
-                let what = format!("`{}` has the same `cluster_node`: {}", other.name, own.node);
+        for (at, (cluster, conf)) in node_confs.into_iter().enumerate() {
+            let ClusterNode { board, name, .. } = &nodes[at];
+            if let Some(other) = nodes[..at].iter().find(|other| other.name == *name) {
+                let what = format!("`{}` has the same `cluster_node`: {name}", other.board.name);
                 let help = "give each node a name of its own".to_owned();
                 mistakes.push(source.mistake(board.line, what, Some(help)));
             }
-            let others = names.iter().filter(|(other, ..)| other.name != board.name);
-            let bridges = others.map(|(_, name, address)| own.bridge_to(name, address.clone()));
-            conf.settings.bridges.extend(bridges);
+            for other in nodes.iter().filter(|other| other.board.name != board.name) {
+                conf.settings.bridges.push(cluster.bridge_to(&other.name, other.address.clone()));
+            }
         }
         mistakes
     }
 }
 
-/// Leaves out the steps for another engine.
+/// A board whose broker belongs to a cluster.
+struct ClusterNode<'a> {
+    board: &'a Board,
+    /// The value of its option `cluster_node`.
+    name: String,
+    address: Address,
+}
+
+/// Removes each step that requires an engine, unless all brokers run that engine.
 fn leave_out_steps(scenario: &mut Scenario) {
     let brokers = scenario.boards.iter().filter(|board| board.has_broker());
     let mut engines: Vec<_> = brokers.map(|board| &board.engine).collect();
     engines.dedup();
     scenario.steps.retain(|step| {
-        step.engine.as_ref().is_none_or(|engine| engines.iter().all(|own| *own == engine))
+        step.engine.as_ref().is_none_or(|required| engines.iter().all(|used| *used == required))
     });
 }
 
+/// Applies the `--engine` options in their order. An option without a board is for all boards.
 fn override_engines(scenario: &mut Scenario, engines: &[EngineOverride]) -> Result<(), Mistake> {
     for choice in engines {
         let Some(name) = &choice.board else {

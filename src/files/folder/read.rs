@@ -1,4 +1,8 @@
-//! Finds and reads the files of a folder, on the disk or in memory. It does not parse them.
+//! Makes a [`Folder`] from files on the disk or in memory. Parsing it is left to `open.rs`.
+//!
+//! A folder with a `scenario.toml` is read as it is. Any other folder is taken for the user's own
+//! project: its brokers are discovered, and the result has copies of their config files that can
+//! run on this machine, with a generated `scenario.toml`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,24 +21,29 @@ use crate::conf::scenario::lesson::{LESSON_FILE, language_of};
 use crate::conf::text_file;
 use crate::files::discover::tree::Tree;
 use crate::files::discover::{Choices, KnownAddress, Project};
-use crate::files::localize::with_scenario;
+use crate::files::localize::{Localized, with_scenario};
 use crate::text::with_slashes;
 
-/// The files of a changed system are kept until the user saves them. Their folder has this name, and the time.
+/// A draft keeps the files of a changed system until the user saves them. The path of its folder
+/// ends with this text, followed by the date and the time.
 pub const DRAFT: &str = "unsaved/system";
 
 /// The day and the time in the name of a draft's folder; none if it is no draft.
 pub(crate) fn draft_time(path: &Path) -> Option<String> {
-    let time = name(path)
-        .strip_prefix(name(DRAFT.as_ref()))
-        .filter(|_| parent(path).ends_with(parent(DRAFT.as_ref())))?;
-    (time.is_empty() || time.starts_with(" 2"))
-        .then(|| time.get(1..17).unwrap_or_default().replace('.', ":"))
+    if !parent(path).ends_with(parent(DRAFT.as_ref())) {
+        return None;
+    }
+    let time = name(path).strip_prefix(name(DRAFT.as_ref()))?;
+    // A date begins with its year, and takes 16 characters up to the minute.
+    if !time.is_empty() && !time.starts_with(" 2") {
+        return None;
+    }
+    Some(time.get(1..17).unwrap_or_default().replace('.', ":"))
 }
 
 impl Folder {
-    /// Reads a folder, or a file in it: `scenario.toml` and every `.conf` file beside it. Without `scenario.toml`,
-    /// it is the system of the conf files, as copies: see `localize`.
+    /// Reads a folder, or a file in it: `scenario.toml` and every `.conf` file beside it. Without
+    /// `scenario.toml`, it is the system of the conf files, as copies: see `localize`.
     ///
     /// # Errors
     /// When the folder or a file in it cannot be read.
@@ -55,45 +64,30 @@ impl Folder {
         )
     }
 
-    /// The same with all choices. `host` is the name of the machine in messages.
+    /// Reads a folder as [`Folder::read`] does, with the user's `--address` and `--variant`
+    /// options. `host` is the name of the machine in messages.
     pub(crate) fn read_choosing(
         path: &Path,
         choices: &Choices,
         host: &str,
     ) -> Result<Self, ConfError> {
-        let folder = Some(if path.is_file() { parent(path) } else { path })
-            .filter(|folder| *folder != Path::new(""))
-            .unwrap_or(Path::new("."));
-        // A path such as `.` has a name only when it is absolute. All drafts share a folder for their state.
-        let (shown, absolute) = (with_slashes(folder), Tree::on_disk(folder).root);
-        let name =
-            Some(name(if draft_time(&absolute).is_some() { DRAFT.as_ref() } else { &absolute }))
-                .filter(|name| !name.is_empty())
-                .unwrap_or("scenario");
+        let folder = if path.is_file() { parent(path) } else { path };
+        let folder = if folder == Path::new("") { Path::new(".") } else { folder };
+        let shown = with_slashes(folder);
+        // A path such as `.` has a name only when it is absolute.
+        let absolute = Tree::on_disk(folder).root;
+        let name = scenario_name(&absolute);
         if path.exists() && !is_scenario(path) {
             let copies = Self::of_project(name, Project::read(&[path], choices, host)?)?;
             return Ok(Self { originals: Some(folder.to_owned()), ..copies });
         }
-        let options = choices.addresses.iter().map(|known| format!("--address {known}"));
-        if let Some(option) =
-            options.chain(choices.variants.iter().map(|file| format!("--variant {file}"))).next()
-        {
+        let addresses = choices.addresses.iter().map(|address| format!("--address {address}"));
+        let variants = choices.variants.iter().map(|file| format!("--variant {file}"));
+        if let Some(option) = addresses.chain(variants).next() {
             let what = format!("{shown} has a {SCENARIO_FILE}, which says where bridges lead");
             return Err(Mistake::of_file(&option, what, "leave out this option").into());
         }
-        let current = |name: &str| transaction::current(folder, &folder.join(name));
-        let mut files =
-            BTreeMap::from([(SCENARIO_FILE.to_owned(), read_text(&current(SCENARIO_FILE))?)]);
-        let names = Tree::on_disk(folder).names_in(folder).map_err(|why| {
-            Mistake::of_file(&shown, unreadable("the folder", why), "check the path")
-        })?;
-        for name in names
-            .iter()
-            .map(|name| staged::final_name(name))
-            .filter(|name| is_part(name) && current(name).is_file())
-        {
-            files.insert(name.to_owned(), read_text(&current(name))?);
-        }
+        let files = read_scenario_files(folder)?;
         Ok(Self {
             prefix: format!("{shown}/"),
             path: Some(absolute.clone()),
@@ -110,12 +104,12 @@ impl Folder {
             .entries()
             .filter(|entry| entry.option.is_some_and(|option| matches!(option.kind, Kind::Path(_))))
             .map(|entry| entry.text());
-        let paths = paths.filter(|path| is_inside(path)).flat_map(|path| {
-            others.names_in(path).map_or_else(
-                |_| vec![path.to_owned()],
-                |names| names.iter().map(|name| format!("{path}/{name}")).collect(),
-            )
-        });
+        // The path of a folder stands for all files in it.
+        let paths =
+            paths.filter(|path| is_inside(path)).flat_map(|path| match others.names_in(path) {
+                Ok(names) => names.iter().map(|name| format!("{path}/{name}")).collect(),
+                Err(_) => vec![path.to_owned()],
+            });
         let named = paths.filter_map(|path| Some((path.clone(), others.text(&path).ok()?)));
         named.chain(joined.included.into_iter().filter(|(path, _)| is_inside(path))).collect()
     }
@@ -142,12 +136,12 @@ impl Folder {
         Ok(Self { home: home.unwrap_or_default(), ..Self::of(name, files) })
     }
 
-    /// The copies of a project's brokers.
+    /// Makes a scenario that runs copies of the config files in the user's project.
     fn of_project(name: &str, project: Project) -> Result<Self, ConfError> {
         if project.brokers.is_empty() {
             return Err(ConfError { mistakes: project.mistakes });
         }
-        let (files, originals, differences) = with_scenario(name, &project);
+        let Localized { files, originals, differences } = with_scenario(name, &project);
         let texts = project.brokers.iter().map(|broker| {
             (format!("{}.conf", broker.name), (broker.relative(), broker.text.clone()))
         });
@@ -178,32 +172,61 @@ impl Folder {
         )
     }
 
-    /// The same with all choices.
+    /// Works as [`Folder::from_files`], with the user's choices of both addresses and variants.
     pub(crate) fn from_files_choosing(
         name: &str,
         given: &BTreeMap<String, String>,
         choices: &Choices,
     ) -> Result<Self, ConfError> {
         if !given.contains_key(SCENARIO_FILE) {
-            let only = given
+            let only_file = given
                 .keys()
                 .next()
                 .filter(|file| given.len() == 1 && is_conf(file.as_ref()))
                 .map(PathBuf::from);
             return Self::of_project(
                 name,
-                Project::search(&[(Tree::in_memory(given), only)], choices, "host")?,
+                Project::search(&[(Tree::in_memory(given), only_file)], choices, "host")?,
             );
         }
         let all = Self::of(name, given.clone());
-        let parts = given
-            .iter()
-            .filter(|(path, _)| !path.contains('/') && (*path == SCENARIO_FILE || is_part(path)));
+        let parts = given.iter().filter(|(path, _)| {
+            !path.contains('/') && (*path == SCENARIO_FILE || belongs_to_scenario(path))
+        });
         let files = parts.flat_map(|(path, text)| {
             all.files_named_in(text).into_iter().chain([(path.clone(), text.clone())])
         });
         Ok(Self::with_home(name, files.collect())?)
     }
+}
+
+/// The name of the scenario in a folder. All drafts have one name, and so share their stored state.
+fn scenario_name(folder: &Path) -> &str {
+    if draft_time(folder).is_some() {
+        return name(DRAFT.as_ref());
+    }
+    match name(folder) {
+        "" => "scenario",
+        name => name,
+    }
+}
+
+/// Reads `scenario.toml` and the files that belong to it. If saving them was interrupted, their new
+/// texts count.
+fn read_scenario_files(folder: &Path) -> Result<BTreeMap<String, String>, Mistake> {
+    let current = |name: &str| transaction::current(folder, &folder.join(name));
+    let mut files =
+        BTreeMap::from([(SCENARIO_FILE.to_owned(), read_text(&current(SCENARIO_FILE))?)]);
+    let names = Tree::on_disk(folder).names_in(folder).map_err(|why| {
+        Mistake::of_file(&with_slashes(folder), unreadable("the folder", why), "check the path")
+    })?;
+    for name in &names {
+        let name = staged::final_name(name);
+        if belongs_to_scenario(name) && current(name).is_file() {
+            files.insert(name.to_owned(), read_text(&current(name))?);
+        }
+    }
+    Ok(files)
 }
 
 /// The conf files of the brokers in a folder, each with its path there.
@@ -225,7 +248,7 @@ pub(crate) fn is_scenario(path: &Path) -> bool {
 }
 
 /// Whether a file beside `scenario.toml` is read with it.
-fn is_part(name: &str) -> bool {
+fn belongs_to_scenario(name: &str) -> bool {
     !name.starts_with("._") && (is_conf(name.as_ref()) || is_lesson(name) || name == HOME_FILE)
 }
 
@@ -237,8 +260,8 @@ fn read_text(path: &Path) -> Result<String, Mistake> {
     text_file::read(path).map_err(|why| {
         let help =
             format!("a scenario is a folder with `{SCENARIO_FILE}` and its boards' config files");
-        // Otherwise the reason says what to do.
-        let help = (!path.exists()).then_some(help);
+        // If the file exists, the reason itself says what to do.
+        let help = if path.exists() { None } else { Some(help) };
         let file = with_slashes(path);
         Mistake { file, help, ..Mistake::new(unreadable("", why)) }
     })

@@ -1,4 +1,8 @@
-//! Checks what the files of a folder say of each other: the names of bridges and cables, addresses and ports.
+//! Finds the mistakes that show only when the files of a scenario are compared: a step names a
+//! bridge or a cable that does not exist, two bridges have one name, or two boards have one port.
+//!
+//! A board is one simulated machine. A cable is a network connection, such as that of a program or
+//! a bridge, which the steps in `scenario.toml` can cut or disturb.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,40 +33,38 @@ impl CheckedScenario {
     /// What is wrong and what to do, if a step names a bridge or a cable that does not exist.
     #[must_use]
     pub fn unknown_name(&self, step: &Step) -> Option<(String, Option<String>)> {
-        let (bridge, cable) = (step.action.bridge(), step.action.cable());
-        bridge.or(cable)?;
+        let bridge = step.action.bridge();
+        let cable = step.action.cable();
+        if bridge.is_none() && cable.is_none() {
+            return None;
+        }
         let names = Names::of(&self.scenario, self.confs.iter());
         let bridge = bridge.and_then(|name| names.unknown_bridge(name));
-        let (what, name, known) = bridge.or_else(|| names.unknown_cable(cable?))?;
-        Some((what, suggestion(name, known.iter().map(String::as_str))))
+        let unknown = bridge.or_else(|| names.unknown_cable(cable?))?;
+        let help = unknown.suggestion();
+        Some((unknown.message, help))
     }
 }
 
 impl Folder {
-    /// The bridges of an edited copy that would leave this machine, with their passwords and without their TLS.
+    /// Reports the bridges without TLS that lead to another machine, if the system runs copies of
+    /// the user's files. A copy has lost its TLS, so it would send the real password unencrypted.
     pub(super) fn leaving_bridges(&self, conf: &Config) -> Vec<Mistake> {
-        let bridges = conf
-            .settings
-            .bridges
-            .iter()
-            .zip(&conf.lines.bridges)
-            .filter(|_| !self.home.originals.brokers.is_empty());
-        let leaving = bridges.filter(|(bridge, _)| {
-            bridge.tls.is_none() && !bridge.addresses.iter().all(Address::is_loopback)
-        });
+        if self.home.originals.brokers.is_empty() {
+            return Vec::new();
+        }
+        let what = "Twinboard runs copies of your config files, and their bridges may not connect \
+                    to another machine";
         let help =
             "write the port of another board; you can enter the real addresses under *Save as…*";
-        leaving
-            .map(|(_, lines)| Mistake {
-                line: Some(lines.line_or_start("address")),
-                ..Mistake::of_file(
-                    &conf.file,
-                    "Twinboard runs copies of your config files, and their bridges may \
-                     not connect to another machine",
-                    help,
-                )
-            })
-            .collect()
+        let mut mistakes = Vec::new();
+        for (bridge, lines) in conf.settings.bridges.iter().zip(&conf.lines.bridges) {
+            if bridge.tls.is_none() && !bridge.addresses.iter().all(Address::is_loopback) {
+                let line = Some(lines.line_or_start("address"));
+                mistakes.push(Mistake { line, ..Mistake::of_file(&conf.file, what, help) });
+            }
+        }
+        mistakes
     }
 
     /// Bridges and cables that `scenario.toml` names but no file defines, and bridges with the same
@@ -78,10 +80,9 @@ impl Folder {
         let cables = scenario.referenced_cables();
         let cables = cables.filter_map(|(name, line)| Some((line, names.unknown_cable(name)?)));
         let mut mistakes = Vec::new();
-        for (line, (what, name, known)) in bridges.chain(cables) {
-            let help = (mistakes.len() < MAX_SUGGESTIONS)
-                .then(|| suggestion(name, known.iter().map(String::as_str)));
-            mistakes.push(source.mistake(line, what, help.flatten()));
+        for (line, unknown) in bridges.chain(cables) {
+            let help = if mistakes.len() < MAX_SUGGESTIONS { unknown.suggestion() } else { None };
+            mistakes.push(source.mistake(line, unknown.message, help));
         }
         mistakes.sort_by_key(|mistake| mistake.line);
         let mut owners = BTreeMap::new();
@@ -108,8 +109,10 @@ impl Folder {
         for (board, conf) in scenario.boards.iter().zip(confs) {
             // A board without a conf file has no port of a broker.
             let mut ports = if board.conf.is_some() { conf.ports() } else { Vec::new() };
-            let balancer = board.balancer.iter();
-            ports.extend(balancer.flat_map(|own| [own.port].into_iter().chain(own.http)));
+            if let Some(balancer) = &board.balancer {
+                ports.push(balancer.port);
+                ports.extend(balancer.http);
+            }
             for port in ports {
                 let other = *owners.entry(port).or_insert(board);
                 if other.name != board.name {
@@ -129,8 +132,19 @@ struct Names {
     cables: BTreeSet<String>,
 }
 
-/// A message, the name that it is about, and the names that may be meant.
-type Unknown<'a> = (String, &'a str, &'a BTreeSet<String>);
+/// A name that no bridge or cable has.
+struct UnknownName<'a> {
+    message: String,
+    name: &'a str,
+    /// The names that may be meant.
+    candidates: &'a BTreeSet<String>,
+}
+
+impl UnknownName<'_> {
+    fn suggestion(&self) -> Option<String> {
+        suggestion(self.name, self.candidates.iter().map(String::as_str))
+    }
+}
 
 impl Names {
     fn of<'a>(scenario: &Scenario, confs: impl Iterator<Item = &'a Config>) -> Self {
@@ -139,7 +153,7 @@ impl Names {
         let bridges: BTreeSet<_> = bridges.map(|bridge| bridge.name.clone()).collect();
         let boards =
             || scenario.boards.iter().zip(&confs).filter(|(board, _)| board.conf.is_some());
-        let links = boards().filter_map(|(board, conf)| {
+        let standby_cables = boards().filter_map(|(board, conf)| {
             let standby = conf.settings.standby.as_ref()?;
             let other = boards().find(|(other, conf)| {
                 other.name != board.name
@@ -152,18 +166,29 @@ impl Names {
             ))
         });
         Self {
-            cables: bridges.iter().cloned().chain(scenario.own_cables()).chain(links).collect(),
+            cables: bridges
+                .iter()
+                .cloned()
+                .chain(scenario.own_cables())
+                .chain(standby_cables)
+                .collect(),
             bridges,
         }
     }
 
-    fn unknown_bridge<'a>(&'a self, name: &'a str) -> Option<Unknown<'a>> {
-        (!self.bridges.contains(name))
-            .then(|| (format!("no config file has a `connection {name}`"), name, &self.bridges))
+    fn unknown_bridge<'a>(&'a self, name: &'a str) -> Option<UnknownName<'a>> {
+        if self.bridges.contains(name) {
+            return None;
+        }
+        let message = format!("no config file has a `connection {name}`");
+        Some(UnknownName { message, name, candidates: &self.bridges })
     }
 
-    fn unknown_cable<'a>(&'a self, name: &'a str) -> Option<Unknown<'a>> {
-        (!self.cables.contains(name))
-            .then(|| (format!("there is no cable `{name}`"), name, &self.cables))
+    fn unknown_cable<'a>(&'a self, name: &'a str) -> Option<UnknownName<'a>> {
+        if self.cables.contains(name) {
+            return None;
+        }
+        let message = format!("there is no cable `{name}`");
+        Some(UnknownName { message, name, candidates: &self.cables })
     }
 }

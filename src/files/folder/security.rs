@@ -1,6 +1,10 @@
-//! The passwords and certificates of a system's real machines. The lab itself runs without them.
+//! Makes the passwords and the TLS certificates for the real machines of a system.
+//!
+//! Inside Twinboard, the system runs without them. The user chooses them when it is saved for real
+//! machines. The choices and the secrets are kept in `machines.json`, so that saving again gives
+//! the same passwords and certificates.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -9,7 +13,7 @@ use sha2::{Digest, Sha512};
 
 use crate::broker::password::PasswordHash;
 
-/// In a path, it stands for the name of each board.
+/// In a path, this placeholder stands for the name of the board whose machine gets the file.
 pub(crate) const BOARD: &str = "{board}";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,18 +26,23 @@ pub(crate) struct Security {
     pub folder: String,
     /// The paths of the user's authority, certificate and key on each machine.
     pub own: [String; 3],
-    /// All passwords follow from it, so they stay when the system changes.
+    /// The random seed from which all passwords are derived, so they stay when the system changes.
     secret: String,
+    /// The certificate authority that signs the new certificates.
     pub(crate) authority: Option<Pem>,
-    /// By the host.
+    /// The new server certificates, by their hosts.
     pub(crate) certificates: BTreeMap<String, Pem>,
 }
 
+/// Where the certificates of the brokers come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Tls {
+    /// The brokers use no TLS.
     None,
+    /// Twinboard makes an authority and certificates.
     New,
+    /// The user has certificates, at the paths in [`Security::own`].
     Own,
 }
 
@@ -62,7 +71,7 @@ impl Default for Security {
 }
 
 impl Security {
-    /// Makes the secrets that are missing for these hosts.
+    /// Makes the secrets that are missing for these hosts, and drops the certificates of others.
     pub(crate) fn complete(&mut self, hosts: impl Iterator<Item = String>) -> Result<(), String> {
         if self.has_passwords && self.secret.is_empty() {
             let mut bytes = [0; 32];
@@ -71,14 +80,16 @@ impl Security {
             self.secret = STANDARD.encode(bytes);
         }
         let mut old = std::mem::take(&mut self.certificates);
-        for host in
-            hosts.filter(|_| self.tls == Tls::New).collect::<std::collections::BTreeSet<_>>()
-        {
-            let pem = old.remove(&host).map_or_else(|| issue(&mut self.authority, &host), Ok);
-            self.certificates.insert(
-                host.clone(),
-                pem.map_err(|why| format!("no certificate can be made for {host}: {why}"))?,
-            );
+        if self.tls != Tls::New {
+            return Ok(());
+        }
+        for host in hosts.collect::<BTreeSet<_>>() {
+            let pem = match old.remove(&host) {
+                Some(pem) => pem,
+                None => issue(&mut self.authority, &host)
+                    .map_err(|why| format!("no certificate can be made for {host}: {why}"))?,
+            };
+            self.certificates.insert(host, pem);
         }
         Ok(())
     }
@@ -110,7 +121,7 @@ impl Security {
         format!("{}/{file}", self.folder.trim().trim_end_matches(['/', '\\'])).replace(BOARD, board)
     }
 
-    /// The paths of the authority, the certificate and the key there.
+    /// The paths of the authority, the certificate and the key on the machine of a board.
     pub(crate) fn tls_paths(&self, board: &str) -> [String; 3] {
         if self.tls == Tls::Own {
             self.own.clone().map(|path| path.trim().replace(BOARD, board))
@@ -120,7 +131,7 @@ impl Security {
     }
 }
 
-/// A certificate for a host. The first one makes the authority, too.
+/// Issues a certificate for a host. If there is no authority yet, it is made first.
 #[cfg(feature = "live")]
 fn issue(authority: &mut Option<Pem>, host: &str) -> Result<Pem, rcgen::Error> {
     use rcgen::{
@@ -128,20 +139,18 @@ fn issue(authority: &mut Option<Pem>, host: &str) -> Result<Pem, rcgen::Error> {
         KeyPair, KeyUsagePurpose, SanType,
     };
 
-    let mut own = CertificateParams::default();
-    own.distinguished_name.push(DnType::CommonName, "Authority of a Twinboard system");
-    own.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    own.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    let own_key =
-        authority.as_ref().map_or_else(KeyPair::generate, |known| KeyPair::from_pem(&known.key))?;
+    let mut ca = CertificateParams::default();
+    ca.distinguished_name.push(DnType::CommonName, "Authority of a Twinboard system");
+    ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    ca.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    let ca_key =
+        authority.as_ref().map_or_else(KeyPair::generate, |pem| KeyPair::from_pem(&pem.key))?;
     if authority.is_none() {
-        *authority = Some(Pem {
-            certificate: own.self_signed(&own_key)?.pem(),
-            key: own_key.serialize_pem(),
-        });
+        *authority =
+            Some(Pem { certificate: ca.self_signed(&ca_key)?.pem(), key: ca_key.serialize_pem() });
     }
-    let (mut server, key) =
-        (CertificateParams::new([host, "localhost"].map(str::to_owned))?, KeyPair::generate()?);
+    let mut server = CertificateParams::new([host, "localhost"].map(str::to_owned))?;
+    let key = KeyPair::generate()?;
     if host.parse::<core::net::IpAddr>().is_ok() {
         // Mbed TLS 2, which ESP-IDF 4 has, looks for the address only among the DNS names.
         server.subject_alt_names.push(SanType::DnsName(host.try_into()?));
@@ -150,7 +159,7 @@ fn issue(authority: &mut Option<Pem>, host: &str) -> Result<Pem, rcgen::Error> {
     server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     server.use_authority_key_identifier_extension = true;
     Ok(Pem {
-        certificate: server.signed_by(&key, &Issuer::new(own, own_key))?.pem(),
+        certificate: server.signed_by(&key, &Issuer::new(ca, ca_key))?.pem(),
         key: key.serialize_pem(),
     })
 }

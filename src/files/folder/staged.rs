@@ -1,5 +1,8 @@
-//! Replaces the text of one file in two steps: the new text is written beside it, and then takes its place. The file
-//! keeps its owner, its mode, its ACL and its line ends.
+//! Replaces the text of one file in two steps, so that a full disk cannot leave half a file.
+//!
+//! First the new text is *staged*: that of `a.conf` is written to `.a.conf.twinboard-new`. Then it
+//! is *committed*, and takes the place of the file. The file keeps its owner, its mode, its ACL and
+//! its line ends. `transaction.rs` uses these steps to change several files as one.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -15,7 +18,7 @@ const SUFFIX: &str = ".twinboard-new";
 /// The mode that a file gets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Mode {
-    /// The one that it has. A new file gets the usual one.
+    /// The file keeps its mode. A new file gets the usual one.
     Unchanged,
     /// Only its owner can read it.
     Private,
@@ -26,7 +29,8 @@ pub(super) fn path(file: &Path) -> PathBuf {
     file.with_file_name(format!(".{}{SUFFIX}", name(file)))
 }
 
-/// The name of the file that a staged file is going to replace. Any other name is returned as it is.
+/// The name of the file that a staged file is going to replace. Any other name is returned as it
+/// is.
 pub(super) fn final_name(name: &str) -> &str {
     name.strip_suffix(SUFFIX).and_then(|name| name.strip_prefix('.')).unwrap_or(name)
 }
@@ -34,7 +38,7 @@ pub(super) fn final_name(name: &str) -> &str {
 /// Writes the new bytes beside a file.
 pub(super) fn write(file: &Path, bytes: &[u8], mode: Mode) -> io::Result<()> {
     fs::create_dir_all(parent(file))?;
-    // It may be left from a kill.
+    // A killed process may have left a staged text.
     discard(file);
     let mut options = File::options();
     // Nobody else may open it before it has the rights of the old file.
@@ -50,8 +54,9 @@ pub(super) fn write(file: &Path, bytes: &[u8], mode: Mode) -> io::Result<()> {
     crate::os::fsync::sync_all(&new)
 }
 
-/// Gives a file its staged text. A rename does that in one step, but it cannot keep all that belongs to some files: then
-/// the file is overwritten in place. So is a file that is mounted into a container, which refuses the rename.
+/// Gives a file its staged text. A rename does that in one step, but it cannot keep all that
+/// belongs to some files: then the file is overwritten in place. So is a file that is mounted into
+/// a container, which refuses the rename.
 pub(super) fn commit(file: &Path) -> io::Result<()> {
     let staged = path(file);
     if !file.exists() {
@@ -77,8 +82,9 @@ pub(super) fn discard(file: &Path) {
     drop(fs::remove_file(path(file)));
 }
 
-/// The bytes of a file that has the bytes `raw` now, and is to have the text `new`. Lines that stay keep their bytes. The
-/// others get the line end of the file's first line, and their comments stay in Latin-1 if the file has such comments.
+/// The bytes of a file that has the bytes `raw` now, and is to have the text `new`. Lines that stay
+/// keep their bytes. The others get the line end of the file's first line, and their comments stay
+/// in Latin-1 if the file has such comments.
 pub(crate) fn encode(raw: &[u8], new: &str) -> Vec<u8> {
     let Some(old) = text_file::read_from(raw).ok().filter(|old| old.contains('\n')) else {
         return new.into();
@@ -87,20 +93,28 @@ pub(crate) fn encode(raw: &[u8], new: &str) -> Vec<u8> {
     let raw: Vec<_> = raw.split_inclusive(|byte| *byte == b'\n').collect();
     let end = if raw[0].ends_with(b"\r\n") { "\r\n" } else { "\n" };
     let [old, new] = [&old, new].map(|text| text.split_inclusive('\n').collect::<Vec<_>>());
-    let changed = |line: &&str| {
-        let (text, end) = line.strip_suffix('\n').map_or((*line, ""), |text| (text, end));
-        let text = text.strip_suffix('\r').filter(|_| !end.is_empty()).unwrap_or(text);
-        let (start, comment) = text.split_at(text.find('#').unwrap_or(text.len()));
-        let narrow = comment.chars().map(|letter| u8::try_from(letter).ok().filter(|_| is_latin_1));
-        let comment = narrow.collect::<Option<Vec<_>>>().unwrap_or_else(|| comment.into());
-        [start.as_bytes(), &comment, end.as_bytes()].concat()
-    };
+    let changed = |line: &&str| encode_line(line, end, is_latin_1);
     let hunks = capture_diff_slices(Algorithm::Patience, &old, &new).into_iter();
     let parts = hunks.flat_map(|hunk| match hunk.tag() {
         DiffTag::Equal => raw[hunk.old_range()].concat(),
         _ => new[hunk.new_range()].iter().flat_map(changed).collect(),
     });
     parts.collect()
+}
+
+/// The bytes of a changed line. Its comment is in Latin-1 if the file is and all its letters fit.
+fn encode_line(line: &str, line_end: &str, is_latin_1: bool) -> Vec<u8> {
+    let (text, end) = match line.strip_suffix('\n') {
+        Some(text) => (text.strip_suffix('\r').unwrap_or(text), line_end),
+        None => (line, ""),
+    };
+    let (start, comment) = text.split_at(text.find('#').unwrap_or(text.len()));
+    if is_latin_1
+        && let Ok(comment) = comment.chars().map(u8::try_from).collect::<Result<Vec<_>, _>>()
+    {
+        return [start.as_bytes(), &comment, end.as_bytes()].concat();
+    }
+    [text.as_bytes(), end.as_bytes()].concat()
 }
 
 #[cfg(target_os = "linux")]
@@ -119,7 +133,8 @@ mod rights {
     /// The kernel's limit for a value, and for the list of names.
     const MAX_BYTES: usize = 65_536;
 
-    /// Gives a new file the owner, the mode and the extended attributes of an old one. The ACL is one of these attributes.
+    /// Gives a new file the owner, the mode and the extended attributes of an old one. The ACL is
+    /// one of these attributes.
     pub(super) fn copy(old: &Path, new: &File, mode: Mode) -> io::Result<()> {
         let before = old.metadata()?;
         fchown(new, Some(before.uid()), Some(before.gid()))?;
@@ -135,17 +150,18 @@ mod rights {
         new.set_permissions(permissions)
     }
 
-    /// Whether the new file has all that [`copy`] copies, and the old one has no second name.
+    /// Whether the new file has all that [`copy`] copies, and the old one has no hard link.
     pub(super) fn survive_rename(old: &Path, new: &Path) -> bool {
         let facts = |file: &Path| {
-            let own = file.metadata().ok()?;
-            Some((own.uid(), own.gid(), own.nlink(), attributes(file)))
+            let metadata = file.metadata().ok()?;
+            Some((metadata.uid(), metadata.gid(), metadata.nlink(), attributes(file)))
         };
         facts(old) == facts(new)
     }
 
     fn attributes(file: &Path) -> BTreeMap<Vec<u8>, Vec<u8>> {
-        let (mut names, mut value) = (vec![0; MAX_BYTES], vec![0; MAX_BYTES]);
+        let mut names = vec![0; MAX_BYTES];
+        let mut value = vec![0; MAX_BYTES];
         let length = listxattr(file, &mut names[..]).unwrap_or(0);
         let all = names[..length].split(|byte| *byte == 0).filter_map(|name| {
             let length = getxattr(file, name, &mut value[..]).ok()?;
@@ -230,9 +246,10 @@ mod tests {
                 setxattr(path, format!("system.posix_acl_{kind}"), &acl, XattrFlags::empty());
         }
         let rights = |file: &Path| {
-            let (own, mut acl) = (file.metadata().expect("a file"), [0; 64]);
+            let metadata = file.metadata().expect("a file");
+            let mut acl = [0; 64];
             let has_acl = getxattr(file, "system.posix_acl_access", &mut acl[..]).is_ok();
-            (own.uid(), own.gid(), own.mode(), own.nlink(), has_acl, acl)
+            (metadata.uid(), metadata.gid(), metadata.mode(), metadata.nlink(), has_acl, acl)
         };
         for file in &files {
             let before = rights(file);

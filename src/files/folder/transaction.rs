@@ -1,11 +1,15 @@
-//! Changes several files as one: after an error or a kill, the old ones are there, or the new ones.
+//! Saves several files as one change: after an error or a kill, all are old or all are new.
+//!
+//! To *stage* a text is to write it to a hidden file beside its target (see `staged.rs`). The
+//! *journal* is a file that lists the targets, and shows that all texts are staged.
 //!
 //! ```text
 //! stage each new text ---> write the journal ---> replace each file ---> remove the journal
 //! ```
 //!
-//! After an error, the files that were replaced get their old bytes back. After a kill, the journal stays: the staged
-//! texts then count, and the next change puts them in place. A file that somebody has edited since then keeps that edit.
+//! After an error, the files that were replaced get their old bytes back. After a kill, the journal
+//! stays: the staged texts then count, and the next change puts them in place. A file that somebody
+//! has edited since then keeps that edit.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -20,12 +24,14 @@ use crate::conf::paths::{name, parent};
 use crate::conf::text_file;
 use crate::text::hex;
 
-/// A JSON object: the paths of the files, each with the digest of its old bytes, or null if the file is new.
+/// A JSON object: the paths of the files, each with the digest of its old bytes, or null if the
+/// file is new.
 const JOURNAL: &str = ".twinboard-saving";
 
 /// Texts by their paths.
 pub(crate) type Contents = BTreeMap<PathBuf, String>;
 
+/// A change of files from their `old` texts to `new` ones.
 #[derive(Debug, Clone)]
 pub(crate) struct Transaction {
     /// The folder for the journal. Relative paths begin here.
@@ -45,24 +51,29 @@ pub(crate) enum Protection {
 }
 
 impl Protection {
-    /// That of a file which is changed as a part of `folder`. Links are followed.
+    /// Why `file` must not be changed as a part of `folder`; none if it may be. Links are followed.
     pub(crate) fn of(folder: &Path, file: &Path) -> Option<Self> {
-        let is_outside = !real(file).starts_with(real(folder));
-        is_outside.then_some(Self::Outside).or_else(|| is_read_only(file).then_some(Self::ReadOnly))
+        if !real(file).starts_with(real(folder)) {
+            Some(Self::Outside)
+        } else if is_read_only(file) {
+            Some(Self::ReadOnly)
+        } else {
+            None
+        }
     }
 }
 
-/// The mode counts also for root, who could write anyway.
+/// Whether a file exists and may not be written. Its mode counts even for root.
 fn is_read_only(file: &Path) -> bool {
     file.is_file()
-        && (file.metadata().is_ok_and(|own| own.permissions().readonly())
+        && (file.metadata().is_ok_and(|metadata| metadata.permissions().readonly())
             || fs::File::options().write(true).open(file).is_err())
 }
 
 /// A file that is going to be replaced.
 struct Step {
     file: PathBuf,
-    /// None if the file is new.
+    /// The bytes that it has before the change; none if the file is new.
     old: Option<Vec<u8>>,
 }
 
@@ -71,48 +82,49 @@ impl Transaction {
         self.new.iter().filter(|(path, text)| self.old.get(*path) != Some(text))
     }
 
-    /// The files to be written that another program has changed. Line ends do not count, because saving adapts them.
+    /// The files to be written that another program has changed. Line ends do not count, because
+    /// saving adapts them.
     pub(crate) fn conflicts(&self) -> Vec<String> {
         let conflicts = self.changed().filter(|(path, new)| {
             let file = current(&self.folder, &self.folder.join(path));
-            let mut known = self.old.get(*path).into_iter().chain([*new]);
+            let mut expected = self.old.get(*path).into_iter().chain([*new]);
             file.exists()
                 && !text_file::read(&file)
-                    .is_ok_and(|now| known.any(|text| text.lines().eq(now.lines())))
+                    .is_ok_and(|now| expected.any(|text| text.lines().eq(now.lines())))
         });
         conflicts.map(|(path, _)| path.display().to_string()).collect()
     }
 
     /// Refuses to change the folder if one of the files must be left alone.
     pub(crate) fn check(&self) -> Result<(), String> {
-        self.changed().map(|(path, _)| self.folder.join(path)).try_for_each(|file| {
-            Protection::of(&self.folder, &file)
-                .map_or(Ok(()), |why| Err(format!("{} {why}", file.display())))
-        })
+        for (path, _) in self.changed() {
+            let file = self.folder.join(path);
+            if let Some(why) = Protection::of(&self.folder, &file) {
+                return Err(format!("{} {why}", file.display()));
+            }
+        }
+        Ok(())
     }
 
     /// Writes the files, also those with conflicts.
     pub(crate) fn write(&self) -> Result<(), String> {
         finish(&self.folder)?;
-        let (journal, mut steps) = (self.folder.join(JOURNAL), Vec::new());
-        let written = self.stage(&mut steps).and_then(|()| {
-            let mut all = steps.iter().map(|step| &step.file).enumerate();
-            all.try_for_each(|(at, file)| {
-                staged::commit(file).map_err(|why| {
-                    let is_undone = undo(&steps[..=at]);
-                    let rest = if is_undone { "" } else { "; other files are changed already" };
-                    failed(file, &why) + rest
-                })
-            })
-        });
-        steps
-            .iter()
-            .map(|step| &step.file)
-            .chain([&journal])
-            .for_each(|file| staged::discard(file));
+        let journal = self.folder.join(JOURNAL);
+        let mut steps = Vec::new();
+        let written = self.stage(&mut steps).and_then(|()| commit_or_undo(&steps));
+        for step in &steps {
+            staged::discard(&step.file);
+        }
+        staged::discard(&journal);
         // A journal without staged files has no effect.
         drop(fs::remove_file(journal));
         written?;
+        self.remove_obsolete_files();
+        Ok(())
+    }
+
+    /// Removes the files that have no new text, unless they are protected or were edited meanwhile.
+    fn remove_obsolete_files(&self) {
         for (path, old) in self.old.iter().filter(|(path, _)| !self.new.contains_key(*path)) {
             let file = self.folder.join(path);
             if Protection::of(&self.folder, &file).is_none()
@@ -122,18 +134,21 @@ impl Transaction {
                 let _ = fs::remove_file(&file).and_then(|()| fs::remove_dir(parent(&file)));
             }
         }
-        Ok(())
     }
 
-    /// Stages the new texts, and writes the journal. `steps` gets each file that may have a staged text.
+    /// Stages the new texts, and writes the journal. `steps` gets each file that may have a staged
+    /// text.
     fn stage(&self, steps: &mut Vec<Step>) -> Result<(), String> {
         for (path, text) in self.changed() {
             let file = real(&self.folder.join(path));
             if is_read_only(&file) {
                 return Err(format!("{} {}", file.display(), Protection::ReadOnly));
             }
-            let old = file.is_file().then(|| fs::read(&file)).transpose();
-            let old = old.map_err(|why| failed(&file, &why))?;
+            let old = if file.is_file() {
+                Some(fs::read(&file).map_err(|why| failed(&file, &why))?)
+            } else {
+                None
+            };
             let bytes = staged::encode(old.as_deref().unwrap_or_default(), text);
             let mode = self.mode(path, old.as_deref(), text);
             steps.push(Step { file: file.clone(), old });
@@ -145,7 +160,12 @@ impl Transaction {
                 )
             })?;
         }
-        let (journal, folder) = (self.folder.join(JOURNAL), real(&self.folder));
+        self.write_journal(steps)
+    }
+
+    fn write_journal(&self, steps: &[Step]) -> Result<(), String> {
+        let journal = self.folder.join(JOURNAL);
+        let folder = real(&self.folder);
         let entries = steps.iter().map(|Step { file, old }| {
             (
                 file.strip_prefix(&folder).unwrap_or(file).to_string_lossy(),
@@ -158,26 +178,36 @@ impl Transaction {
             .map_err(|why| failed(&journal, &why))
     }
 
-    /// A file that Twinboard makes becomes private with its first secret. The user's own files keep their modes.
+    /// A file that Twinboard makes becomes private with its first secret. The user's own files keep
+    /// their modes.
     fn mode(&self, path: &Path, old: Option<&[u8]>, new: &str) -> Mode {
-        let is_users = old.is_some()
+        // Generated files are in `machines/BOARD/`, or one level below.
+        let file = self.folder.join(path);
+        let is_generated = file.ancestors().skip(2).take(2).any(|folder| name(folder) == MACHINES);
+        let belongs_to_user = old.is_some()
             && self.old.contains_key(path)
             && draft_time(&self.folder).is_none()
-            && self
-                .folder
-                .join(path)
-                .ancestors()
-                .skip(2)
-                .take(2)
-                .all(|folder| name(folder) != MACHINES);
+            && !is_generated;
         let had_secrets =
             old.is_some_and(|old| has_secrets(name(path), &String::from_utf8_lossy(old)));
-        if !is_users && !had_secrets && has_secrets(name(path), new) {
+        if !belongs_to_user && !had_secrets && has_secrets(name(path), new) {
             Mode::Private
         } else {
             Mode::Unchanged
         }
     }
+}
+
+/// Gives each file its staged text. After an error, the files so far get their old bytes back.
+fn commit_or_undo(steps: &[Step]) -> Result<(), String> {
+    for (at, step) in steps.iter().enumerate() {
+        if let Err(why) = staged::commit(&step.file) {
+            let is_undone = undo(&steps[..=at]);
+            let rest = if is_undone { "" } else { "; other files are changed already" };
+            return Err(failed(&step.file, &why) + rest);
+        }
+    }
+    Ok(())
 }
 
 /// Gives these files their old bytes back. Returns whether all have them.
@@ -191,10 +221,11 @@ fn undo(steps: &[Step]) -> bool {
     failures.count() == 0
 }
 
-/// Completes a change in this folder that was interrupted. Returns the files that get their new texts now.
+/// Completes a change in this folder that was interrupted. Returns the files that get their new
+/// texts now.
 pub(crate) fn finish(folder: &Path) -> Result<Vec<PathBuf>, String> {
     let mut finished = Vec::new();
-    for (file, is_pending) in interrupted(folder) {
+    for JournalEntry { file, is_pending } in read_journal(folder) {
         if is_pending {
             staged::commit(&file).map_err(|why| failed(&file, &why))?;
             finished.push(file);
@@ -208,35 +239,45 @@ pub(crate) fn finish(folder: &Path) -> Result<Vec<PathBuf>, String> {
 
 /// Where the text of a file is, also if a change in `folder` was interrupted.
 pub(crate) fn current(folder: &Path, file: &Path) -> PathBuf {
-    let is_pending = interrupted(folder).iter().any(|(own, waits)| *waits && *own == real(file));
+    let is_pending =
+        read_journal(folder).iter().any(|entry| entry.is_pending && entry.file == real(file));
     if is_pending { staged::path(&real(file)) } else { file.to_owned() }
 }
 
-/// The files in the journal of a folder, each with whether its staged text is still to replace it.
-fn interrupted(folder: &Path) -> Vec<(PathBuf, bool)> {
+/// A file of an interrupted change.
+struct JournalEntry {
+    file: PathBuf,
+    /// Whether its staged text is still to replace it.
+    is_pending: bool,
+}
+
+/// The files in the journal of a folder; none unless a change there was interrupted.
+fn read_journal(folder: &Path) -> Vec<JournalEntry> {
     let journal = folder.join(JOURNAL);
-    let Some(text) = journal.is_file().then(|| text_file::read(&journal).ok()).flatten() else {
+    if !journal.is_file() {
         return Vec::new();
-    };
+    }
+    let Ok(text) = text_file::read(&journal) else { return Vec::new() };
     let entry = |file: PathBuf, is_untouched: bool| {
         let is_pending = is_untouched && staged::path(&file).is_file() && !is_read_only(&file);
-        (file, is_pending)
+        JournalEntry { file, is_pending }
     };
     if let Ok(digests) = serde_json::from_str::<BTreeMap<PathBuf, Option<String>>>(&text) {
         let all = digests.into_iter().map(|(path, old)| {
             let file = real(&folder.join(path));
-            let now = file.is_file().then(|| fs::read(&file).ok()).flatten();
+            let now = if file.is_file() { fs::read(&file).ok() } else { None };
             entry(file, now.as_deref().map(digest) == old)
         });
         return all.collect();
     }
-    // The first format has a path in each line, so only the times show a later edit.
-    let modified = |file: &Path| file.metadata().and_then(|own| own.modified()).ok();
+    // An older release wrote only a path in each line, so only the times show a later edit.
+    let modified = |file: &Path| file.metadata().and_then(|metadata| metadata.modified()).ok();
     let files = text.lines().map(Path::new);
     files.map(|file| entry(file.to_owned(), modified(file) < modified(&journal))).collect()
 }
 
-/// The path with all links followed, also for a file that does not exist yet. A link stays one: the file behind it is changed.
+/// The path with all links followed, also for a file that does not exist yet. A link stays one: the
+/// file behind it is changed.
 pub(crate) fn real(file: &Path) -> PathBuf {
     let file = std::path::absolute(Path::new(".").join(file)).unwrap_or_else(|_| file.to_owned());
     let found = file.ancestors().find_map(|above| {

@@ -1,5 +1,6 @@
-//! Makes a scenario of a folder that holds only conf files: a board for each broker, and one for
-//! each other host that a bridge leads to.
+//! Makes a scenario that Twinboard (*the lab*) can run from the user's own config files. It has a
+//! board, which is a simulated machine, for each broker and for each other host that a bridge leads
+//! to.
 //!
 //! ```text
 //! east.conf                    east        127.0.0.1:1883
@@ -8,7 +9,8 @@
 //! ```
 //!
 //! The copies of the files have other ports and addresses, so that all brokers run on this machine
-//! and no bridge leaves it. Passwords, access lists and certificates stay, if their files are here.
+//! and no bridge leaves it. Passwords, ACLs and certificates stay, if their files are here.
+//! `probes.rs` adds test clients, and `originals.rs` carries later edits back to the user's files.
 
 pub(crate) mod conf_copy;
 pub(crate) mod originals;
@@ -37,17 +39,23 @@ use crate::files::discover::{Project, listed};
 use crate::text::counted;
 
 /// The last sentence of the description.
-const ABOUT: &str = "Twinboard runs copies of your config files. No bridge connects to another machine. The brokers \
-     save and drop messages as mosquitto does.";
+const ABOUT: &str = "Twinboard runs copies of your config files. No bridge connects to another \
+    machine. The brokers save and drop messages as mosquitto does.";
 
 /// The brokers outside the folder to which bridges lead, each with its new port.
 type Outside = BTreeMap<Address, u16>;
 
-/// The copies with a `scenario.toml` for them, the way back to the user's files, and how the copies differ from those.
-pub(crate) fn with_scenario(
-    name: &str,
-    project: &Project,
-) -> (BTreeMap<String, String>, Originals, Vec<String>) {
+/// The user's project, adapted to this machine.
+pub(crate) struct Localized {
+    /// The copies of the files and a `scenario.toml` for them, by their names.
+    pub files: BTreeMap<String, String>,
+    pub originals: Originals,
+    /// How the copies differ from the user's files, in a few words each.
+    pub differences: Vec<String>,
+}
+
+/// Copies the config files of a project, and writes a scenario with this name for them.
+pub(crate) fn with_scenario(name: &str, project: &Project) -> Localized {
     let mut taken = BTreeSet::new();
     let mut copies: Vec<_> =
         project.brokers.iter().map(|broker| ConfCopy::new(broker, &mut taken)).collect();
@@ -66,19 +74,7 @@ pub(crate) fn with_scenario(
     }
     let bridges = name_bridges(&mut copies, names);
     let confs: Vec<_> = copies.iter().map(|copy| copy.read().0).collect();
-    let (own, others) = copies.split_at_mut(project.brokers.len());
-    for (copy, address) in others.iter_mut().zip(outside.keys()) {
-        copy.document.append(service_limits(address, project, own));
-    }
-    for (copy, broker) in
-        own.iter_mut().zip(&project.brokers).filter(|(_, broker)| broker.is_mosquitto())
-    {
-        copy.document.append([if broker.conf.is_before_2_1() {
-            "like_mosquitto 2.0"
-        } else {
-            "like_mosquitto true"
-        }]);
-    }
+    imitate_real_brokers(project, &mut copies, &outside);
     let probes = Probes::new(&confs, project.brokers.len());
     for client in &probes.logins {
         client.add_login(&mut copies[client.board]);
@@ -86,7 +82,8 @@ pub(crate) fn with_scenario(
     let description = description(project, &copies, &outside, &probes);
     let differences = differences(project, &copies, &outside, &probes);
     let originals = Originals::new(project, &copies, &outside);
-    let (mut boards, mut files) = (Vec::new(), BTreeMap::new());
+    let mut boards = Vec::new();
+    let mut files = BTreeMap::new();
     for (at, (copy, title)) in copies.into_iter().zip(titles).enumerate() {
         let programs = probes.programs.get(&at).cloned().unwrap_or_default();
         let board = NewBoard { title: Some(title), programs, ..NewBoard::new(&copy.name) };
@@ -94,14 +91,31 @@ pub(crate) fn with_scenario(
         files.extend(copy.files);
         boards.push(board);
     }
-    let (title, steps) = (name.to_owned(), probes.steps());
+    let title = name.to_owned();
+    let steps = probes.steps();
     let expectations = bridges.into_iter().map(Condition::Connected).collect();
     let scenario = ScenarioBuilder { title, description, boards, steps, expectations };
     files.insert(SCENARIO_FILE.to_owned(), scenario.text());
-    (files, originals, differences)
+    Localized { files, originals, differences }
 }
 
-/// Lets all bridges lead to this machine.
+/// Adds the options that make each copy behave like mosquitto, or like the public service that it
+/// simulates.
+fn imitate_real_brokers(project: &Project, copies: &mut [ConfCopy], outside: &Outside) {
+    let (in_project, simulated) = copies.split_at_mut(project.brokers.len());
+    for (copy, address) in simulated.iter_mut().zip(outside.keys()) {
+        copy.document.append(service_limits(address, project, in_project));
+    }
+    for (copy, broker) in in_project.iter_mut().zip(&project.brokers) {
+        if broker.is_mosquitto() {
+            let value = if broker.conf.is_before_2_1() { "2.0" } else { "true" };
+            copy.document.append([format!("like_mosquitto {value}")]);
+        }
+    }
+}
+
+/// Lets all bridges lead to this machine. Returns the addresses that belong to no broker of the
+/// project, each with a port that was not `taken`.
 fn move_addresses(
     project: &Project,
     copies: &mut [ConfCopy],
@@ -112,8 +126,10 @@ fn move_addresses(
         let mut document = std::mem::take(&mut copies[at].document);
         let mut moved = |index: usize, word: &str| {
             // In `address hub 1883`, no host answers to the second word.
-            let address =
-                bridge_address(word).filter(|_| index == 0 || word.parse::<u16>().is_err())?;
+            if index > 0 && word.parse::<u16>().is_ok() {
+                return None;
+            }
+            let address = bridge_address(word)?;
             let port = match broker.lead(&address).broker() {
                 Some((to, port)) => copies[to].port(port),
                 None => *outside
@@ -123,48 +139,38 @@ fn move_addresses(
             Some(format!("127.0.0.1:{port}"))
         };
         document.edit(|entry| {
-            matches!(entry.name(), "address" | "standby" | "standby_of").then(|| {
-                vec![entry.with_words(|index, word| Some(moved(index, word).unwrap_or_default()))]
-            })
+            if !matches!(entry.name(), "address" | "standby" | "standby_of") {
+                return None;
+            }
+            Some(vec![entry.with_words(|index, word| Some(moved(index, word).unwrap_or_default()))])
         });
         copies[at].document = document;
     }
     outside
 }
 
-/// The lines of a simulated broker that has the limits of a public service, for the bridges that lead there.
+/// The lines of a simulated broker that has the limits of a public service, for the bridges that
+/// lead there.
 fn service_limits(address: &Address, project: &Project, copies: &[ConfCopy]) -> Vec<String> {
     let mut lines = Vec::new();
     for (broker, copy) in project.brokers.iter().zip(copies) {
-        for (old, place) in broker
-            .conf
-            .settings
-            .bridges
-            .iter()
-            .zip(&broker.conf.lines.bridges)
-            .filter(|(old, _)| old.addresses.contains(address))
-        {
-            let Some(service) = service::of_bridge(address, &old.rules) else { continue };
-            let (conf, line) = (
-                copy.read().0,
-                copy.document.lines().position(|(_, origin)| origin == Some(place.connection)),
-            );
-            let Some(new) =
-                conf.lines.bridges.iter().position(|own| Some(own.connection - 1) == line)
-            else {
-                continue;
-            };
+        let bridges = broker.conf.settings.bridges.iter().zip(&broker.conf.lines.bridges);
+        for (real, real_lines) in bridges.filter(|(real, _)| real.addresses.contains(address)) {
+            let Some(service) = service::of_bridge(address, &real.rules) else { continue };
+            // In the copy, the bridge may have another name, and so another client id.
+            let (conf, _) = copy.read();
+            let line = copy.line_number(real_lines.connection);
+            let index = conf.lines.bridges.iter().position(|lines| Some(lines.connection) == line);
+            let Some(index) = index else { continue };
+            let client_id = &conf.settings.bridges[index].remote_clientid;
             if lines.is_empty() {
                 lines.push(format!("service {}", service.id));
             }
-            let reason = service
-                .bridge_problem(address.port, old.tls.as_ref(), old.remote_username.is_some())
-                .map(|problem| format!("{BECAUSE}{problem}"));
-            lines.push(format!(
-                "service_client {}{}",
-                conf.settings.bridges[new].remote_clientid,
-                reason.unwrap_or_default()
-            ));
+            let has_login = real.remote_username.is_some();
+            lines.push(match service.bridge_problem(address.port, real.tls.as_ref(), has_login) {
+                Some(problem) => format!("service_client {client_id}{BECAUSE}{problem}"),
+                None => format!("service_client {client_id}"),
+            });
         }
     }
     lines
@@ -198,19 +204,26 @@ fn shown_address(address: &Address, outside: &Outside) -> String {
     if brokers.count() > 1 { address.to_string() } else { address.host.clone() }
 }
 
-/// Gives each bridge a name that no other bridge and no board has. `names` are those of the boards. Returns
-/// the names of the bridges.
+fn listed_hosts(outside: &Outside) -> String {
+    listed(outside.keys().map(|broker| shown_address(broker, outside)))
+}
+
+/// Gives each bridge a name that no other bridge and no board has. `names` are those of the boards.
+/// Returns the names of the bridges.
 fn name_bridges(copies: &mut [ConfCopy], mut names: BTreeSet<String>) -> Vec<String> {
     let mut bridges = Vec::new();
     for copy in copies {
         copy.document.edit(|entry| {
-            let old = Some(entry.word()).filter(|_| entry.name() == "connection")?;
+            if entry.name() != "connection" {
+                return None;
+            }
+            let old = entry.word();
             let name =
                 if names.contains(old) { format!("{}_{old}", copy.name) } else { old.to_owned() };
             let name = unique(name, |name| names.contains(name));
             names.insert(name.clone());
             bridges.push(name.clone());
-            (name != old).then(|| vec![entry.with_value(&name)])
+            if name == old { None } else { Some(vec![entry.with_value(&name)]) }
         });
     }
     bridges
@@ -226,7 +239,7 @@ pub(crate) fn cause(mistake: &Mistake) -> String {
     )
 }
 
-/// The same as [`description`] in a few words each, for the last line of a run.
+/// How the lab differs from the real system, in a few words each, for the last line of a run.
 fn differences(
     project: &Project,
     copies: &[ConfCopy],
@@ -235,33 +248,34 @@ fn differences(
 ) -> Vec<String> {
     let confs = || project.brokers.iter().map(|broker| &broker.conf);
     let left_out: usize = copies.iter().map(|copy| copy.left_out.len()).sum();
-    let is_closed = |conf: &Config| {
+    let refuses_clients = |conf: &Config| {
+        let needs_remote_access =
+            conf.container().is_some() || (project.brokers.len() > 1 && conf.listeners.is_empty());
         conf.known_reach().iter().any(|port| {
-            port.login == Login::Impossible
-                || !port.from_containers
-                    && (conf.container().is_some()
-                        || project.brokers.len() > 1 && conf.listeners.is_empty())
+            port.login == Login::Impossible || (needs_remote_access && !port.from_containers)
         })
     };
     let bridges = || confs().flat_map(|conf| &conf.settings.bridges);
-    let all = [
-        (left_out > 0).then(|| format!("{} left out", counted(left_out, "line"))),
-        (!outside.is_empty()).then(|| {
-            format!(
-                "a simulated broker for {}",
-                listed(outside.keys().map(|address| shown_address(address, outside)))
-            )
-        }),
-        bridges().any(|bridge| bridge.tls.is_some()).then(|| "bridges without TLS".to_owned()),
-        bridges()
-            .any(|bridge| bridge.start == StartType::Lazy)
-            .then(|| "lazy bridges that connect at once".to_owned()),
-        confs()
-            .any(is_closed)
-            .then(|| "ports that accept clients which the real ports refuse".to_owned()),
-        (!probes.logins.is_empty()).then(|| "added logins".to_owned()),
-    ];
-    ["all brokers on one machine".to_owned()].into_iter().chain(all.into_iter().flatten()).collect()
+    let mut all = vec!["all brokers on one machine".to_owned()];
+    if left_out > 0 {
+        all.push(format!("{} left out", counted(left_out, "line")));
+    }
+    if !outside.is_empty() {
+        all.push(format!("a simulated broker for {}", listed_hosts(outside)));
+    }
+    if bridges().any(|bridge| bridge.tls.is_some()) {
+        all.push("bridges without TLS".to_owned());
+    }
+    if bridges().any(|bridge| bridge.start == StartType::Lazy) {
+        all.push("lazy bridges that connect at once".to_owned());
+    }
+    if confs().any(refuses_clients) {
+        all.push("ports that accept clients which the real ports refuse".to_owned());
+    }
+    if !probes.logins.is_empty() {
+        all.push("added logins".to_owned());
+    }
+    all
 }
 
 /// How the lab differs from the real system, a sentence in each line. The worst comes first.
@@ -271,19 +285,12 @@ fn description(
     outside: &Outside,
     probes: &Probes<'_>,
 ) -> String {
-    let mut lines: Vec<_> = project
-        .mistakes
-        .iter()
-        .map(|mistake| {
-            format!(
-                "Not used: {}: {}.",
-                crate::conf::paths::name(mistake.file.as_ref()),
-                mistake.message
-            )
-        })
-        .collect();
+    let mut lines = Vec::new();
+    for mistake in &project.mistakes {
+        let file = crate::conf::paths::name(mistake.file.as_ref());
+        lines.push(format!("Not used: {file}: {}.", mistake.message));
+    }
     for broker in &project.brokers {
-        let has_note = |kind| broker.conf.notes.iter().filter(move |note| note.kind == kind);
         if let Some((mistake, doubt)) = broker.start_problem() {
             let unless = doubt.map(|doubt| format!(", unless {doubt}")).unwrap_or_default();
             lines.push(format!(
@@ -292,7 +299,7 @@ fn description(
                 cause(mistake)
             ));
         }
-        if has_note(MistakeKind::RefusesAll).next().is_some() {
+        if broker.conf.notes.iter().any(|note| note.kind == MistakeKind::RefusesAll) {
             lines.push(format!(
                 "Mosquitto refuses all clients with {}, which has no passwords and no \
                  `allow_anonymous true`: the copy accepts the lab's clients.",
@@ -300,15 +307,16 @@ fn description(
             ));
         } else if broker.conf.reach().iter().all(|port| !port.from_machine && !port.from_containers)
         {
-            lines.push(format!("The real {} refuses all clients outside its container: it has no `listener` for them.", broker.name));
+            lines.push(format!(
+                "The real {} refuses all clients outside its container: it has no `listener` \
+                 for them.",
+                broker.name
+            ));
         }
     }
     lines.extend(project.summary());
     if !outside.is_empty() {
-        lines.push(format!(
-            "Simulated brokers take the place of {}.",
-            listed(outside.keys().map(|address| shown_address(address, outside)))
-        ));
+        lines.push(format!("Simulated brokers take the place of {}.", listed_hosts(outside)));
     }
     for (copy, broker) in
         copies.iter().zip(&project.brokers).filter(|(copy, _)| !copy.left_out.is_empty())
@@ -387,7 +395,9 @@ mod tests {
             .collect();
         assert_eq!(boards, expected);
         let local = opened.confs.iter().flat_map(|conf| &conf.listeners);
-        assert!(local.into_iter().all(|one| one.bind_address.as_deref() == Some("127.0.0.1")));
+        assert!(
+            local.into_iter().all(|listener| listener.bind_address.as_deref() == Some("127.0.0.1"))
+        );
     }
 
     const OPEN: &str = "listener 1883\nallow_anonymous true\n";
@@ -437,7 +447,8 @@ mod tests {
         let (copies, unclear) = copy(Path::new("/nowhere"), &files, "");
         assert_eq!((unclear[0].brokers.join(" "), unclear.len()), ("b c".to_owned(), 1));
         assert!(copies[SCENARIO_FILE].contains("`--address 10.0.0.7:1883=b`"));
-        let (b, c) = (("b", &[1884][..], &[][..]), ("c", &[1885][..], &[][..]));
+        let b = ("b", &[1884][..], &[][..]);
+        let c = ("c", &[1885][..], &[][..]);
         let outside = ("10_0_0_7", &[1886][..], &[][..]);
         check(&files, "", &[("a", &[1883], &["1886"]), b, c, outside]);
         check(&files, "10.0.0.7=c", &[("a", &[1883], &["1885"]), b, c]);
@@ -478,8 +489,8 @@ mod tests {
 
     #[test]
     fn a_bridge_can_be_removed() {
-        let (two, one) =
-            ("connection b\naddress x\ntopic a\n", "connection a\naddress x\ntopic a\n");
+        let one = "connection a\naddress x\ntopic a\n";
+        let two = "connection b\naddress x\ntopic a\n";
         let (mut files, _) = copy(Path::new("/nowhere"), &[("m.conf", &format!("{one}{two}"))], "");
         let removed = files["m.conf"].split("connection b").next().expect("a text").to_owned();
         files.insert("m.conf".to_owned(), removed);

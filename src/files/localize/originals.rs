@@ -1,5 +1,10 @@
-//! The way back from the lab's copies to the user's conf files: what the user changes in a copy is changed in the
-//! original, and nothing else. It reads and writes no files.
+//! Carries edits from Twinboard's copy of a config file back to the user's original files.
+//!
+//! *The lab* (Twinboard itself) runs a copy that has local ports and addresses, the included files
+//! joined in, and comments in place of the lines that cannot work there. An [`Original`] remembers
+//! where each line of the copy came from. If the user changes `topic a out 1` to `topic a out 2` in
+//! the copy, [`Original::merge`] changes that line in the file that has it, and the real addresses
+//! and certificates stay. Nothing here writes to the disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -9,7 +14,9 @@ use similar::{Algorithm, capture_diff_slices};
 
 use super::conf_copy::{ConfCopy, LEFT_OUT};
 use crate::broker::Address;
-use crate::conf::mosquitto::{Document, Line, OtherFiles, bridge_address, is_own_option};
+use crate::conf::mosquitto::{
+    Document, Line, OtherFiles, bridge_address, is_bridge_option, is_own_option,
+};
 use crate::conf::paths::{name, parent};
 use crate::conf::site::Source;
 use crate::files::discover::{Found, Project};
@@ -19,9 +26,13 @@ use crate::text::with_slashes;
 pub(crate) const WITHOUT_TEXT: &str =
     "# Only in Twinboard: protocol text (mosquitto expects MQTT on this port)";
 
+/// The index of one of [`Original::files`], and the number of a line in it. Line 0 is its top.
+type Place = (usize, usize);
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Originals {
-    /// By the name of the copy. Simulated brokers have one without files.
+    /// The originals by the file names of their copies. A broker that only simulates one elsewhere
+    /// has an original without files.
     pub brokers: BTreeMap<String, Original>,
 }
 
@@ -31,8 +42,8 @@ pub(crate) struct Original {
     pub files: Vec<File>,
     /// The copy before any change.
     pub copy: String,
-    /// For each of its lines, the index of the file and the number of the line; none for a line of the lab.
-    lines: Vec<Option<(usize, usize)>>,
+    /// Where each line of the copy comes from; none for a line that the lab has added.
+    lines: Vec<Option<Place>>,
     /// The real ports, by those in the lab.
     pub ports: BTreeMap<u16, RealPort>,
 }
@@ -41,7 +52,7 @@ pub(crate) struct Original {
 pub(crate) struct File {
     /// Its path from the folder of the main file.
     pub name: String,
-    /// None if no file on the disk has this text.
+    /// Where it is on the disk; none if no file there has this text.
     pub path: Option<PathBuf>,
     pub text: String,
 }
@@ -49,7 +60,7 @@ pub(crate) struct File {
 /// How a bridge reaches a real listener.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RealPort {
-    /// None if no file says where the machine is.
+    /// The host of the machine; none if no file names it.
     pub host: Option<String>,
     pub port: u16,
     /// The lines that a bridge needs for TLS there.
@@ -63,34 +74,7 @@ impl Originals {
         copies: &[ConfCopy],
         outside: &BTreeMap<Address, u16>,
     ) -> Self {
-        let mut dialled = BTreeMap::new();
-        for broker in &project.brokers {
-            let document = Document::new(&broker.joined.text);
-            let mut tls: BTreeMap<_, Vec<_>> = BTreeMap::new();
-            for entry in document
-                .entries()
-                .filter(|entry| entry.option.is_some_and(|option| option.is_for_tls))
-            {
-                tls.entry(entry.section).or_default().push(entry.line.text.to_owned());
-            }
-            for (bridge, lines) in
-                broker.conf.settings.bridges.iter().zip(&broker.conf.lines.bridges)
-            {
-                for address in &bridge.addresses {
-                    let port = broker
-                        .lead(address)
-                        .broker()
-                        .map(|(to, port)| copies[to].port(port))
-                        .or(outside.get(address).copied());
-                    let tls = tls.get(&Some(lines.connection)).cloned().unwrap_or_default();
-                    dialled.entry(port).or_insert(RealPort {
-                        host: Some(address.host.clone()),
-                        port: address.port,
-                        tls,
-                    });
-                }
-            }
-        }
+        let from_bridges = real_ports_in_bridges(project, copies, outside);
         let simulated = outside.values().map(|port| Original {
             ports: [(*port, RealPort::default())].into(),
             ..Original::default()
@@ -103,31 +87,70 @@ impl Originals {
             .chain(simulated);
         let named = all.zip(copies).map(|(mut original, copy)| {
             for (lab, real) in &mut original.ports {
-                *real = dialled.get(&Some(*lab)).unwrap_or(real).clone();
+                if let Some(from_bridge) = from_bridges.get(lab) {
+                    real.clone_from(from_bridge);
+                }
             }
-            (
-                format!("{}.conf", copy.name),
-                Original { copy: copy.document.to_string(), ..original },
-            )
+            original.copy = copy.document.to_string();
+            (format!("{}.conf", copy.name), original)
         });
         Self { brokers: named.collect() }
     }
 }
 
-/// What becomes of a line of an original: the line itself unless it is removed, and new ones below it.
-#[derive(Default)]
-struct Change {
-    replaced: Option<Vec<String>>,
-    below: Vec<String>,
+/// For each port of the lab to which a bridge leads, how the first such bridge really connects.
+fn real_ports_in_bridges(
+    project: &Project,
+    copies: &[ConfCopy],
+    outside: &BTreeMap<Address, u16>,
+) -> BTreeMap<u16, RealPort> {
+    let mut ports = BTreeMap::new();
+    for broker in &project.brokers {
+        let mut tls_lines: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for entry in Document::new(&broker.joined.text).entries() {
+            if entry.option.is_some_and(|option| option.is_for_tls) {
+                tls_lines.entry(entry.section).or_default().push(entry.line.text.to_owned());
+            }
+        }
+        for (bridge, lines) in broker.conf.settings.bridges.iter().zip(&broker.conf.lines.bridges) {
+            for address in &bridge.addresses {
+                let in_project =
+                    broker.lead(address).broker().map(|(to, port)| copies[to].port(port));
+                let Some(lab_port) = in_project.or(outside.get(address).copied()) else { continue };
+                ports.entry(lab_port).or_insert(RealPort {
+                    host: Some(address.host.clone()),
+                    port: address.port,
+                    tls: tls_lines.get(&Some(lines.connection)).cloned().unwrap_or_default(),
+                });
+            }
+        }
+    }
+    ports
+}
+
+impl RealPort {
+    /// What a broker's own files say about one of its ports: its container or its bind address.
+    fn of_listener(broker: &Found, port: u16) -> Self {
+        let host = if let Some(container) = broker.conf.container() {
+            Some(container.service.clone())
+        } else {
+            let listener = broker.conf.listeners.iter().find(|listener| listener.port == port);
+            let bound = listener.and_then(|listener| listener.bind_address.clone());
+            bound.filter(|host| !matches!(&**host, "0.0.0.0" | "::"))
+        };
+        Self { host, port, tls: Vec::new() }
+    }
 }
 
 impl Original {
-    /// For each line of the copy, the user's file and line. A line of the lab counts as the one above it.
+    /// For each line of the copy, the user's file and line. A line of the lab counts as the one
+    /// above it.
     pub(crate) fn users_lines(&self) -> impl Iterator<Item = (String, usize)> {
         self.lines.iter().scan((0, 1), |last, line| {
             *last = line.unwrap_or(*last);
-            let File { name, path, .. } = self.files.get(last.0)?;
-            Some((path.as_ref().map_or(name.clone(), with_slashes), last.1))
+            let (file, number) = *last;
+            let File { name, path, .. } = self.files.get(file)?;
+            Some((path.as_ref().map_or(name.clone(), with_slashes), number))
         })
     }
 
@@ -140,7 +163,7 @@ impl Original {
             });
             File {
                 name,
-                path: paths.tree.is_on_disk().then(|| path.to_owned()),
+                path: if paths.tree.is_on_disk() { Some(path.to_owned()) } else { None },
                 text: text.to_owned(),
             }
         };
@@ -148,10 +171,11 @@ impl Original {
         let main = file(&broker.path, if is_file { &broker.text } else { &broker.joined.text });
         let mut files = vec![File {
             name: "mosquitto.conf".to_owned(),
-            path: main.path.filter(|_| broker.source == Source::File),
+            path: if broker.source == Source::File { main.path } else { None },
             ..main
         }];
-        let (mut indexes, mut named) = (BTreeMap::new(), broker.named_files());
+        let mut indexes = BTreeMap::new();
+        let mut named = broker.named_files();
         for (path, text) in &broker.joined.included {
             let found = paths.find(path).unwrap_or_else(|_| path.into());
             indexes.insert(paths.shown(path), files.len());
@@ -165,71 +189,29 @@ impl Original {
             let (file, number) = broker.conf.at(line);
             if is_file { (indexes.get(file).copied().unwrap_or(0), number) } else { (0, line) }
         };
-        let real = |port: u16| {
-            let bound = broker
-                .conf
-                .listeners
-                .iter()
-                .find(|own| own.port == port)
-                .and_then(|own| own.bind_address.clone());
-            let host = broker
-                .conf
-                .container()
-                .map(|container| container.service.clone())
-                .or(bound.filter(|host| !matches!(&**host, "0.0.0.0" | "::")));
-            RealPort { host, port, tls: Vec::new() }
-        };
+        let ports =
+            copy.ports.iter().map(|(real, lab)| (*lab, RealPort::of_listener(broker, *real)));
         let lines = copy.document.lines().map(|(_, origin)| origin.map(place)).collect();
-        Self {
-            files,
-            copy: String::new(),
-            lines,
-            ports: copy.ports.iter().map(|(old, new)| (*new, real(*old))).collect(),
-        }
+        Self { files, copy: String::new(), lines, ports: ports.collect() }
     }
 
     /// The texts of the files, with the changes that turn the copy into `edited`.
     ///
-    /// `real` gives the lines for the real machine in place of a new `address` line of the lab, in the named bridge.
-    /// `moved` has the new addresses of ports of the lab whose machines the user has changed.
+    /// `real` gives the lines for the real machine in place of a new `address` line of the lab, in
+    /// the named bridge. `moved` has the new addresses of ports of the lab whose machines the user
+    /// has changed.
     pub(crate) fn merge(
         &self,
         edited: &str,
         real: &mut dyn FnMut(&str, &str) -> Vec<String>,
         moved: &BTreeMap<u16, Address>,
     ) -> Vec<String> {
-        let mut documents: Vec<_> =
-            self.files.iter().map(|file| Document::new(&file.text)).collect();
-        let texts: Vec<Vec<_>> = self
-            .files
-            .iter()
-            .map(|file| file.text.trim_start_matches('\u{feff}').lines().collect())
-            .collect();
-        let (old, new) = (with_bridges(&self.copy), with_bridges(edited));
-        let place = |row: usize| {
-            self.lines.get(row).copied().flatten().filter(|(file, number)| {
-                texts.get(*file).is_some_and(|lines| (1..=lines.len()).contains(number))
-            })
-        };
-        let rows = pair(&old, &new);
-        let mut changes: BTreeMap<(usize, usize), Change> = BTreeMap::new();
-        let kept: BTreeSet<_> = rows.iter().flatten().collect();
-        for row in
-            (0..old.len()).filter(|row| !kept.contains(row) && !old[*row].1.starts_with(LEFT_OUT))
-        {
-            let Some((file, number)) = place(row) else { continue };
-            // A listener or a bridge takes the lines with it that the lab has left out.
-            let begins = matches!(option(old[row].1), "connection" | "listener");
-            let section = begins
-                .then(|| documents[file].entries().filter(|entry| entry.section == Some(number)))
-                .into_iter()
-                .flatten();
-            for number in section.map(|entry| entry.line.number).chain([number]) {
-                changes.entry((file, number)).or_default().replaced = Some(Vec::new());
-            }
-        }
-        let (mut above, mut commented) = ((0, 0), BTreeSet::new());
-        for (&(bridge, text), row) in new.iter().zip(&rows) {
+        let old = copy_lines(&self.copy);
+        let new = copy_lines(edited);
+        let rows = match_lines(&old, &new);
+        let mut merge = Merge::new(self, old, &rows);
+        merge.remove_deleted_lines();
+        for (&CopyLine { bridge, text }, &row) in new.iter().zip(&rows) {
             let mut for_machine = |text: &str| {
                 if option(text).starts_with("address") {
                     real(bridge, text)
@@ -237,134 +219,283 @@ impl Original {
                     vec![text.to_owned()]
                 }
             };
-            match row.map(|row| (old[row].1, place(row))) {
-                Some((base, Some(at))) => {
-                    let original = texts[at.0][at.1 - 1];
-                    let new_line =
-                        with_changed_words(original, base, text, moved, &mut for_machine);
-                    changes.extend(new_line.map(|line| {
-                        (at, Change { replaced: Some(vec![line]), below: Vec::new() })
-                    }));
-                    above = at;
-                }
-                Some((base, None)) if base == text => {}
-                _ if is_text_protocol(text) => {
-                    changes.entry(above).or_default().below.push(WITHOUT_TEXT.to_owned());
-                }
-                _ if text.starts_with(LEFT_OUT) || is_own_option(option(text)) => {}
-                _ => {
-                    // A new section takes no line from the one above it.
-                    if matches!(option(text), "connection" | "listener") {
-                        let document = &documents[above.0];
-                        let start = document
-                            .all(option(text))
-                            .map(|entry| entry.line.number)
-                            .take_while(|line| *line <= above.1)
-                            .last();
-                        let section = document
-                            .entries()
-                            .filter(|entry| start.is_some() && entry.section == start)
-                            .map(|entry| entry.line.number);
-                        let is_left_out = |number: &usize| {
-                            self.lines
-                                .iter()
-                                .position(|line| *line == Some((above.0, *number)))
-                                .is_none_or(|row| old[row].1.starts_with(LEFT_OUT))
-                        };
-                        above.1 = section.filter(is_left_out).fold(above.1, usize::max);
-                    }
-                    // A line that becomes a comment keeps its real value.
-                    let code = text.trim_start_matches(['#', ' ']);
-                    let was = (0..old.len()).take_while(|_| text.starts_with('#')).find(|row| {
-                        old[*row].1 == code && !kept.contains(row) && commented.insert(*row)
-                    });
-                    let text = &was.and_then(place).map_or(text.to_owned(), |at| {
-                        format!("{}{}", &text[..text.len() - code.len()], texts[at.0][at.1 - 1])
-                    });
-                    changes.entry(above).or_default().below.extend(for_machine(text));
-                }
+            merge.take_line(text, row, moved, &mut for_machine);
+        }
+        merge.into_texts()
+    }
+}
+
+/// What becomes of a line of an original file.
+#[derive(Default)]
+struct Change {
+    /// The lines in its place, which are empty if it is removed; none if it stays.
+    replaced: Option<Vec<String>>,
+    /// The new lines below it.
+    below: Vec<String>,
+}
+
+/// Collects the changes to the original files while the edited copy is read from top to bottom. A
+/// *row* is the index of a line in the copy before the edit.
+struct Merge<'a> {
+    /// The original files.
+    documents: Vec<Document>,
+    /// The lines of each original file.
+    texts: Vec<Vec<&'a str>>,
+    /// The copy before the edit.
+    old: Vec<CopyLine<'a>>,
+    /// Where each row comes from.
+    places: &'a [Option<Place>],
+    /// The rows that the edited copy still has, changed or not.
+    kept: BTreeSet<usize>,
+    /// The rows that were found again as comments.
+    commented: BTreeSet<usize>,
+    /// New lines go below this one.
+    cursor: Place,
+    changes: BTreeMap<Place, Change>,
+}
+
+impl<'a> Merge<'a> {
+    /// `rows` is the result of [`match_lines`].
+    fn new(original: &'a Original, old: Vec<CopyLine<'a>>, rows: &[Option<usize>]) -> Self {
+        let texts = original.files.iter().map(|file| file.text.as_str());
+        Self {
+            documents: texts.clone().map(Document::new).collect(),
+            texts: texts
+                .map(|text| text.trim_start_matches('\u{feff}').lines().collect())
+                .collect(),
+            old,
+            places: &original.lines,
+            kept: rows.iter().flatten().copied().collect(),
+            commented: BTreeSet::new(),
+            cursor: (0, 0),
+            changes: BTreeMap::new(),
+        }
+    }
+
+    /// Where a row comes from, if the original files have that line.
+    fn place(&self, row: usize) -> Option<Place> {
+        self.places.get(row)?.filter(|(file, number)| {
+            self.texts.get(*file).is_some_and(|lines| (1..=lines.len()).contains(number))
+        })
+    }
+
+    fn original_line(&self, place: Place) -> &'a str {
+        let (file, number) = place;
+        self.texts[file][number - 1]
+    }
+
+    fn remove_deleted_lines(&mut self) {
+        for (row, line) in self.old.iter().enumerate() {
+            if self.kept.contains(&row) || line.text.starts_with(LEFT_OUT) {
+                continue;
+            }
+            let Some((file, number)) = self.place(row) else { continue };
+            let mut removed = vec![number];
+            // A listener or a bridge takes the lines with it that the lab has left out.
+            if begins_section(line.text) {
+                removed.extend(section_lines(&self.documents[file], number));
+            }
+            for number in removed {
+                self.changes.entry((file, number)).or_default().replaced = Some(Vec::new());
             }
         }
+    }
+
+    /// Takes over the next line of the edited copy, which comes from `row` or else is new.
+    /// `for_machine` turns a line of the lab into the lines for the real machine.
+    fn take_line(
+        &mut self,
+        text: &str,
+        row: Option<usize>,
+        moved: &BTreeMap<u16, Address>,
+        for_machine: &mut dyn FnMut(&str) -> Vec<String>,
+    ) {
+        if let Some(row) = row {
+            let base = self.old[row].text;
+            if let Some(place) = self.place(row) {
+                let original = self.original_line(place);
+                if let Some(line) = with_changed_words(original, base, text, moved, for_machine) {
+                    let change = Change { replaced: Some(vec![line]), below: Vec::new() };
+                    self.changes.insert(place, change);
+                }
+                self.cursor = place;
+                return;
+            }
+            if base == text {
+                // The lab has added this line, and the user has not touched it.
+                return;
+            }
+        }
+        if is_text_protocol(text) {
+            self.insert(vec![WITHOUT_TEXT.to_owned()]);
+        } else if !text.starts_with(LEFT_OUT) && !is_own_option(option(text)) {
+            if begins_section(text) {
+                self.skip_left_out_lines(option(text));
+            }
+            let comment = self.comment_out_original(text);
+            self.insert(for_machine(comment.as_deref().unwrap_or(text)));
+        }
+    }
+
+    fn insert(&mut self, lines: Vec<String>) {
+        self.changes.entry(self.cursor).or_default().below.extend(lines);
+    }
+
+    /// Moves the cursor past the lines that the lab has left out of the last section of this `kind`
+    /// (`listener` or `connection`). Otherwise they would become a part of a new section.
+    fn skip_left_out_lines(&mut self, kind: &str) {
+        let (file, cursor_line) = self.cursor;
+        let document = &self.documents[file];
+        let starts = document.all(kind).map(|entry| entry.line.number);
+        let Some(start) = starts.take_while(|start| *start <= cursor_line).last() else { return };
+        let is_left_out = |number: &usize| {
+            let row = self.places.iter().position(|place| *place == Some((file, *number)));
+            row.is_none_or(|row| self.old[row].text.starts_with(LEFT_OUT))
+        };
+        let last = section_lines(document, start).filter(is_left_out).fold(cursor_line, usize::max);
+        self.cursor = (file, last);
+    }
+
+    /// If `text` is a line of the copy that the user has commented out, returns the original line
+    /// as a comment. So `#address 127.0.0.1:1884` keeps its real address.
+    fn comment_out_original(&mut self, text: &str) -> Option<String> {
+        if !text.starts_with('#') {
+            return None;
+        }
+        let code = text.trim_start_matches(['#', ' ']);
+        let row = (0..self.old.len()).find(|row| {
+            self.old[*row].text == code && !self.kept.contains(row) && !self.commented.contains(row)
+        })?;
+        self.commented.insert(row);
+        let prefix = &text[..text.len() - code.len()];
+        Some(format!("{prefix}{}", self.original_line(self.place(row)?)))
+    }
+
+    /// Applies the changes, and returns the text of each file.
+    fn into_texts(self) -> Vec<String> {
+        let Self { mut documents, texts, changes, .. } = self;
         for (file, document) in documents.iter_mut().enumerate() {
             let edits = changes.range((file, 1)..(file + 1, 0)).map(|(&(_, number), change)| {
-                let own = change
-                    .replaced
-                    .clone()
-                    .unwrap_or_else(|| vec![texts[file][number - 1].to_owned()]);
-                (number, [own, change.below.clone()].concat())
+                let unchanged = || vec![texts[file][number - 1].to_owned()];
+                let in_place = change.replaced.clone().unwrap_or_else(unchanged);
+                (number, [in_place, change.below.clone()].concat())
             });
             document.replace(edits);
-            document
-                .insert(0, changes.get(&(file, 0)).into_iter().flat_map(|change| &change.below));
+            if let Some(top) = changes.get(&(file, 0)) {
+                document.insert(0, &top.below);
+            }
         }
         documents.iter().map(Document::to_string).collect()
     }
+}
+
+/// The numbers of the lines in the section that begins in the line `start`.
+fn section_lines(document: &Document, start: usize) -> impl Iterator<Item = usize> {
+    let section = document.entries().filter(move |entry| entry.section == Some(start));
+    section.map(|entry| entry.line.number)
+}
+
+fn begins_section(text: &str) -> bool {
+    matches!(option(text), "connection" | "listener")
 }
 
 fn is_text_protocol(text: &str) -> bool {
     Line::parse(0, text).is_some_and(|line| line.is_text_protocol())
 }
 
+/// The option that a line sets; empty for a comment or a blank line.
 fn option(text: &str) -> &str {
     Line::parse(0, text).map_or("", |line| line.option)
 }
 
-/// The lines, each with the name of the last bridge above it. So equal lines of two bridges differ.
-fn with_bridges(text: &str) -> Vec<(&str, &str)> {
-    let lines = text.lines().scan("", |bridge, raw| {
-        *bridge = Line::parse(0, raw)
-            .filter(|line| line.option == "connection")
-            .and_then(|line| line.words().next())
-            .unwrap_or(bridge);
-        Some((*bridge, raw))
-    });
-    lines.collect()
+/// A line of a copy. It has the name of the last bridge above it, so that a diff tells equal lines
+/// of two bridges apart.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct CopyLine<'a> {
+    bridge: &'a str,
+    text: &'a str,
 }
 
-/// For each new line, the index of the old one from which it comes: an equal one, or one with its option at its place.
-fn pair(old: &[(&str, &str)], new: &[(&str, &str)]) -> Vec<Option<usize>> {
-    let mut rows = vec![None; new.len()];
-    let (before, after): (BTreeSet<_>, BTreeSet<_>) =
-        (old.iter().map(|line| line.0).collect(), new.iter().map(|line| line.0).collect());
+impl CopyLine<'_> {
+    /// What stays the same when the line is moved: the bridge counts only for a bridge's option.
+    fn identity(self) -> Self {
+        if is_bridge_option(option(self.text)) { self } else { Self { bridge: "", ..self } }
+    }
+}
+
+fn copy_lines(copy: &str) -> Vec<CopyLine<'_>> {
+    let mut lines = Vec::new();
+    let mut bridge = "";
+    for text in copy.lines() {
+        if let Some(line) = Line::parse(0, text)
+            && line.option == "connection"
+            && let Some(name) = line.words().next()
+        {
+            bridge = name;
+        }
+        lines.push(CopyLine { bridge, text });
+    }
+    lines
+}
+
+/// For each new line, the index of the old line from which it comes. That is an equal line, or one
+/// with the same option at the same place.
+fn match_lines(old: &[CopyLine<'_>], new: &[CopyLine<'_>]) -> Vec<Option<usize>> {
+    let old_bridges: BTreeSet<_> = old.iter().map(|line| line.bridge).collect();
+    let new_bridges: BTreeSet<_> = new.iter().map(|line| line.bridge).collect();
     // A line of a bridge never becomes that of another one, but a bridge may get a new name.
-    let may_become = |row: usize, at: usize| {
-        let (from, to) = (old[row].0, new[at].0);
-        from == to
-            || !(after.contains(from) || before.contains(to))
-            || !(matches!(option(old[row].1), "" | "connection")
-                || crate::conf::mosquitto::is_bridge_option(option(old[row].1)))
+    let may_become = |from: CopyLine<'_>, to: CopyLine<'_>| {
+        if from.bridge == to.bridge {
+            return true;
+        }
+        let is_renamed = !new_bridges.contains(from.bridge) && !old_bridges.contains(to.bridge);
+        let name = option(from.text);
+        let is_of_bridge = matches!(name, "" | "connection") || is_bridge_option(name);
+        is_renamed || !is_of_bridge
     };
+    let mut rows = vec![None; new.len()];
     for hunk in capture_diff_slices(Algorithm::Patience, old, new) {
         let mut free = hunk.old_range();
-        for at in hunk
-            .new_range()
-            .filter(|at| !new[*at].1.is_empty() || hunk.old_range().len() == hunk.new_range().len())
-        {
-            let (text, name) = (new[at].1, option(new[at].1));
-            let candidates = free.clone().filter(|row| may_become(*row, at));
-            rows[at] = candidates.clone().find(|row| old[*row].1 == text).or_else(|| {
-                candidates.clone().find(|row| !name.is_empty() && option(old[*row].1) == name)
-            });
-            free.start = rows[at].map_or(free.start, |row| row + 1);
+        let has_same_length = hunk.old_range().len() == hunk.new_range().len();
+        for at in hunk.new_range() {
+            let line = new[at];
+            if line.text.is_empty() && !has_same_length {
+                continue;
+            }
+            let name = option(line.text);
+            let mut candidates = free.clone().filter(|row| may_become(old[*row], line));
+            rows[at] = candidates.clone().find(|row| old[*row].text == line.text);
+            if rows[at].is_none() && !name.is_empty() {
+                rows[at] = candidates.find(|row| option(old[*row].text) == name);
+            }
+            if let Some(row) = rows[at] {
+                free.start = row + 1;
+            }
         }
     }
-    // A line that was moved is still that line, also one of the lab. It stays where it is, with those that are left out.
-    let used: BTreeSet<_> = rows.iter().flatten().copied().collect();
-    let is_single =
-        |row: &usize| !used.contains(row) && !matches!(option(old[*row].1), "" | "topic");
-    let key = |(bridge, text): (&str, &str)| {
-        (
-            if crate::conf::mosquitto::is_bridge_option(option(text)) { bridge } else { "" }
-                .to_owned(),
-            text.to_owned(),
-        )
-    };
-    let mut left: BTreeMap<_, _> =
-        (0..old.len()).filter(is_single).map(|row| (key(old[row]), row)).collect();
-    rows.iter().zip(new).map(|(row, line)| row.or_else(|| left.remove(&key(*line)))).collect()
+    match_moved_lines(old, new, &mut rows);
+    rows
 }
 
-/// The `original` line with the words that differ between its copy `base` and the `new` one; none if it stays.
+/// Completes `rows` with the lines that were only moved, except comments and `topic` lines. In the
+/// original they stay where they are, beside the lines that the lab has left out.
+fn match_moved_lines<'a>(old: &[CopyLine<'a>], new: &[CopyLine<'a>], rows: &mut [Option<usize>]) {
+    let matched: BTreeSet<_> = rows.iter().flatten().copied().collect();
+    let mut unmatched = BTreeMap::new();
+    for (row, line) in old.iter().enumerate() {
+        if !matched.contains(&row) && !matches!(option(line.text), "" | "topic") {
+            unmatched.insert(line.identity(), row);
+        }
+    }
+    for (row, line) in rows.iter_mut().zip(new) {
+        if row.is_none() {
+            *row = unmatched.remove(&line.identity());
+        }
+    }
+}
+
+/// The `original` line with the words that differ between its copy `base` and the `new` one; none
+/// if it stays.
 fn with_changed_words(
     original: &str,
     base: &str,
@@ -374,7 +505,10 @@ fn with_changed_words(
 ) -> Option<String> {
     let is_address = option(base).starts_with("address");
     let moved = |word: &str| {
-        Some(moved.get(&bridge_address(word).filter(|_| is_address)?.port)?.to_string())
+        if !is_address {
+            return None;
+        }
+        moved.get(&bridge_address(word)?.port).map(Address::to_string)
     };
     let words = |text| Line::parse(0, text).iter().flat_map(Line::words).collect::<Vec<_>>();
     if base == new && words(base).into_iter().all(|word| moved(word).is_none()) {
@@ -384,25 +518,21 @@ fn with_changed_words(
     } else if base == original && !is_address {
         return Some(new.to_owned());
     }
-    let (theirs, ours) = (words(original), words(base));
-    let merged =
-        words(new).into_iter().filter_map(|word| match ours.iter().position(|own| *own == word) {
-            Some(at) => moved(word).or_else(|| Some((*theirs.get(at)?).to_owned())),
-            None => Some(
-                for_machine(&format!("{} {word}", option(new)))
-                    .first()?
-                    .split_once(' ')?
-                    .1
-                    .to_owned(),
-            ),
-        });
+    let original_words = words(original);
+    let base_words = words(base);
+    let merged = words(new).into_iter().filter_map(|word| {
+        // A word that the copy had already stands for the original's word at the same index.
+        if let Some(at) = base_words.iter().position(|old| *old == word) {
+            return moved(word).or_else(|| original_words.get(at).copied().map(str::to_owned));
+        }
+        let lines = for_machine(&format!("{} {word}", option(new)));
+        let (_, value) = lines.first()?.split_once(' ')?;
+        Some(value.to_owned())
+    });
     let comment = original.find(" #").map_or("", |at| &original[at..]);
-    Some(
-        Document::new(original)
-            .entries()
-            .next()?
-            .with_value(&(merged.collect::<Vec<_>>().join(" ") + comment)),
-    )
+    let document = Document::new(original);
+    let entry = document.entries().next()?;
+    Some(entry.with_value(&(merged.collect::<Vec<_>>().join(" ") + comment)))
 }
 
 #[cfg(test)]

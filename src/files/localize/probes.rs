@@ -1,6 +1,12 @@
-//! Clients that try copied conf files: a counter publishes, and a tally counts what arrives. There is a pair for each
-//! rule of a bridge, and for each broker without one. Each client has a login of its own, with the rights of one of the
-//! broker's users.
+//! Adds test clients to a system that was made from the user's config files, which have no clients.
+//!
+//! A *probe* is a pair of programs: a `counter` publishes numbers, and a `tally` subscribes and
+//! counts what arrives. Each rule of a bridge gets a probe, and so does each broker that has no
+//! client after that. For `topic sensors/+ out`, the counter publishes `sensors/x` at the local
+//! broker, and the tally subscribes at the remote one. Where a broker needs a login, the client
+//! gets its own, with the rights of one of the broker's users.
+//!
+//! A *board* is the simulated machine of one broker. Here it is an index into the config files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,7 +22,6 @@ use crate::files::discover::names::plain_letters;
 use crate::mqtt::{ClientId, Direction, Filter, QoS, Topic, TopicSet};
 use crate::program::count::{COUNTER, TALLY};
 
-/// The limit of pairs.
 const MAX_PROBES: usize = 12;
 /// So many rules of an access list are looked at for a topic.
 const MAX_RULES: usize = 64;
@@ -24,10 +29,11 @@ const MAX_RULES: usize = 64;
 const NUMBERS: u64 = 5;
 /// How long a tally may take until it has subscribed.
 const SUBSCRIBE_TIME: Duration = Duration::from_secs(30);
-/// It is no secret: only the copies accept it, and they listen only on this machine.
+/// The password of all test clients. It is no secret: only the copies of the config files accept
+/// it, and they listen only on this machine.
 const PASSWORD: &str = "lab";
 
-/// The hash of that password, which is always the same.
+/// The hash of [`PASSWORD`], which is always the same.
 pub(crate) fn hash() -> String {
     PasswordHash::salted(PASSWORD.as_bytes(), &[0; 12])
 }
@@ -39,7 +45,7 @@ pub(super) struct Probes<'a> {
     pub programs: BTreeMap<usize, Vec<NewProgram>>,
     waits: Vec<StepAction>,
     publishes: Vec<StepAction>,
-    /// Each topic is used once at a board.
+    /// The topics in use, each with its board. No two probes may share one.
     topics: BTreeSet<(usize, Topic)>,
     /// The clients that need a login.
     pub logins: Vec<Client>,
@@ -49,14 +55,25 @@ pub(super) struct Probes<'a> {
 pub(super) struct Client {
     pub board: usize,
     pub name: String,
-    /// The user whose rules it has; none for those of clients without a name.
+    /// The user whose ACL rules it has; none for the rules of anonymous clients.
     pub like: Option<String>,
     rules: Vec<Rule>,
 }
 
+/// A test publisher and its subscriber.
+struct Probe {
+    counter: Client,
+    /// The subscriber; none if no user may read the topic.
+    tally: Option<Client>,
+    topic: Topic,
+    /// The topic at the subscriber's broker, after the bridge has changed its prefix.
+    renamed: Topic,
+}
+
 impl<'a> Probes<'a> {
-    /// The first `own` of the boards are those of the user.
-    pub(crate) fn new(confs: &'a [Config], own: usize) -> Self {
+    /// Plans the probes. The first `user_boards` of `confs` are the user's brokers, and the rest
+    /// simulate the brokers elsewhere to which bridges lead.
+    pub(crate) fn new(confs: &'a [Config], user_boards: usize) -> Self {
         let mut probes = Self {
             confs,
             programs: BTreeMap::new(),
@@ -66,52 +83,53 @@ impl<'a> Probes<'a> {
             logins: Vec::new(),
             count: 0,
         };
-        let by_port: BTreeMap<_, _> = confs
-            .iter()
-            .enumerate()
-            .flat_map(|(at, conf)| conf.listeners.iter().map(move |own| (own.port, at)))
-            .collect();
-        for (local, bridge) in confs
-            .iter()
-            .enumerate()
-            .flat_map(|(at, conf)| conf.settings.bridges.iter().map(move |bridge| (at, bridge)))
-        {
-            let Some(&remote) =
-                bridge.addresses.iter().find_map(|address| by_port.get(&address.port))
-            else {
-                continue;
-            };
-            for (direction, ends) in
-                [(Direction::Out, (local, remote)), (Direction::In, (remote, local))]
-            {
-                for (_, rule) in bridge.rules.subscribing(direction) {
-                    probes.add(ends, rule.filter(direction), rule.qos(), |topic| {
-                        bridge.rules.rename(direction, topic)
-                    });
-                }
-            }
-        }
-        for board in 0..own {
+        probes.add_for_bridges();
+        for board in 0..user_boards {
             for filter in ["lab/count", "#"].map(|filter| Filter::parse(filter).expect("a filter"))
             {
                 if !probes.programs.contains_key(&board) {
-                    probes.add((board, board), &filter, QoS::AtLeastOnce, |topic| {
-                        Some(topic.clone())
-                    });
+                    probes
+                        .add(board, board, &filter, QoS::AtLeastOnce, |topic| Some(topic.clone()));
                 }
             }
         }
         probes
     }
 
+    /// Adds a probe for each direction of each rule of each bridge.
+    fn add_for_bridges(&mut self) {
+        let confs = self.confs;
+        let mut by_port = BTreeMap::new();
+        for (board, conf) in confs.iter().enumerate() {
+            by_port.extend(conf.listeners.iter().map(|listener| (listener.port, board)));
+        }
+        for (local, conf) in confs.iter().enumerate() {
+            for bridge in &conf.settings.bridges {
+                let remote = bridge.addresses.iter().find_map(|address| by_port.get(&address.port));
+                let Some(&remote) = remote else { continue };
+                for (direction, from, to) in
+                    [(Direction::Out, local, remote), (Direction::In, remote, local)]
+                {
+                    let rename = |topic: &Topic| bridge.rules.rename(direction, topic);
+                    for (_, rule) in bridge.rules.subscribing(direction) {
+                        self.add(from, to, rule.filter(direction), rule.qos(), rename);
+                    }
+                }
+            }
+        }
+    }
+
+    /// The script: it waits until all tallies have subscribed, and then lets the counters publish.
     pub(crate) fn steps(&self) -> Vec<StepAction> {
         [&self.waits[..], &self.publishes].concat()
     }
 
-    /// Adds a pair with a topic of the filter, if the access lists let one be published.
+    /// Adds a probe from one board to another with a topic that matches the filter, if the ACL lets
+    /// somebody publish one. `rename` gives the topic that a message has at the board `to`.
     fn add(
         &mut self,
-        (from, to): (usize, usize),
+        from: usize,
+        to: usize,
         filter: &Filter,
         qos: QoS,
         rename: impl Fn(&Topic) -> Option<Topic>,
@@ -119,40 +137,8 @@ impl<'a> Probes<'a> {
         if self.count == MAX_PROBES {
             return;
         }
-        let names = [(from, "counter"), (to, "tally")].map(|(board, kind)| {
-            format!(
-                "{}{kind}{}",
-                plain_letters(&self.confs[board].settings.limits.client_id_prefix),
-                self.count + 1
-            )
-        });
-        let wanted = TopicSet::of(filter);
-        let (written, read) = (
-            self.named_topics(from, &names[0], &wanted),
-            self.named_topics(to, &names[1], &wanted),
-        );
-        let sets =
-            written.iter().flat_map(|one| read.iter().filter_map(|other| one.intersection(other)));
-        let pairs = sets.filter_map(|set| {
-            let fill = if self.topics.iter().any(|(board, _)| *board == from) {
-                format!("x{}", self.count + 1)
-            } else {
-                "x".to_owned()
-            };
-            let topic = set.example(&fill, set.depth() + 1).filter(|topic| !topic.is_dollar())?;
-            let renamed = rename(&topic)?;
-            let is_new = !self.topics.contains(&(from, topic.clone()))
-                && !self.topics.contains(&(to, renamed.clone()));
-            let counter = self.client(from, &names[0], Action::Write, &topic).filter(|_| is_new)?;
-            Some((counter, self.client(to, &names[1], Action::Read, &renamed), topic, renamed))
-        });
-        // If no user may read what another one writes, the run shows that.
-        let alone = pairs.clone().next();
-        let Some((counter, tally, topic, renamed)) =
-            pairs.clone().find(|(_, tally, ..)| tally.is_some()).or(alone)
-        else {
-            return;
-        };
+        let Some(probe) = self.find_probe(from, to, filter, rename) else { return };
+        let Probe { counter, tally, topic, renamed } = probe;
         self.count += 1;
         self.publishes.push(StepAction::Publish { program: counter.name.clone(), count: NUMBERS });
         let program = NewProgram { rate: Some(0), ..NewProgram::new(&counter.name, &COUNTER) };
@@ -165,7 +151,50 @@ impl<'a> Probes<'a> {
         }
     }
 
-    /// The wanted topics, and those of them that each rule of a board's access list names for a client.
+    /// Looks for an unused topic that one user may publish and another may read. If there is none,
+    /// the probe has only a publisher, and the run shows that nobody gets the messages.
+    fn find_probe(
+        &self,
+        from: usize,
+        to: usize,
+        filter: &Filter,
+        rename: impl Fn(&Topic) -> Option<Topic>,
+    ) -> Option<Probe> {
+        let counter_name = self.next_name(from, "counter");
+        let tally_name = self.next_name(to, "tally");
+        let wanted = TopicSet::of(filter);
+        let at_sender = self.named_topics(from, &counter_name, &wanted);
+        let at_receiver = self.named_topics(to, &tally_name, &wanted);
+        let sets = at_sender
+            .iter()
+            .flat_map(|sent| at_receiver.iter().filter_map(|received| sent.intersection(received)));
+        // This text takes the place of wildcards.
+        let has_probe = self.topics.iter().any(|(board, _)| *board == from);
+        let fill = if has_probe { format!("x{}", self.count + 1) } else { "x".to_owned() };
+        let mut candidates = sets.filter_map(|set| {
+            let topic = set.example(&fill, set.depth() + 1).filter(|topic| !topic.is_dollar())?;
+            let renamed = rename(&topic)?;
+            if self.topics.contains(&(from, topic.clone()))
+                || self.topics.contains(&(to, renamed.clone()))
+            {
+                return None;
+            }
+            let counter = self.client(from, &counter_name, Action::Write, &topic)?;
+            let tally = self.client(to, &tally_name, Action::Read, &renamed);
+            Some(Probe { counter, tally, topic, renamed })
+        });
+        let with_subscriber = candidates.clone().find(|probe| probe.tally.is_some());
+        with_subscriber.or_else(|| candidates.next())
+    }
+
+    /// The name for a client of the next probe, with the prefix that its broker requires of ids.
+    fn next_name(&self, board: usize, kind: &str) -> String {
+        let prefix = plain_letters(&self.confs[board].settings.limits.client_id_prefix);
+        format!("{prefix}{kind}{}", self.count + 1)
+    }
+
+    /// The sets in which a permitted topic is likely: for each rule of a board's ACL, the part of
+    /// `wanted` that it grants, and last all of `wanted`.
     fn named_topics(&self, board: usize, client: &str, wanted: &TopicSet) -> Vec<TopicSet> {
         let acl = self.confs[board].settings.access.common.acl.iter();
         let rules = acl.flat_map(|acl| {
@@ -194,24 +223,26 @@ impl<'a> Probes<'a> {
             .into_iter()
             .chain(acl.users.iter().take(MAX_RULES).map(|(user, rules)| (Some(user), &rules[..])));
         let found = users.find(|(_, rules)| {
-            let own = Acl {
+            let client_acl = Acl {
                 anonymous: Vec::new(),
                 users: [(name.to_owned(), rules.to_vec())].into(),
                 patterns: acl.patterns.clone(),
             };
-            own.allows(action, topic, &ClientId::new(name), Some(name))
+            client_acl.allows(action, topic, &ClientId::new(name), Some(name))
         });
         found.map(|(like, rules)| client(like, rules))
     }
 
     fn add_program(&mut self, client: Client, mut program: NewProgram, topic: Topic, qos: QoS) {
-        let (board, settings) = (client.board, &self.confs[client.board].settings);
+        let board = client.board;
+        let settings = &self.confs[board].settings;
         let access = &settings.access.common;
         program.topic = Some(topic.to_string());
         program.qos = Some(qos.min(settings.limits.max_qos).level());
         if !access.allow_anonymous || access.acl.is_some() || settings.limits.username_as_client_id
         {
-            (program.username, program.password) = (Some(client.name.clone()), Some(PASSWORD));
+            program.username = Some(client.name.clone());
+            program.password = Some(PASSWORD);
             self.logins.push(client);
         }
         self.programs.entry(board).or_default().push(program);

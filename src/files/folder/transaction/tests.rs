@@ -1,4 +1,5 @@
-//! Tests of transactions: errors, kills, and files that are left alone.
+//! Tests that saving several files leaves all of them old or all of them new, also after an error
+//! or a kill, and that it respects later edits, read-only files and links.
 
 use std::time::{Duration, SystemTime};
 
@@ -27,7 +28,7 @@ fn prepared() -> (TempDir, Transaction) {
 
 /// All files of a folder, also the hidden ones.
 fn on_disk(root: &TempDir) -> BTreeMap<String, String> {
-    let paths = fs::read_dir(root).expect("a folder").map(|own| own.expect("a file").path());
+    let paths = fs::read_dir(root).expect("a folder").map(|entry| entry.expect("a file").path());
     paths
         .filter_map(|path| Some((name(&path).to_owned(), fs::read_to_string(&path).ok()?)))
         .collect()
@@ -42,7 +43,8 @@ fn kill_after(change: &Transaction, count: usize) {
 
 #[test]
 fn after_an_error_all_files_are_old_and_nothing_else_is_left() {
-    // A folder in the place of a file stops the work: before the journal is there, and after three files were replaced.
+    // A folder in the place of a file stops the work: before the journal is there, and after three
+    // files were replaced.
     for obstacle in [".z.conf.twinboard-new", "z.conf"] {
         let (root, change) = prepared();
         fs::create_dir(root.path().join(obstacle)).expect("a folder");
@@ -69,21 +71,24 @@ fn after_a_kill_all_files_are_new() {
 fn what_a_kill_leaves_behind_replaces_no_later_edit() {
     let edits = [("b.conf", "mine"), ("z.conf", "mine")];
     let expected: BTreeMap<String, _> = texts(&[&NEW[..], &edits].concat());
-    for is_first_format in [false, true] {
+    for is_old_journal in [false, true] {
         let (root, change) = prepared();
         kill_after(&change, 1);
         let path = |name: &str| real(&root.path().join(name));
-        if is_first_format {
+        if is_old_journal {
             let lines = NEW.map(|(name, _)| format!("{}\n", path(name).display()));
             fs::write(path(JOURNAL), lines.concat()).expect("a journal");
         }
         for (name, text) in edits {
             fs::write(path(name), text).expect("an edit");
         }
-        // An edit may bring an old time with it, which only the first format depends on.
-        let (earlier, later) = (SystemTime::UNIX_EPOCH, SystemTime::now() + Duration::from_mins(1));
-        let of_edit = if is_first_format { later } else { earlier };
-        for (name, time) in [("scenario.toml", earlier), ("b.conf", of_edit), ("z.conf", of_edit)] {
+        // An edit may bring an old time with it, which only an older release's journal depends on.
+        let earlier = SystemTime::UNIX_EPOCH;
+        let later = SystemTime::now() + Duration::from_mins(1);
+        let edited_at = if is_old_journal { later } else { earlier };
+        for (name, time) in
+            [("scenario.toml", earlier), ("b.conf", edited_at), ("z.conf", edited_at)]
+        {
             let file = fs::File::options().write(true).open(path(name));
             file.and_then(|file| file.set_modified(time)).expect("a time");
         }
@@ -98,7 +103,8 @@ fn what_a_kill_leaves_behind_replaces_no_later_edit() {
 fn a_file_that_is_read_only_or_behind_a_link_out_of_the_folder_is_left_alone() {
     use std::os::unix::fs::{PermissionsExt as _, symlink};
 
-    let ((root, change), (outside, _)) = (prepared(), prepared());
+    let (root, change) = prepared();
+    let (outside, _) = prepared();
     let path = |name: &str| root.path().join(name);
     fs::set_permissions(path("b.conf"), fs::Permissions::from_mode(0o444)).expect("a mode");
     assert!(change.check().is_err() && change.write().is_err());
