@@ -1,4 +1,11 @@
-//! Adds, changes and removes boards and their sensors in `scenario.toml`.
+//! Adds, changes and removes boards and their sensors in `scenario.toml`, for the window's editor.
+//!
+//! A board is one simulated machine: a `[[board]]` table that names the config file of its broker
+//! and lists its programs. A program's *own* sensors are those that it publishes. An entry with the
+//! key `of` only shows a sensor from elsewhere.
+//!
+//! The functions below the methods find and change TOML tables without disturbing comments and
+//! layout. The other edits use them, too.
 
 use toml_edit::{
     Array, ArrayOfTables, DocumentMut, InlineTable, Item, Table, TableLike, Value, value,
@@ -35,7 +42,8 @@ impl Folder {
     /// # Errors
     /// When the boards are written in a way that cannot be continued.
     pub fn add_board(&mut self, template: Template, title: &str) -> Result<String, String> {
-        let (name, port) = (self.new_name(title), free_port(DEFAULT_PORT, &mut self.ports()));
+        let name = self.new_name(title);
+        let port = free_port(DEFAULT_PORT, &mut self.ports());
         let title = title.trim();
         let title = quoted(if title.is_empty() { &name } else { title });
         let mut text =
@@ -44,12 +52,16 @@ impl Folder {
             let sensor = self.new_numbered("sensor");
             text.push_str(&format!(
                 "\n[[board.program]]\nname = \"{name}_sensors\"\nkind = \"sensors\"\n\
-                 heading = \"{{board}} sensors\"\nsensors = [\n    {{ name = \"{sensor}\" }},\n]\ntopics = [{{ topic = \"{name}/{{sensor}}\", publish = true, payload = \"plain\" }}]\n"
+                 heading = \"{{board}} sensors\"\n\
+                 sensors = [\n    {{ name = \"{sensor}\" }},\n]\n\
+                 topics = [{{ topic = \"{name}/{{sensor}}\", publish = true, \
+                 payload = \"plain\" }}]\n"
             ));
         }
         if matches!(template, Template::Sensors | Template::Display) {
             text.push_str(&format!(
-                "\n[[board.program]]\nname = \"{name}_reader\"\nkind = \"client\"\ntopics = [\"#\"]\n"
+                "\n[[board.program]]\nname = \"{name}_reader\"\nkind = \"client\"\n\
+                 topics = [\"#\"]\n"
             ));
         }
         let limits = match template {
@@ -57,7 +69,8 @@ impl Folder {
             _ => String::new(),
         };
         let conf = format!(
-            "listener {port} 127.0.0.1\nallow_anonymous true\n\npersistence true\npersistence_file {name}.db\n\
+            "listener {port} 127.0.0.1\nallow_anonymous true\n\n\
+             persistence true\npersistence_file {name}.db\n\
              # Without these two lines, mosquitto loses its newest messages if it is killed.\n\
              autosave_on_changes true\nautosave_interval 1\n{limits}"
         );
@@ -66,7 +79,8 @@ impl Folder {
         Ok(name)
     }
 
-    /// The title and the description of a built-in system do not fit another number of boards.
+    /// Replaces the title of a built-in system and removes its description, if an edit has changed
+    /// the number of its boards. `before` is the system before that edit.
     pub(crate) fn retitle_after(&mut self, before: &Self) -> Result<(), String> {
         let title =
             |folder: &Self| Some(folder.document().ok()?.get("title")?.as_str()?.to_owned());
@@ -92,7 +106,7 @@ impl Folder {
         self.edit_scenario(|document| {
             let boards = boards(document)?;
             for mut board in new {
-                follow_the_last(&mut board);
+                clear_positions(&mut board);
                 board.decor_mut().set_prefix("\n");
                 boards.push(board);
             }
@@ -100,7 +114,8 @@ impl Folder {
         })
     }
 
-    /// Adds a plain client to the broker of a board. `login` are the user name and the password that it needs.
+    /// Adds a plain client to the broker of a board. `login` are the user name and the password
+    /// that it needs.
     ///
     /// # Errors
     /// When there is no such board.
@@ -117,7 +132,7 @@ impl Folder {
     /// When there is no such board.
     pub fn rename_board(&mut self, board: &str, title: &str) -> Result<(), String> {
         self.edit_scenario(|document| {
-            set(find(document, board)?, "title", title.trim().into());
+            set(find_board(document, board)?, "title", title.trim().into());
             Ok(())
         })
     }
@@ -130,11 +145,11 @@ impl Folder {
         engine: &crate::conf::Engine,
     ) -> Result<(), String> {
         let is_mosquitto = |engine: &crate::conf::Engine| *engine == crate::conf::Engine::Mosquitto;
-        if self
+        let makes_difference = self
             .boards()
             .iter()
-            .all(|own| own.name != board || is_mosquitto(&own.engine) == is_mosquitto(engine))
-        {
+            .any(|old| old.name == board && is_mosquitto(&old.engine) != is_mosquitto(engine));
+        if !makes_difference {
             return Ok(());
         }
         self.edit_scenario(|document| {
@@ -143,7 +158,7 @@ impl Folder {
                     .into_array_of_tables()
                     .map_or_else(|same| same, Item::from);
             }
-            let board = find(document, board)?;
+            let board = find_board(document, board)?;
             board.remove("address");
             set(board, "engine", engine.name().into());
             Ok(())
@@ -162,12 +177,13 @@ impl Folder {
             parsed.to_string()
         };
         self.edit_scenario(|document| {
-            set(find(document, board)?, "machine", address.into());
+            set(find_board(document, board)?, "machine", address.into());
             Ok(())
         })
     }
 
-    /// Removes a board with its conf file, the bridges to it, and the steps and expectations that name a part of it.
+    /// Removes a board with its conf file, the bridges to it, and the steps and expectations that
+    /// name a part of it.
     ///
     /// # Errors
     /// When there is no such board.
@@ -188,7 +204,9 @@ impl Folder {
         })?;
         let names = programs(&removed).filter_map(|program| text(program, "name"));
         let mut names: Vec<_> = names.chain([board]).map(str::to_owned).collect();
-        if let Some(conf) = conf.filter(|_| !is_shared) {
+        if let Some(conf) = conf
+            && !is_shared
+        {
             names.extend(self.bridges_of(&conf));
             for bridge in self.bridges_to(&conf) {
                 self.remove_bridge(&bridge)?;
@@ -223,7 +241,8 @@ impl Folder {
             .collect()
     }
 
-    /// The `unit` or the interval `every` of each of these sensors; empty if it has none.
+    /// The value of `key` (`unit` or `every`) for each of a program's own sensors. It is empty for
+    /// a sensor without that key.
     pub(crate) fn sensor_keys(&self, program: &str, key: &str) -> Vec<String> {
         let mut document = self.document().unwrap_or_default();
         own_sensors(&mut document, program)
@@ -231,7 +250,8 @@ impl Folder {
             .collect()
     }
 
-    /// Sets one of them, as the user has typed it.
+    /// Sets `unit` or `every` of a sensor to what the user has typed. An empty text removes the
+    /// key.
     pub(crate) fn set_sensor_key(
         &mut self,
         program: &str,
@@ -240,8 +260,8 @@ impl Folder {
         text: &str,
     ) -> Result<(), String> {
         self.edit_scenario(|document| {
-            let (sensor, text) =
-                (own_sensors(document, program).nth(at).ok_or("the sensor is gone")?, text.trim());
+            let sensor = own_sensors(document, program).nth(at).ok_or("the sensor is gone")?;
+            let text = text.trim();
             let seconds = || {
                 text.trim_end_matches(['s', ' '])
                     .replace(',', ".")
@@ -263,7 +283,8 @@ impl Folder {
         })
     }
 
-    /// Adds a sensor to a program, changes one, or removes one. `at` counts only the own ones of the program.
+    /// Replaces the sensor with the index `at` among a program's own sensors, or removes it if
+    /// `new` is none. If no sensor has that index, a new one is added.
     ///
     /// # Errors
     /// When the program has no sensors, or the text of the new one is wrong.
@@ -273,14 +294,14 @@ impl Folder {
         at: usize,
         new: Option<&SensorText>,
     ) -> Result<(), String> {
-        let default = self.new_numbered("sensor");
+        let default_name = self.new_numbered("sensor");
         self.edit_scenario(|document| {
             let sensors = sensors_of(document, program)?;
             let is_own = |value: &Value| {
                 value.as_inline_table().is_some_and(|sensor| !sensor.contains_key("of"))
             };
-            let own = sensors.iter().enumerate().filter(|(_, value)| is_own(value));
-            let place = own.map(|(at, _)| at).nth(at);
+            let own_sensors = sensors.iter().enumerate().filter(|(_, value)| is_own(value));
+            let place = own_sensors.map(|(at, _)| at).nth(at);
             match (place.and_then(|at| sensors.get_mut(at)), new) {
                 (Some(value), Some(new)) => {
                     let sensor =
@@ -293,7 +314,7 @@ impl Folder {
                 }
                 (None, new) => {
                     let name = new.map_or("", |new| &new.name);
-                    let name = if name.trim().is_empty() { default } else { name.to_owned() };
+                    let name = if name.trim().is_empty() { default_name } else { name.to_owned() };
                     let mut sensor = InlineTable::new();
                     let values = new.map_or_else(String::new, |new| new.values.clone());
                     write_sensor(&mut sensor, &SensorText { name, values })?;
@@ -304,12 +325,12 @@ impl Folder {
         })
     }
 
-    /// The kind with the first number that gives a new name: `sensor1`.
+    /// Appends the first number to `kind` that gives an unused name, such as `sensor1`.
     fn new_numbered(&self, kind: &str) -> String {
         let taken = self.names();
         // The windows call the sensors `1` and `sensor1` by the same name.
         let programs = self.boards().into_iter().flat_map(|board| board.programs);
-        let sensors = programs.flat_map(|own| own.setup.facts.sensors.clone());
+        let sensors = programs.flat_map(|program| program.setup.facts.sensors.clone());
         let shown: Vec<_> = sensors.map(|(sensor, _)| sensor.title().replace(' ', "")).collect();
         let mut numbered =
             (1..).map(|number| format!("{kind}{number}")).filter(|name| !shown.contains(name));
@@ -319,26 +340,28 @@ impl Folder {
     }
 }
 
-/// The boards; a list in one line cannot be continued here.
+/// The `[[board]]` tables. It is an error if the boards are written as an inline list.
 fn boards(document: &mut DocumentMut) -> Result<&mut ArrayOfTables, String> {
     if document.get("board").and_then(Item::as_array).is_some_and(Array::is_empty) {
         document.remove("board");
     }
     let boards = document.entry("board").or_insert_with(|| ArrayOfTables::new().into());
     boards.as_array_of_tables_mut().ok_or_else(|| {
-        "write each board of scenario.toml below its own `[[board]]`: then it can be changed here".to_owned()
+        let help = "write each board of scenario.toml below its own `[[board]]`: then it can be \
+                    changed here";
+        help.to_owned()
     })
 }
 
-pub(super) fn find<'a>(
+pub(super) fn find_board<'a>(
     document: &'a mut DocumentMut,
     board: &str,
 ) -> Result<&'a mut Table, String> {
-    let mut found = boards(document)?.iter_mut();
-    let found = found.find(|found| text(*found, "name") == Some(board));
+    let found = boards(document)?.iter_mut().find(|table| text(*table, "name") == Some(board));
     found.ok_or_else(|| format!("there is no board {board}"))
 }
 
+/// The value of a key, if it is a string.
 pub(super) fn text<'a>(table: &'a dyn TableLike, key: &str) -> Option<&'a str> {
     table.get(key)?.as_str()
 }
@@ -352,7 +375,7 @@ pub(super) fn programs(board: &Table) -> impl Iterator<Item = &dyn TableLike> {
     sections.chain(inline.filter_map(|value| Some(value.as_inline_table()? as &dyn TableLike)))
 }
 
-/// `login` are the user name and the password that the program needs.
+/// Adds a program to a board. `login` is the user name and the password that it needs.
 pub(super) fn add_program(
     document: &mut DocumentMut,
     board: &str,
@@ -362,7 +385,10 @@ pub(super) fn add_program(
     if let Some((user, password)) = login {
         program.extend([("username", user), ("password", password)]);
     }
-    match find(document, board)?.entry("program").or_insert_with(|| ArrayOfTables::new().into()) {
+    match find_board(document, board)?
+        .entry("program")
+        .or_insert_with(|| ArrayOfTables::new().into())
+    {
         Item::ArrayOfTables(programs) => {
             program.decor_mut().set_prefix("\n");
             programs.push(program);
@@ -413,7 +439,7 @@ fn own_sensors<'a>(
     sensors.filter_map(Value::as_inline_table_mut).filter(|sensor| !sensor.contains_key("of"))
 }
 
-/// Adds a value on a line of its own, if the others are so.
+/// Appends a value with the indentation of the last one, so on a new line if that has its own.
 pub(super) fn push(values: &mut Array, mut value: Value) {
     let last = values.iter().last().map(|last| last.decor().clone());
     match last {
@@ -443,7 +469,7 @@ pub(super) fn set(table: &mut dyn TableLike, key: &str, value: Value) {
     }
 }
 
-/// A text without its quotes, or a number.
+/// A value as the user would type it: a string has no quotes.
 pub(super) fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string().trim().to_owned(), str::to_owned)
 }
@@ -457,7 +483,7 @@ fn sensor_text(sensor: &InlineTable) -> SensorText {
     SensorText { name: sensor.get("name").map(plain).unwrap_or_default(), values }
 }
 
-/// Writes only what differs.
+/// Writes the name and the values that the user has typed into a sensor's table, where they differ.
 fn write_sensor(sensor: &mut InlineTable, new: &SensorText) -> Result<(), String> {
     let old = sensor_text(sensor);
     let name = new.name.trim();
@@ -476,16 +502,16 @@ fn write_sensor(sensor: &mut InlineTable, new: &SensorText) -> Result<(), String
     if old.values == new.values {
         return Ok(());
     }
-    let (values, range) = parse_values(&new.values)?;
-    // These are about the old values.
+    let values = parse_values(&new.values)?;
+    // These keys are about the old values.
     for key in ["values", "range", "step", "ok", "start"] {
         sensor.remove(key);
     }
-    let is_number = range.is_some();
-    if let Some((least, most)) = range {
-        set(sensor, "range", Value::Array([least, most].into_iter().collect()));
-    } else if !values.is_empty() {
-        set(sensor, "values", Value::Array(values.into_iter().collect()));
+    let is_number = matches!(values, SensorValues::Range(_));
+    match values {
+        SensorValues::Range(ends) => set(sensor, "range", Value::Array(ends)),
+        SensorValues::List(list) => set(sensor, "values", Value::Array(list)),
+        SensorValues::OkOrKo => {}
     }
     if is_number && !sensor.contains_key("every") {
         set(sensor, "every", 5.into());
@@ -500,10 +526,16 @@ fn write_sensor(sensor: &mut InlineTable, new: &SensorText) -> Result<(), String
     Ok(())
 }
 
-type Range = Option<(Value, Value)>;
+/// The values that a sensor can have.
+enum SensorValues {
+    OkOrKo,
+    List(Array),
+    /// Any number between the two in the array.
+    Range(Array),
+}
 
-/// `shut, open` are values; `10-40` and `10 to 40` are a range.
-fn parse_values(text: &str) -> Result<(Vec<Value>, Range), String> {
+/// Parses [`SensorText::values`]: `shut, open` is a list, and `10-40` or `10 to 40` is a range.
+fn parse_values(text: &str) -> Result<SensorValues, String> {
     let number = |text: &str| {
         let text = text.trim();
         let whole = text.parse::<i64>().ok().map(Value::from);
@@ -516,19 +548,20 @@ fn parse_values(text: &str) -> Result<(Vec<Value>, Range), String> {
     let dash =
         text.char_indices().skip(1).find(|(_, c)| *c == '-').map(|(at, _)| text.split_at(at));
     let ends = text.split_once(" to ").or(dash.map(|(least, most)| (least, &most[1..])));
-    if let Some((Some(least), Some(most))) = ends.map(|(least, most)| (number(least), number(most)))
+    if let Some((least, most)) = ends
+        && let Some(least) = number(least)
+        && let Some(most) = number(most)
     {
-        return Ok((Vec::new(), Some((least, most))));
+        return Ok(SensorValues::Range(Array::from_iter([least, most])));
     }
     let values = text.split(',').map(str::trim).filter(|value| !value.is_empty());
-    let values: Vec<_> =
-        values.map(|value| number(value).unwrap_or_else(|| value.into())).collect();
+    let values: Array = values.map(|value| number(value).unwrap_or_else(|| value.into())).collect();
     if values.len() == 1 {
         return Err(format!(
             "write at least two values, such as `shut, {text}`, or a range such as `10 to 40`"
         ));
     }
-    Ok((values, None))
+    Ok(if values.is_empty() { SensorValues::OkOrKo } else { SensorValues::List(values) })
 }
 
 /// Whether a value has one of these names in it.
@@ -545,13 +578,14 @@ fn mentions(item: &Item, names: &[String]) -> bool {
     }
 }
 
-/// Lets a table and the tables in it be written after those that are there.
-fn follow_the_last(table: &mut Table) {
+/// Clears the positions that a table and its inner tables had in their document. In another
+/// document, they are then written behind the table that comes before them.
+fn clear_positions(table: &mut Table) {
     table.set_position(None);
     for (_, item) in table.iter_mut() {
         match item {
-            Item::Table(table) => follow_the_last(table),
-            Item::ArrayOfTables(tables) => tables.iter_mut().for_each(follow_the_last),
+            Item::Table(table) => clear_positions(table),
+            Item::ArrayOfTables(tables) => tables.iter_mut().for_each(clear_positions),
             Item::None | Item::Value(_) => {}
         }
     }
@@ -559,8 +593,8 @@ fn follow_the_last(table: &mut Table) {
 
 /// The section of a board, as text.
 pub(super) fn section_of(document: &mut DocumentMut, board: &str) -> Result<String, String> {
-    let mut board = find(document, board)?.clone();
-    follow_the_last(&mut board);
+    let mut board = find_board(document, board)?.clone();
+    clear_positions(&mut board);
     board.decor_mut().set_prefix("");
     let mut boards = ArrayOfTables::new();
     boards.push(board);

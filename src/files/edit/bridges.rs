@@ -1,4 +1,7 @@
-//! Adds, changes and removes bridges in conf files.
+//! Adds, changes and removes bridges in the config files of a system, for the window's editor.
+//!
+//! A bridge is a `connection` section in the file of the board (the simulated machine) whose broker
+//! connects. Its rules are its `topic` lines. All other lines of the file stay as they are.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +11,18 @@ use crate::conf::scenario::{SCENARIO_FILE, Scenario};
 use crate::files::folder::Folder;
 use crate::mqtt::{BridgeRule, Direction, Filter, TopicSet};
 
+/// The config file that defines a bridge.
+struct BridgeFile {
+    file: String,
+    document: Document,
+    /// The number of the bridge's `connection` line.
+    start: usize,
+}
+
 impl Folder {
-    /// Adds a bridge from the broker of a board, which dials, to that of another one. It takes there what the programs
-    /// of the first one publish. Returns its name.
-    /// `login` are the user name and the password that the other broker wants.
+    /// Adds a bridge with which the broker of the board `from` connects to that of `to`, and
+    /// forwards what the programs of `from` publish. Returns its name. `login` is the user name and
+    /// the password that the broker of `to` requires.
     ///
     /// # Errors
     /// When one of the boards has no broker.
@@ -21,7 +32,8 @@ impl Folder {
         to: &str,
         login: Option<(&str, &str)>,
     ) -> Result<String, String> {
-        let (from_file, to_file) = (self.conf_of(from)?, self.conf_of(to)?);
+        let from_file = self.conf_of(from)?;
+        let to_file = self.conf_of(to)?;
         let (config, _) = Config::read(&to_file, &self.files[&to_file], HOST);
         let plain = config.listeners_without_text().find(|listener| {
             listener.transport.protocol == Transport::default().protocol
@@ -54,23 +66,26 @@ impl Folder {
         Ok(name)
     }
 
-    /// The rules of a new bridge, which mosquitto refuses without one.
+    /// The `topic` lines of a new bridge, because mosquitto refuses a bridge without any. They send
+    /// what `from` publishes, or else fetch what `to` publishes, or else send everything.
     fn first_rules(&self, from: &str, to: &str) -> String {
         let scenario = Scenario::parse(SCENARIO_FILE, self.scenario()).ok();
-        let published = |board: &str, direction: &str| {
+        let published = |name: &str, direction: &str| {
             let boards = scenario.iter().flat_map(|scenario| &scenario.boards);
-            let programs = boards.filter(|own| own.name == board).flat_map(|own| &own.programs);
+            let programs =
+                boards.filter(|board| board.name == name).flat_map(|board| &board.programs);
             let topics = programs.flat_map(|program| &program.setup.facts.publishes);
-            let all: BTreeSet<_> = topics
+            let filters: BTreeSet<_> = topics
                 .filter_map(|(topic, _)| Filter::parse(&BridgeRule::pattern_for(topic)).ok())
                 .collect();
-            let is_covered = |own: &Filter| {
-                all.iter().any(|other| {
-                    other != own && TopicSet::of(other).is_superset(&TopicSet::of(own))
+            let is_covered = |filter: &Filter| {
+                filters.iter().any(|other| {
+                    other != filter && TopicSet::of(other).is_superset(&TopicSet::of(filter))
                 })
             };
-            all.iter()
-                .filter(|own| !is_covered(own))
+            filters
+                .iter()
+                .filter(|filter| !is_covered(filter))
                 .map(|topic| format!("topic {topic} {direction} 2\n"))
                 .collect::<String>()
         };
@@ -78,7 +93,8 @@ impl Folder {
         rules.into_iter().find(|rules| !rules.is_empty()).unwrap_or_default()
     }
 
-    /// Replaces a rule of a bridge, adds one, or removes one.
+    /// Replaces the rule `old` of a bridge by `new`. Without `old` the new rule is added, and
+    /// without `new` the old one is removed.
     ///
     /// # Errors
     /// When no conf file has the bridge.
@@ -89,39 +105,26 @@ impl Folder {
         new: Option<&BridgeRule>,
     ) -> Result<(), String> {
         if let Some(new) = new {
-            let text = rule_line(new);
-            if mosquitto::parse_lines(&text).next().and_then(|line| mosquitto::rule(&line)).as_ref()
-                != Some(new)
-            {
-                return Err(format!(
-                    "mosquitto cannot read `{text}`: a prefix cannot contain a space, and a pattern cannot contain \
-                     both spaces and quotes"
-                ));
-            }
+            check_readable(new)?;
         }
-        let (file, mut document, start) = self.find_bridge(bridge)?;
-        let own: Vec<_> = document.entries().filter(|entry| entry.section == Some(start)).collect();
-        let mut topics = own.iter().filter(|entry| entry.name() == "topic");
-        let last =
-            topics.clone().next_back().or(own.last()).map_or(start, |entry| entry.line.number);
-        // Below an `in` rule, an `out` rule for the same topics would undo it.
-        let is_undone = |entry: &&Entry<'_>| {
-            let both = mosquitto::rule(&entry.line)
-                .zip(new.filter(|new| new.direction() == Direction::Out));
-            both.is_some_and(|(rule, new)| rule.remote_filter() == new.remote_filter())
-        };
-        let last = topics.clone().find(is_undone).map_or(last, |entry| entry.line.number - 1);
-        match (
-            topics.find(|entry| old.is_some() && mosquitto::rule(&entry.line).as_ref() == old),
-            new,
-        ) {
+        let BridgeFile { file, mut document, start } = self.find_bridge(bridge)?;
+        let section: Vec<_> =
+            document.entries().filter(|entry| entry.section == Some(start)).collect();
+        let old_entry = old.and_then(|old| {
+            let mut topics = section.iter().filter(|entry| entry.name() == "topic");
+            topics.find(|entry| mosquitto::rule(&entry.line).as_ref() == Some(old))
+        });
+        match (old_entry, new) {
             (Some(entry), _) => {
                 let line = new.map(|new| {
                     entry.with_value(&(topic_value(new) + mosquitto::comment(&entry.line)))
                 });
                 document.replace([(entry.line.number, Vec::from_iter(line))]);
             }
-            (None, Some(new)) => document.insert(last, [rule_line(new)]),
+            (None, Some(new)) => {
+                let above = line_above_new_rule(&section, new).unwrap_or(start);
+                document.insert(above, [rule_line(new)]);
+            }
             (None, None) => return Err("the bridge has no such rule".to_owned()),
         }
         self.files.insert(file, document.to_string());
@@ -130,23 +133,23 @@ impl Folder {
 
     /// The rules of a bridge, in the order of its file.
     pub(crate) fn rules_of(&self, bridge: &str) -> Result<Vec<BridgeRule>, String> {
-        let (file, ..) = self.find_bridge(bridge)?;
+        let file = self.find_bridge(bridge)?.file;
         let (config, _) = Config::read(&file, &self.files[&file], HOST);
-        let own = config.settings.bridges.into_iter().find(|own| own.name == bridge);
-        Ok(own.map(|own| own.rules.into()).unwrap_or_default())
+        let settings = config.settings.bridges.into_iter().find(|settings| settings.name == bridge);
+        Ok(settings.map(|settings| settings.rules.into()).unwrap_or_default())
     }
 
     /// Gives a bridge clean sessions at both brokers, or persistent ones.
     pub(crate) fn set_clean_session(&mut self, bridge: &str, is_clean: bool) -> Result<(), String> {
-        let (file, mut document, start) = self.find_bridge(bridge)?;
+        let BridgeFile { file, mut document, start } = self.find_bridge(bridge)?;
         let mut has_line = false;
         document.edit(|entry| {
-            let is_own = entry.section == Some(start)
-                && ["cleansession", "local_cleansession"].contains(&entry.name());
-            has_line |= is_own && entry.name() == "cleansession";
-            is_own.then(|| {
-                vec![entry.with_words(|index, _| (index == 0).then(|| is_clean.to_string()))]
-            })
+            let is_session_option = ["cleansession", "local_cleansession"].contains(&entry.name());
+            if entry.section != Some(start) || !is_session_option {
+                return None;
+            }
+            has_line |= entry.name() == "cleansession";
+            Some(vec![entry.with_words(|index, _| (index == 0).then(|| is_clean.to_string()))])
         });
         if !has_line {
             document.insert(start, [format!("cleansession {is_clean}")]);
@@ -160,15 +163,17 @@ impl Folder {
     /// # Errors
     /// When no conf file has the bridge.
     pub fn remove_bridge(&mut self, bridge: &str) -> Result<(), String> {
-        let (file, mut document, start) = self.find_bridge(bridge)?;
-        let (mut removed, mut above) = (Vec::new(), start - 1);
-        // Not two empty lines in a row, and none at the end.
+        let BridgeFile { file, mut document, start } = self.find_bridge(bridge)?;
+        let mut removed = Vec::new();
+        let mut above = start - 1;
+        // An empty line above the bridge goes, too, so that no gap is left.
         if above > 0
             && document.lines().nth(above - 1).is_some_and(|(text, _)| text.trim().is_empty())
         {
             above -= 1;
         }
-        // Each of its lines goes with the comments above it. Lines of the broker may stand between them.
+        // Each of its lines goes with the comments above it. Lines of the broker may stand between
+        // them.
         for entry in document.entries().filter(|entry| entry.line.number >= start) {
             if entry.section == Some(start) {
                 removed.extend((above + 1..=entry.line.number).map(|number| (number, Vec::new())));
@@ -180,7 +185,7 @@ impl Folder {
         self.remove_steps(&[bridge.to_owned()])
     }
 
-    /// The name of a board's conf file, which is here.
+    /// The name of a board's config file. It is an error if the folder does not have that file.
     pub(super) fn conf_of(&self, board: &str) -> Result<String, String> {
         let scenario =
             Scenario::parse(SCENARIO_FILE, self.scenario()).map_err(|why| why.to_string())?;
@@ -209,19 +214,46 @@ impl Folder {
         bridges.filter(leads_here).map(|bridge| bridge.name).collect()
     }
 
-    /// The name of the file with a bridge, the file, and the number of the `connection` line.
-    fn find_bridge(&self, bridge: &str) -> Result<(String, Document, usize), String> {
-        let found = self.files.iter().find_map(|(name, text)| {
+    fn find_bridge(&self, bridge: &str) -> Result<BridgeFile, String> {
+        for (file, text) in &self.files {
             let document = Document::new(text);
-            let start =
-                document.all("connection").find(|entry| entry.word() == bridge)?.line.number;
-            Some((name.clone(), document, start))
-        });
-        found.ok_or_else(|| {
-            format!(
-                "{bridge} is not in a config file of this folder: change it in the file that is \
+            let connection = document.all("connection").find(|entry| entry.word() == bridge);
+            if let Some(start) = connection.map(|entry| entry.line.number) {
+                return Ok(BridgeFile { file: file.clone(), document, start });
+            }
+        }
+        Err(format!(
+            "{bridge} is not in a config file of this folder: change it in the file that is \
              included"
-            )
-        })
+        ))
     }
+}
+
+/// Refuses a rule that would not be the same after it is written as a line and read again.
+fn check_readable(rule: &BridgeRule) -> Result<(), String> {
+    let text = rule_line(rule);
+    let read_back = mosquitto::parse_lines(&text).next().and_then(|line| mosquitto::rule(&line));
+    if read_back.as_ref() == Some(rule) {
+        return Ok(());
+    }
+    Err(format!(
+        "mosquitto cannot read `{text}`: a prefix cannot contain a space, and a pattern cannot \
+         contain both spaces and quotes"
+    ))
+}
+
+/// The number of the line in a bridge's section below which a new rule belongs. That is usually its
+/// last rule.
+fn line_above_new_rule(section: &[Entry<'_>], new: &BridgeRule) -> Option<usize> {
+    let mut topics = section.iter().filter(|entry| entry.name() == "topic");
+    let has_same_filter = |entry: &&Entry<'_>| {
+        mosquitto::rule(&entry.line).is_some_and(|rule| rule.remote_filter() == new.remote_filter())
+    };
+    // Below an `in` rule, an `out` rule for the same topics would undo it.
+    if new.direction() == Direction::Out
+        && let Some(entry) = topics.clone().find(has_same_filter)
+    {
+        return Some(entry.line.number - 1);
+    }
+    topics.next_back().or(section.last()).map(|entry| entry.line.number)
 }

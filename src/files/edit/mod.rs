@@ -1,9 +1,17 @@
-//! Changes the files of a scenario as a person would: only the lines that must change. Comments, order, unknown
-//! options and line ends stay, byte for byte.
+//! Changes the files of a scenario as a person would: only the lines that must change. Comments,
+//! order, unknown options and line ends stay, byte for byte.
+//!
+//! Each edit that the window offers is a method of [`Folder`], and changes only texts in memory.
+//! This file has what the edits share: rewriting `scenario.toml`, and finding free names.
 //!
 //! ```text
-//! Folder ---> boards.rs   scenario.toml: boards, their programs and sensors
-//!        ---> bridges.rs  conf files: `connection` and `topic` lines
+//! boards.rs     boards (the simulated machines) and their sensors
+//! programs.rs   single keys of a program
+//! bridges.rs    `connection` and `topic` lines in config files
+//! displays.rs   the generated program that shows the sensors of other boards
+//! tiles.rs      one more value on a display
+//! rename.rs     a sensor's name, wherever it is used
+//! paste.rs      copy and paste of a board
 //! ```
 
 mod boards;
@@ -31,6 +39,7 @@ pub(crate) use displays::SensorId;
 pub(crate) use tiles::NewTile;
 
 impl Folder {
+    /// Parses `scenario.toml` with its comments and its layout.
     fn document(&self) -> Result<DocumentMut, String> {
         self.scenario()
             .trim_start_matches('\u{feff}')
@@ -38,7 +47,7 @@ impl Folder {
             .map_err(|error| format!("{SCENARIO_FILE} has a mistake: {error}"))
     }
 
-    /// Changes `scenario.toml`.
+    /// Applies `change` to `scenario.toml`. If that fails, the file stays as it was.
     fn edit_scenario<T>(
         &mut self,
         change: impl FnOnce(&mut DocumentMut) -> Result<T, String>,
@@ -63,10 +72,10 @@ impl Folder {
             .replace('ü', "ue")
             .replace('ß', "ss");
         let plain: String = plain.chars().filter(|c| fits(*c)).collect();
-        let plain = Some(plain.trim_matches(['_', '-']))
-            .filter(|plain| !plain.is_empty())
-            .unwrap_or("board")
-            .to_owned();
+        let plain = match plain.trim_matches(['_', '-']) {
+            "" => "board".to_owned(),
+            trimmed => trimmed.to_owned(),
+        };
         let taken = self.names();
         unique(plain, |name| {
             taken.contains(name) || self.files.contains_key(&format!("{name}.conf"))
@@ -80,14 +89,10 @@ impl Folder {
             scenario.values().for_each(|value| add_names(value, &mut names));
         }
         names.extend(self.files.keys().flat_map(|file| self.bridges_of(file)));
-        // A board that is removed can come back.
-        names.extend(
-            self.home
-                .originals
-                .brokers
-                .keys()
-                .map(|file| file.trim_end_matches(".conf").to_owned()),
-        );
+        // The names of the user's real brokers stay taken, because a removed board can come back.
+        for file in self.home.originals.brokers.keys() {
+            names.insert(file.trim_end_matches(".conf").to_owned());
+        }
         names
     }
 
@@ -104,34 +109,43 @@ impl Folder {
     }
 }
 
-/// Adds each string with the key `name`. Sensors of different boards may have the same.
+/// Collects the value of each key `name`, except those of sensors, which need not be unique.
 fn add_names(value: &toml::Value, names: &mut BTreeSet<String>) {
     match value {
         toml::Value::Table(table) => {
-            names.extend(table.get("name").and_then(toml::Value::as_str).map(str::to_owned));
-            table
-                .iter()
-                .filter(|(key, _)| *key != "sensors")
-                .for_each(|(_, value)| add_names(value, names));
+            if let Some(name) = table.get("name").and_then(toml::Value::as_str) {
+                names.insert(name.to_owned());
+            }
+            for (key, value) in table {
+                if key != "sensors" {
+                    add_names(value, names);
+                }
+            }
         }
         toml::Value::Array(values) => values.iter().for_each(|value| add_names(value, names)),
         _ => {}
     }
 }
 
-/// The new text with the lines of the old one where they say the same: they may have other line ends.
+/// Returns `new` with the byte order mark and the line ends of `old`. The lines above and below the
+/// changed part are taken from `old`, byte for byte.
 fn keep_lines(old: &str, new: &str) -> String {
     let end = line_end(old);
     let mark = if old.starts_with('\u{feff}') { "\u{feff}" } else { "" };
     let old: Vec<&str> = old[mark.len()..].split_inclusive('\n').collect();
     let new: Vec<&str> = new.split_inclusive('\n').collect();
-    let is_same = |(one, other): &(&&str, &&str)| one.trim_end() == other.trim_end();
-    let first = old.iter().zip(&new).take_while(is_same).count();
-    let last = old[first..].iter().rev().zip(new[first..].iter().rev()).take_while(is_same).count();
-    let changed = new[first..new.len() - last].iter();
+    let is_same = |(old, new): &(&&str, &&str)| old.trim_end() == new.trim_end();
+    let same_above = old.iter().zip(&new).take_while(is_same).count();
+    let same_below = old[same_above..]
+        .iter()
+        .rev()
+        .zip(new[same_above..].iter().rev())
+        .take_while(is_same)
+        .count();
+    let changed = new[same_above..new.len() - same_below].iter();
     let changed = changed.map(|line| line.trim_end_matches(['\r', '\n']).to_owned() + end);
-    let kept = |lines: &[&str]| lines.concat();
-    let (before, after) = (kept(&old[..first]), kept(&old[old.len() - last..]));
+    let before = old[..same_above].concat();
+    let after = old[old.len() - same_below..].concat();
     let changed = changed.collect::<String>();
     let gap = if before.is_empty() || before.ends_with('\n') { "" } else { end };
     let mut text = format!("{mark}{before}{gap}{changed}{after}");

@@ -1,6 +1,9 @@
-//! Changes single keys of a program in `scenario.toml`.
+//! Changes single keys of a program in `scenario.toml`, for the editor in the window.
+//!
+//! A program is an MQTT client on a board. Its `kind` is either built into Twinboard, or `command`
+//! for a process of the user.
 
-use toml_edit::{Array, DocumentMut, Item, Value};
+use toml_edit::{DocumentMut, Item, Value};
 
 use super::boards::{find_program, set};
 use crate::files::folder::Folder;
@@ -24,7 +27,7 @@ impl Folder {
             && without.scenario().parse::<toml::Table>().ok() != self.scenario().parse().ok()
     }
 
-    /// `key` may be one in a table of the program: `will.retain`.
+    /// Sets a key of a program. A key with a dot, such as `will.retain`, is in an inner table.
     pub(crate) fn set_program_key(
         &mut self,
         program: &str,
@@ -36,20 +39,18 @@ impl Folder {
                 .ok_or_else(|| format!("{program} can only be changed in the text"))?;
             match key.split_once('.') {
                 None => set(table, key, value),
-                Some((outer, key)) => set(
-                    table
-                        .get_mut(outer)
-                        .and_then(Item::as_table_like_mut)
-                        .ok_or_else(|| format!("{program} has no `{outer}`"))?,
-                    key,
-                    value,
-                ),
+                Some((outer, key)) => {
+                    let inner = table.get_mut(outer).and_then(Item::as_table_like_mut);
+                    let inner = inner.ok_or_else(|| format!("{program} has no `{outer}`"))?;
+                    set(inner, key, value);
+                }
             }
             Ok(())
         })
     }
 
-    /// Lets a command do the work of a built-in program. It keeps its connection, its client id and its sensors.
+    /// Lets a command do the work of a built-in program. It keeps its connection, its client id and
+    /// its sensors.
     pub(crate) fn replace_by_command(
         &mut self,
         program: &str,
@@ -60,7 +61,7 @@ impl Folder {
                 .ok_or_else(|| format!("{program} can only be changed in the text"))?;
             let kind = table.get("kind").and_then(Item::as_str).and_then(program::kind);
             let kind = kind.ok_or_else(|| format!("{program} has no kind"))?;
-            // The topics of other kinds are filters, and not tables.
+            // `topics` stays only for kinds with sensors. Others have filters there, not tables.
             let stays = |key: &str| {
                 COMMAND.keys.contains(&key) && (key != "topics" || kind.keys.contains(&"sensors"))
             };
@@ -69,21 +70,22 @@ impl Folder {
             }
             set(table, "kind", COMMAND.name.into());
             set(table, "command", words.iter().collect());
-            let built_in =
-                sensors::keys_of(kind.name).and_then(|keys| keys.parse::<DocumentMut>().ok());
-            for key in ["client_id", "sensors"] {
-                built_in
-                    .as_ref()
-                    .and_then(|keys| keys.get(key)?.as_value())
-                    .inspect(|own| set(table, key, (*own).clone()));
+            // What the built-in kind has implied must now be written out.
+            if let Some(implied) = sensors::keys_of(kind.name)
+                && let Ok(implied) = implied.parse::<DocumentMut>()
+            {
+                for key in ["client_id", "sensors"] {
+                    if let Some(value) = implied.get(key).and_then(Item::as_value) {
+                        set(table, key, value.clone());
+                    }
+                }
             }
-            let sensors = table
-                .get_mut("sensors")
-                .and_then(Item::as_array_mut)
-                .into_iter()
-                .flat_map(Array::iter_mut);
-            for sensor in sensors.filter_map(Value::as_inline_table_mut) {
-                sensor.remove("every").inspect(|_| sensor.fmt());
+            if let Some(sensors) = table.get_mut("sensors").and_then(Item::as_array_mut) {
+                for sensor in sensors.iter_mut().filter_map(Value::as_inline_table_mut) {
+                    if sensor.remove("every").is_some() {
+                        sensor.fmt();
+                    }
+                }
             }
             Ok(())
         })

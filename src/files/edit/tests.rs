@@ -1,4 +1,6 @@
-//! Systems that are built by hand, and files of which only single lines change.
+//! Tests the edits that the window offers: adding, copying and removing boards, sensors and
+//! bridges. The edited system must open without mistakes, and only the lines that an edit is about
+//! may change.
 
 use super::*;
 use crate::conf::builtin;
@@ -14,12 +16,14 @@ fn check(folder: &Folder) -> crate::files::folder::CheckedScenario {
     folder.open(HOST).unwrap_or_else(|why| panic!("{why}\n{:#?}", folder.files))
 }
 
-/// The lines that are only in one of two texts.
+/// The old and the new lines of the part in which two texts differ.
 fn difference<'a>(old: &'a str, new: &'a str) -> (Vec<&'a str>, Vec<&'a str>) {
-    let (old, new): (Vec<_>, Vec<_>) = (old.split('\n').collect(), new.split('\n').collect());
-    let first = old.iter().zip(&new).take_while(|(one, other)| one == other).count();
-    let (old, new) = (&old[first..], &new[first..]);
-    let last = old.iter().rev().zip(new.iter().rev()).take_while(|(one, other)| one == other);
+    let old: Vec<_> = old.split('\n').collect();
+    let new: Vec<_> = new.split('\n').collect();
+    let first = old.iter().zip(&new).take_while(|(old, new)| old == new).count();
+    let old = &old[first..];
+    let new = &new[first..];
+    let last = old.iter().rev().zip(new.iter().rev()).take_while(|(old, new)| old == new);
     let last = last.count();
     (old[..old.len() - last].to_vec(), new[..new.len() - last].to_vec())
 }
@@ -36,10 +40,10 @@ fn two_boards_and_a_bridge_are_built_by_hand() {
     folder.change_sensor("garden_sensors", 1, Some(&air)).expect("a new sensor");
     assert_eq!(folder.sensors("garden_sensors"), [door, air]);
     let bridge = folder.add_bridge(&house, &garden, Some(("ann", "pw"))).expect("a bridge");
-    // It brings all that is published there.
+    // The new bridge has a rule for each topic that the garden publishes.
     let air = rule("garden/air", Direction::In, QoS::ExactlyOnce);
     folder.change_rule(&bridge, Some(&air), None).expect("a rule");
-    let pass = rule("garden/door", Direction::In, QoS::ExactlyOnce);
+    let door_rule = rule("garden/door", Direction::In, QoS::ExactlyOnce);
     assert!(
         folder.scenario().starts_with("title = \"New system\"\n\n[[board]]\nname = \"garden\"\n")
     );
@@ -49,7 +53,7 @@ fn two_boards_and_a_bridge_are_built_by_hand() {
         [1883, 1884]
     );
     let settings = &opened.confs[1].settings.bridges[0];
-    assert_eq!(settings.rules.iter().cloned().collect::<Vec<_>>(), [pass]);
+    assert_eq!(settings.rules.iter().cloned().collect::<Vec<_>>(), [door_rule]);
     assert_eq!(settings.addresses[0].port, 1883);
     assert_eq!(settings.remote_username.as_deref(), Some("ann"));
     // The bridge to a board goes with it.
@@ -82,11 +86,11 @@ fn everything_else_stays_byte_for_byte() {
                 others.map(|(name, text)| (name.clone(), text.clone())).collect::<Vec<_>>()
             };
             assert_eq!(others(&old), others(&new));
-            let (gone, came) = difference(&old.files[file], &new.files[file]);
+            let (removed, added) = difference(&old.files[file], &new.files[file]);
             let plain = |lines: Vec<&str>| {
                 lines.iter().map(|line| line.trim_end().to_owned()).collect::<Vec<_>>()
             };
-            (plain(gone), plain(came))
+            (plain(removed), plain(added))
         };
         let sensor = SensorText { name: "pump".to_owned(), values: "on, off".to_owned() };
         assert_eq!(
@@ -100,10 +104,8 @@ fn everything_else_stays_byte_for_byte() {
             changed(&|folder| folder.rename_board("tank", "Well"), SCENARIO_FILE),
             (vec!["title = \"Water tank\"".to_owned()], vec!["title = \"Well\"".to_owned()])
         );
-        let (old_rule, new_rule) = (
-            rule("tank/+", Direction::In, QoS::ExactlyOnce),
-            rule("tank/+", Direction::Both, QoS::AtMostOnce),
-        );
+        let old_rule = rule("tank/+", Direction::In, QoS::ExactlyOnce);
+        let new_rule = rule("tank/+", Direction::Both, QoS::AtMostOnce);
         assert_eq!(
             changed(
                 &|folder| folder.change_rule("to_tank", Some(&old_rule), Some(&new_rule)),
@@ -111,11 +113,11 @@ fn everything_else_stays_byte_for_byte() {
             ),
             (vec!["topic tank/+ in 2".to_owned()], vec!["topic tank/+ both 0".to_owned()])
         );
-        let (gone, came) = changed(
+        let (removed, added) = changed(
             &|folder| folder.change_rule("to_greenhouse", None, Some(&new_rule)),
             "house.conf",
         );
-        assert_eq!((gone, came), (vec![], vec!["topic tank/+ both 0".to_owned()]));
+        assert_eq!((removed, added), (vec![], vec!["topic tank/+ both 0".to_owned()]));
     }
 }
 
@@ -167,14 +169,16 @@ fn each_built_in_program_can_be_replaced_by_a_command_with_its_id_and_sensors() 
         let scenario = folder.files.get_mut("scenario.toml").expect("a scenario");
         scenario.truncate(scenario.find("[[step]]").expect("a script"));
         let programs = |folder: &Folder| {
-            check(folder).scenario.boards.into_iter().flat_map(|own| own.programs)
+            check(folder).scenario.boards.into_iter().flat_map(|board| board.programs)
         };
         for old in programs(&folder) {
-            let (mut changed, program) = (folder.clone(), &old.name);
+            let mut changed = folder.clone();
+            let program = &old.name;
             changed.replace_by_command(program, &words).expect("a program");
-            let new = programs(&changed).find(|own| own.name == *program).expect("it stays");
-            let facts =
-                |own: &Setup| (own.facts.session.client_id.clone(), own.facts.sensors.clone());
+            let new = programs(&changed).find(|new| new.name == *program).expect("it stays");
+            let facts = |setup: &Setup| {
+                (setup.facts.session.client_id.clone(), setup.facts.sensors.clone())
+            };
             assert_eq!(facts(&new.setup), facts(&old.setup), "{name}: {program}");
             assert_eq!(new.setup.command().expect("a command").words, words);
         }

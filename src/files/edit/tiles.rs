@@ -1,4 +1,8 @@
-//! Adds a tile for a value in the messages of a device.
+//! Adds a tile to a display, when the user picks a value in the messages of a device.
+//!
+//! A display is a program that shows values, and a tile is the box for one of them. In
+//! `scenario.toml`, a tile is an entry in the program's `sensors`. For example, the JSON key
+//! `AM2301.Temperature` on `tele/plug/SENSOR` becomes a tile called `Temperature`.
 
 use toml_edit::{Array, DocumentMut, InlineTable, Item, Table};
 
@@ -20,17 +24,19 @@ const VAGUE: [&str; 7] = ["state", "status", "value", "val", "result", "output",
 pub(crate) struct NewTile {
     /// The board to whose broker the device publishes.
     pub source: String,
-    /// As it arrives at the display's broker.
+    /// The topic as it arrives at the display's broker.
     pub topic: Topic,
-    /// None for the whole payload.
+    /// The path of the value in a JSON payload, with dots; none for the whole payload.
     pub key: Option<String>,
+    /// The board of the display.
     pub board: String,
-    /// None for a new display on that board.
+    /// The name of the display; none for a new one.
     pub display: Option<String>,
 }
 
 impl Folder {
-    /// Tells whether tiles can be added to a program: it has nothing but tiles, and Twinboard does not write it anew.
+    /// Tells whether tiles can be added to a program: it has nothing but tiles, and Twinboard does
+    /// not write it anew.
     pub(crate) fn takes_tiles(&self) -> impl Fn(&str, &Setup) -> bool {
         let document = self.document().ok();
         move |program, setup| {
@@ -40,7 +46,7 @@ impl Folder {
         }
     }
 
-    /// `login` are the user name and the password that a new display needs.
+    /// Adds a tile. `login` is the user name and the password that a new display needs.
     pub(crate) fn add_tile(
         &mut self,
         tile: &NewTile,
@@ -59,8 +65,8 @@ impl Folder {
             }
             let is_switch =
                 tile.key.is_none() && super::displays::has_switch(document, &tile.topic);
-            let only_text = || format!("{display} can only be changed in the text");
-            let program = find_program(document, display).ok_or_else(only_text)?;
+            let not_editable = || format!("{display} can only be changed in the text");
+            let program = find_program(document, display).ok_or_else(not_editable)?;
             // A built-in kind has no list of sensors, so it is written out.
             let built_in = text(program, "kind").and_then(sensors::keys_of);
             if let Some(keys) = built_in.and_then(|keys| keys.parse::<DocumentMut>().ok()) {
@@ -70,8 +76,8 @@ impl Folder {
                 }
             }
             let sensors =
-                program.get_mut("sensors").and_then(Item::as_array_mut).ok_or_else(only_text)?;
-            let mut sensor = sensor(tile, sensors)?;
+                program.get_mut("sensors").and_then(Item::as_array_mut).ok_or_else(not_editable)?;
+            let mut sensor = sensor_entry(tile, sensors)?;
             if is_switch {
                 sensor.remove("values");
             }
@@ -85,30 +91,36 @@ impl Folder {
     }
 }
 
-fn sensor(tile: &NewTile, others: &Array) -> Result<InlineTable, String> {
+/// The entry for a tile in the `sensors` of a display, which has the entries `others` already.
+fn sensor_entry(tile: &NewTile, others: &Array) -> Result<InlineTable, String> {
     let others: Vec<_> = others.iter().filter_map(toml_edit::Value::as_inline_table).collect();
     let is_same = |other: &&InlineTable| {
-        (text(*other, "topic"), text(*other, "key"))
-            == (Some(tile.topic.as_str()), tile.key.as_deref())
+        text(*other, "topic") == Some(tile.topic.as_str())
+            && text(*other, "key") == tile.key.as_deref()
     };
     if others.iter().any(is_same) {
         return Err("this display has a tile for that value already".to_owned());
     }
-    let name = name(tile, |name| others.iter().any(|other| text(*other, "name") == Some(name)));
+    let name =
+        tile_name(tile, |name| others.iter().any(|other| text(*other, "name") == Some(name)));
     let mut sensor = InlineTable::from_iter([
         ("name", &*name),
         ("of", tile.source.as_str()),
         ("topic", tile.topic.as_str()),
     ]);
-    sensor.extend(tile.key.as_deref().map(|key| ("key", key)));
+    if let Some(key) = tile.key.as_deref() {
+        sensor.insert("key", key.into());
+    }
     sensor.insert("values", "any".into());
-    sensor.extend((tile.source == tile.board).then_some(("bridged", false)));
+    if tile.source == tile.board {
+        sensor.insert("bridged", false.into());
+    }
     sensor.fmt();
     Ok(sensor)
 }
 
-/// The last words of the topic and the key, as many as are needed to say what it is.
-fn name(tile: &NewTile, is_taken: impl Fn(&str) -> bool) -> String {
+/// Names a tile by the last words of its topic and its key: as many as make it clear and unique.
+fn tile_name(tile: &NewTile, is_taken: impl Fn(&str) -> bool) -> String {
     let keys = tile.key.iter().flat_map(|key| key.split('.'));
     let words: Vec<_> =
         tile.topic.levels().chain(keys).map(str::trim).filter(|word| !word.is_empty()).collect();
@@ -146,7 +158,7 @@ mod tests {
                 board,
                 display: None,
             };
-            assert_eq!(name(&tile, |name| name == taken), expected);
+            assert_eq!(tile_name(&tile, |name| name == taken), expected);
         }
     }
 }
