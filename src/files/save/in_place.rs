@@ -1,6 +1,11 @@
-//! Saves the files of a scenario. Texts are written as they are, with their comments.
+//! Saves the files of a scenario as they are, with their comments: to a new folder, as a draft that
+//! survives a crash, or one file at a time.
+//!
+//! Twinboard may run a *copy* of the user's config file, with other ports and addresses. [`merge`]
+//! carries the lines that were edited in such a copy over to the original.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::Path;
 
 use similar::{Algorithm, DiffTag, capture_diff_slices};
@@ -11,7 +16,8 @@ use crate::files::folder::home::{HOME_FILE, Home};
 use crate::files::folder::transaction::{Contents, Transaction};
 use crate::files::folder::{Folder, draft_time};
 
-/// Files by their paths. Names from a link cannot lead out of the folder.
+/// Turns the names of files into relative paths. Names that lead out of the folder are dropped,
+/// because they may come from a stranger's link.
 pub(crate) fn contents(files: BTreeMap<String, String>) -> Contents {
     files
         .into_iter()
@@ -21,19 +27,18 @@ pub(crate) fn contents(files: BTreeMap<String, String>) -> Contents {
 }
 
 impl Folder {
-    /// Its files, and what it knows of the real machines.
+    /// The folder's files, with `machines.json` if anything is known about the real machines.
     pub(crate) fn own_files(&self) -> BTreeMap<String, String> {
-        let home = (*self.home != Home::default())
-            .then(|| serde_json::to_string(&self.home).ok())
-            .flatten();
-        self.files
-            .clone()
-            .into_iter()
-            .chain(home.map(|text| (HOME_FILE.to_owned(), text)))
-            .collect()
+        let mut files = self.files.clone();
+        if *self.home != Home::default()
+            && let Ok(text) = serde_json::to_string(&self.home)
+        {
+            files.insert(HOME_FILE.to_owned(), text);
+        }
+        files
     }
 
-    /// The same with all that they name: with these, it runs in another place.
+    /// [`Folder::own_files`] and the files that they name: all that is needed to run elsewhere.
     pub(crate) fn all_files(&self) -> BTreeMap<String, String> {
         let confs = self.files.iter().filter(|(name, _)| is_conf(name.as_ref()));
         confs.flat_map(|(_, text)| self.files_named_in(text)).chain(self.own_files()).collect()
@@ -47,7 +52,7 @@ impl Folder {
     /// Writes all files to a new or empty folder.
     ///
     /// # Errors
-    /// In words, when there is something at `path` already, or when a file cannot be written.
+    /// When there is something at `path` already, or when a file cannot be written.
     pub fn save_as(&self, path: &Path) -> Result<(), String> {
         let is_empty = || std::fs::read_dir(path).is_ok_and(|mut files| files.next().is_none());
         if path.exists() && !is_empty() {
@@ -75,10 +80,11 @@ impl Folder {
             .inspect_err(|_| forget(&new))
     }
 
-    /// Keeps the files in a folder of the program's own, so that they are there again after a crash. What was there is replaced.
+    /// Keeps the files in a folder of the program's own, so that they are there again after a
+    /// crash. What was there is replaced.
     ///
     /// # Errors
-    /// In words, when a file cannot be written.
+    /// When a file cannot be written.
     pub fn keep(&self, path: &Path) -> Result<(), String> {
         let old = Self::read(path).map(|old| contents(old.all_files())).unwrap_or_default();
         Transaction { folder: path.to_owned(), old, new: contents(self.all_files()) }.write()
@@ -92,11 +98,12 @@ pub fn forget(path: &Path) {
     }
 }
 
-/// For each line of a copy, the index of that in the original.
+/// For each line of a copy, the index of the line in the original that corresponds to it.
 fn places<T: Ord + std::hash::Hash>(original: &[T], copy: &[T]) -> Vec<Option<usize>> {
     let mut places = vec![None; copy.len()];
     for hunk in capture_diff_slices(Algorithm::Patience, copy, original) {
-        let (in_copy, in_original) = (hunk.old_range(), hunk.new_range());
+        let in_copy = hunk.old_range();
+        let in_original = hunk.new_range();
         if in_copy.len() == in_original.len() {
             places[in_copy].iter_mut().zip(in_original).for_each(|(place, at)| *place = Some(at));
         }
@@ -104,54 +111,40 @@ fn places<T: Ord + std::hash::Hash>(original: &[T], copy: &[T]) -> Vec<Option<us
     places
 }
 
-/// The number that a line of a copy has in the original. For a line that only the copy has, it is that of the line before.
+/// The number that a line of a copy has in the original. For a line that only the copy has, it is
+/// that of the line before.
 pub(crate) fn line_in_original(original: &str, copy: &str, line: usize) -> usize {
     let [original, copy] =
         [original, copy].map(|text| text.lines().map(str::trim_end).collect::<Vec<_>>());
     places(&original, &copy).into_iter().take(line).flatten().last().map_or(1, |index| index + 1)
 }
 
-/// Changes the lines of a file that were changed in its copy. The copy has other ports and addresses.
+/// Changes the lines of a file that were changed in its copy. The copy has other ports and
+/// addresses.
 ///
 /// # Errors
 /// When a changed line has none in the original that belongs to it.
 pub fn merge(original: &str, copy: &str, edited: &str) -> Result<String, String> {
-    let split = |text: &str| text.split_inclusive('\n').map(str::to_owned).collect::<Vec<_>>();
-    let plain =
-        |lines: &[String]| lines.iter().map(|line| line.trim_end().to_owned()).collect::<Vec<_>>();
     let end = line_end(original);
-    let (original, copy, edited) = (split(original), split(copy), split(edited));
-    let (old, base, new) = (plain(&original), plain(&copy), plain(&edited));
+    let [old, base, new] =
+        [original, copy, edited].map(|text| text.lines().map(str::trim_end).collect::<Vec<_>>());
     let places = places(&old, &base);
-    let mut merged = original.clone();
+    let mut merged: Vec<_> = original.split_inclusive('\n').map(str::to_owned).collect();
+    // From the bottom up, so that the indexes of the remaining changes stay valid.
     for hunk in capture_diff_slices(Algorithm::Patience, &base, &new).into_iter().rev() {
         if hunk.tag() == DiffTag::Equal {
             continue;
         }
         let changed = hunk.old_range();
-        let place = if changed.is_empty() {
-            // Below the line before it.
-            let before = changed.start.checked_sub(1).map(|before| places[before].map(|at| at + 1));
-            before.unwrap_or(Some(0)).map(|at| at..at)
-        } else {
-            let (first, last) = (places[changed.start], places[changed.end - 1]);
-            first
-                .zip(last)
-                .filter(|(first, last)| last - first + 1 == changed.len())
-                .map(|(first, last)| first..last + 1)
-        };
-        let Some(place) = place else {
+        let Some(place) = range_in_original(&places, &changed) else {
             let line = new.get(hunk.new_range().start).or(base.get(changed.start));
             return Err(format!(
                 "`{}` cannot be written back to the original file: make this change in that file",
                 line.map_or("", |line| line)
             ));
         };
-        if let Some(before) = place
-            .start
-            .checked_sub(1)
-            .and_then(|at| merged.get_mut(at))
-            .filter(|line| !line.ends_with('\n'))
+        if let Some(before) = merged[..place.start].last_mut()
+            && !before.ends_with('\n')
         {
             before.push_str(end);
         }
@@ -160,13 +153,27 @@ pub fn merge(original: &str, copy: &str, edited: &str) -> Result<String, String>
     Ok(merged.concat())
 }
 
-/// Replaces the text of a file, unless the file has changed since `old` was read. Without an old text, the file is new.
+/// The lines of the original that correspond to the `changed` lines of the copy; none unless they
+/// match one to one. An empty range is the point at which lines are inserted.
+fn range_in_original(places: &[Option<usize>], changed: &Range<usize>) -> Option<Range<usize>> {
+    if changed.is_empty() {
+        let at = if changed.start == 0 { 0 } else { places[changed.start - 1]? + 1 };
+        return Some(at..at);
+    }
+    let first = places[changed.start]?;
+    let last = places[changed.end - 1]?;
+    if last - first + 1 == changed.len() { Some(first..last + 1) } else { None }
+}
+
+/// Replaces the text of a file, unless the file has changed since `old` was read. Without an old
+/// text, the file is new.
 ///
 /// # Errors
-/// In words, when the file has another text than `old`, or cannot be read or written.
+/// When the file has another text than `old`, or cannot be read or written.
 pub fn replace_text(file: &Path, old: &str, new: &str) -> Result<(), String> {
-    let one = |text: &str| Contents::from([(name(file).into(), text.to_owned())]);
-    let change = Transaction { folder: parent(file).to_owned(), old: one(old), new: one(new) };
+    let file_with = |text: &str| Contents::from([(name(file).into(), text.to_owned())]);
+    let change =
+        Transaction { folder: parent(file).to_owned(), old: file_with(old), new: file_with(new) };
     if !change.conflicts().is_empty() {
         return Err(format!("{} was changed by another program", file.display()));
     }

@@ -1,6 +1,11 @@
-//! Writes a system: to its folder, to the user's own files, for real machines, or for a link.
+//! Writes the files of a system, in the form that their destination needs.
 //!
-//! It owns how files are changed safely, and what must not leave with them.
+//! ```text
+//! in_place.rs          as they are, to a folder; or the changed lines, to the user's own files
+//! machines/            for real machines, with their addresses, passwords and certificates
+//! without_secrets.rs   for a link or a saved run that others may see
+//! zip.rs               as one download, in the web version
+//! ```
 
 pub(crate) mod in_place;
 pub(crate) mod machines;

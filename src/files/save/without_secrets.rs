@@ -1,5 +1,8 @@
-//! The files of a scenario for a saved run, which may be shared: they have all that the brokers read,
-//! and no secrets. Each broker accepts and refuses the same clients as before.
+//! Removes the secrets from a scenario, so that it can be shared as a link or with a saved run.
+//!
+//! Each password becomes a numbered placeholder, and password files get the hashes of these. So
+//! each broker accepts and refuses the same clients as before. The result has all files that the
+//! brokers read.
 //!
 //! ```text
 //! remote_password S3CRET    -->   remote_password secret1
@@ -17,55 +20,21 @@ use crate::conf::paths::is_conf;
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::files::folder::Folder;
 use crate::files::folder::home::has_secrets;
+use crate::files::localize::conf_copy::LEFT_OUT;
 use crate::program::{console, passwords};
 
 impl Folder {
     /// The scenario without secrets, and without the path of its folder.
     #[must_use]
     pub fn without_secrets(&self) -> Self {
-        let others = ScenarioFiles { files: &self.files, folder: self.path() };
         let mut files = self.files.clone();
-        let mut named_files: BTreeMap<String, NamedFile> = BTreeMap::new();
-        let mut secrets: Vec<String> = Vec::new();
-        let mut number_of = |secret: &str| {
-            let known = secrets.iter().position(|known| known == secret);
-            known.unwrap_or_else(|| {
-                secrets.push(secret.to_owned());
-                secrets.len() - 1
-            })
-        };
-
+        let mut named_files = NamedFiles::new();
+        let mut secrets = Secrets::default();
         for (name, text) in files.iter_mut().filter(|(name, _)| is_conf(name.as_ref())) {
-            let joined = include::join(name, text, &others).text;
-            let lines = joined.split('\n').map(|raw| match Line::parse(0, raw) {
-                Some(line) if matches!(line.option, "password_file" | "acl_file") => {
-                    // A missing file is reported when the scenario is opened.
-                    let line = Line { value: line.value.trim_ascii(), ..line };
-                    let Ok(text) = others.text(line.value) else { return raw.to_owned() };
-                    let name = match line.value {
-                        path if path.contains(['/', '\\']) => {
-                            format!("file{}", named_files.len() + 1)
-                        }
-                        name => name.to_owned(),
-                    };
-                    let has_users = line.option == "password_file";
-                    let file = NamedFile { name, text, has_users };
-                    let file = named_files.entry(line.value.to_owned()).or_insert(file);
-                    format!("{} {}", line.option, file.name)
-                }
-                // People note passwords in the comments of their real files.
-                None if self.home.originals.brokers.contains_key(name)
-                    && !raw.starts_with(crate::files::localize::conf_copy::LEFT_OUT)
-                    || raw.contains("mosquitto_passwd -b") =>
-                {
-                    String::new()
-                }
-                _ => raw.to_owned(),
-            });
-            let lines = lines.collect::<Vec<_>>().join("\n");
-            *text = replace_secrets(&lines, |secret| placeholder(Some(number_of(secret))));
+            let conf = self.self_contained_conf(name, text, &mut named_files);
+            *text = replace_secrets(&conf, |secret| secrets.placeholder_for(secret));
         }
-        // Also the password file of a board that was removed.
+        // Other files with secrets are dropped, such as the password file of a removed board.
         files.retain(|name, text| {
             !named_files.contains_key(name)
                 && (is_conf(name.as_ref())
@@ -73,28 +42,52 @@ impl Folder {
                     || name.starts_with("lesson")
                     || !has_secrets(name, text))
         });
-        if let Some(text) = files.get_mut(SCENARIO_FILE)
-            && ["password", "console", "command"].iter().any(|key| text.contains(key))
-            // A mistake is reported when the scenario is opened.
-            && let Ok(mut scenario) = text.parse::<Table>()
-        {
-            let mut new = |secret: &str| placeholder(Some(number_of(secret)));
-            let old = scenario.clone();
-            scenario.iter_mut().for_each(|(_, value)| replace_passwords(value, &mut new));
-            // Its comments may have passwords, too.
-            if scenario != old || text.contains("password") {
-                *text = scenario.to_string();
-            }
+        if let Some(text) = files.get_mut(SCENARIO_FILE) {
+            replace_in_scenario(text, &mut secrets);
         }
-        let named_files = named_files.into_values().map(|file| {
-            let text = if file.has_users { users(&file.text, &secrets) } else { file.text };
-            (file.name, text)
-        });
-        files.extend(named_files);
+        for file in named_files.into_values() {
+            let text = if file.has_users {
+                rehash_passwords(&file.text, &secrets.found)
+            } else {
+                file.text
+            };
+            files.insert(file.name, text);
+        }
         let mut folder = Self::of(&self.name, files);
-        // No link has it.
+        // The project may stay, because it is never written into a link.
         folder.project.clone_from(&self.project);
         folder
+    }
+
+    /// Joins a config file with the files that it includes, and drops comments that may be secret.
+    /// Its password files and ACLs are added to `named_files`, and get names without folders.
+    fn self_contained_conf(&self, name: &str, text: &str, named_files: &mut NamedFiles) -> String {
+        let others = ScenarioFiles { files: &self.files, folder: self.path() };
+        let joined = include::join(name, text, &others).text;
+        // People note passwords in the comments of their real files.
+        let is_real_file = self.home.originals.brokers.contains_key(name);
+        let may_be_secret = |comment: &str| {
+            (is_real_file && !comment.starts_with(LEFT_OUT))
+                || comment.contains("mosquitto_passwd -b")
+        };
+        let lines = joined.split('\n').map(|raw| match Line::parse(0, raw) {
+            Some(line) if matches!(line.option, "password_file" | "acl_file") => {
+                let path = line.value.trim_ascii();
+                // A missing file is reported when the scenario is opened.
+                let Ok(text) = others.text(path) else { return raw.to_owned() };
+                let name = if path.contains(['/', '\\']) {
+                    format!("file{}", named_files.len() + 1)
+                } else {
+                    path.to_owned()
+                };
+                let file = NamedFile { name, text, has_users: line.option == "password_file" };
+                let file = named_files.entry(path.to_owned()).or_insert(file);
+                format!("{} {}", line.option, file.name)
+            }
+            None if may_be_secret(raw) => String::new(),
+            _ => raw.to_owned(),
+        });
+        lines.collect::<Vec<_>>().join("\n")
     }
 }
 
@@ -106,9 +99,45 @@ struct NamedFile {
     has_users: bool,
 }
 
-/// What stands for a secret: its number, or none for a password that no conf file has.
+/// The password files and ACLs, by their paths in the config files.
+type NamedFiles = BTreeMap<String, NamedFile>;
+
+/// Numbers the secrets as they are found, so that equal ones get the same placeholder.
+#[derive(Default)]
+struct Secrets {
+    found: Vec<String>,
+}
+
+impl Secrets {
+    fn placeholder_for(&mut self, secret: &str) -> String {
+        if !self.found.iter().any(|found| found == secret) {
+            self.found.push(secret.to_owned());
+        }
+        placeholder(self.found.iter().position(|found| found == secret))
+    }
+}
+
+/// The text in place of the secret with this index. `secret0` stands for a password of which the
+/// files have only the hash.
 fn placeholder(number: Option<usize>) -> String {
     format!("secret{}", number.map_or(0, |number| number + 1))
+}
+
+/// Replaces the passwords in the text of `scenario.toml`.
+fn replace_in_scenario(text: &mut String, secrets: &mut Secrets) {
+    if !["password", "console", "command"].iter().any(|key| text.contains(key)) {
+        return;
+    }
+    // A mistake is reported when the scenario is opened.
+    let Ok(mut scenario) = text.parse::<Table>() else { return };
+    let old = scenario.clone();
+    for (_, value) in &mut scenario {
+        replace_passwords(value, &mut |secret| secrets.placeholder_for(secret));
+    }
+    // Writing the table drops the comments, which may have passwords, too.
+    if scenario != old || text.contains("password") {
+        *text = scenario.to_string();
+    }
 }
 
 /// Replaces the passwords of programs, of commands and of console lines.
@@ -138,9 +167,9 @@ fn replace_passwords(value: &mut Value, new: &mut impl FnMut(&str) -> String) {
 }
 
 /// A password file with the hashes of the placeholders.
-fn users(text: &str, secrets: &[String]) -> String {
-    let users = text.lines().filter_map(|line| {
-        let (name, hash) = line.split_once(':').filter(|_| !line.starts_with('#'))?;
+fn rehash_passwords(text: &str, secrets: &[String]) -> String {
+    let users = text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
+        let (name, hash) = line.split_once(':')?;
         let hash = PasswordHash::parse(hash.trim())?;
         let number = secrets.iter().position(|secret| hash.is_of(secret.as_bytes()));
         Some(format!("{name}:{}\n", PasswordHash::quick(placeholder(number).as_bytes())))
@@ -189,7 +218,8 @@ mod tests {
         let settings = &opened.confs[0].settings;
         let users = settings.access.common.users.as_ref().expect("users");
         let accepted = |user: &str| {
-            let bridges = settings.bridges.iter().filter_map(|one| one.remote_password.as_ref());
+            let bridges =
+                settings.bridges.iter().filter_map(|bridge| bridge.remote_password.as_ref());
             bridges.map(|word| users[user].is_of(word.as_bytes())).collect::<Vec<_>>()
         };
         assert_eq!((accepted("ann"), accepted("bob")), (vec![false, true], vec![false, false]));

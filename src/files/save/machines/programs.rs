@@ -1,11 +1,15 @@
-//! The systems that run beside the real brokers: one with the programs of each machine, and one with which a laptop
-//! watches them. All their brokers are remote, and each has only the logins of its own programs.
+//! Writes the scenarios that run Twinboard's programs against the real brokers.
+//!
+//! When a system is saved for real machines, mosquitto takes over its brokers, but its sensors and
+//! displays still need Twinboard. So each machine gets a small `scenario.toml` with the programs of
+//! its board. One more scenario has a copy of each display, with which a laptop watches the
+//! machines. In all of them the brokers are `remote`, and each has only the logins that it needs.
 
 use std::collections::BTreeMap;
 
 use toml::{Table, Value};
 
-use super::{Machine, Writer};
+use super::{Files, Machine, Writer};
 use crate::broker::{Address, is_loopback};
 use crate::conf::mosquitto::Document;
 use crate::conf::scenario::{Board, Program, SCENARIO_FILE};
@@ -16,7 +20,8 @@ use crate::program::sensors::{self, SENSORS};
 /// The folder of a machine's system, beside its `mosquitto.conf`.
 pub(super) const PROGRAMS: &str = "programs";
 
-/// The options that say where a bridge leads, what it forwards, and where it reports its state. None is a secret.
+/// The options that say where a bridge leads, what it forwards, and where it reports its state.
+/// None is a secret.
 const BRIDGE_OPTIONS: [&str; 7] = [
     "connection",
     "address",
@@ -27,12 +32,11 @@ const BRIDGE_OPTIONS: [&str; 7] = [
     "notification_topic",
 ];
 
-/// Texts by their file names.
-type Files = BTreeMap<String, String>;
-
+/// Makes the scenarios for the machines and for the laptop.
 pub(super) struct Systems<'a> {
     boards: &'a [Board],
-    /// The machines whose config files Twinboard has written, with these. It does not know the logins of others.
+    /// The machines whose config files Twinboard has made, each with those files. Brokers from the
+    /// user's own files are left out, because their logins are not known.
     machines: Vec<(&'a Machine<'a>, &'a Files)>,
     writer: &'a Writer<'a>,
 }
@@ -47,9 +51,10 @@ impl<'a> Systems<'a> {
         Self { boards, machines: new.map(|(machine, files)| (*machine, files)).collect(), writer }
     }
 
-    /// The names of a machine's built-in programs, and the files of their system; none if it has no such program.
+    /// The names of a machine's built-in programs, and the files of their system; none if it has no
+    /// such program.
     pub(super) fn of_machine(&self, machine: &Machine<'_>) -> Option<(Vec<String>, Files)> {
-        self.machine(&machine.board.name)?;
+        let machine = self.machine(&machine.board.name)?;
         let mut brokers = vec![machine];
         let mut names = Vec::new();
         let mut programs = Vec::new();
@@ -63,7 +68,7 @@ impl<'a> Systems<'a> {
                         self.address(target, Some(machine)).to_string().into(),
                     );
                 }
-                if brokers.iter().all(|known| known.board.name != target.board.name) {
+                if brokers.iter().all(|broker| broker.board.name != target.board.name) {
                     brokers.push(target);
                 }
             }
@@ -77,7 +82,8 @@ impl<'a> Systems<'a> {
         Some((names, self.files(&machine.board.title, &brokers, Some(machine), programs)))
     }
 
-    /// The files of a system with all brokers, and with a copy of each display; none if there is no display.
+    /// The files of a system with all brokers, and with a copy of each display; none if there is no
+    /// display.
     pub(super) fn for_watching(&self) -> Option<Files> {
         let mut displays: BTreeMap<&str, Vec<Table>> = BTreeMap::new();
         for board in self.boards {
@@ -102,31 +108,34 @@ impl<'a> Systems<'a> {
             .find(|machine| machine.board.name == board)
     }
 
-    /// The machines to which a program connects; none if one of its addresses is a balancer, or another port of the lab.
-    fn targets(&self, own: &Machine<'_>, program: &Program) -> Option<Vec<&'a Machine<'a>>> {
-        let at = |address: &Address| {
+    /// The machines to which a program connects; none if one of its addresses is a balancer, or
+    /// another port of the lab.
+    fn targets(&self, from: &Machine<'_>, program: &Program) -> Option<Vec<&'a Machine<'a>>> {
+        let machine_at = |address: &Address| {
             let mut machines = self.machines.iter().map(|(machine, _)| *machine);
             machines
                 .find(|machine| address.is_loopback() && machine.config.ports()[0] == address.port)
         };
-        let first = program.address.as_ref().map_or_else(|| self.machine(&own.board.name), at);
-        [first].into_iter().chain(program.second_address.as_ref().map(at)).collect()
+        let first =
+            program.address.as_ref().map_or_else(|| self.machine(&from.board.name), machine_at);
+        [first].into_iter().chain(program.second_address.as_ref().map(machine_at)).collect()
     }
 
-    /// Where a client on the machine `from` reaches a broker. `localhost` works while the network is down, and a new
-    /// certificate has that name, too.
+    /// Where a client on the machine `from` reaches a broker. `localhost` works while the network
+    /// is down, and a new certificate has that name, too.
     fn address(&self, broker: &Machine<'_>, from: Option<&Machine<'_>>) -> Address {
-        let address = broker.address_of(broker.config.ports()[0]);
-        let is_own = from.is_some_and(|from| from.board.name == broker.board.name);
+        let address = broker.main_address();
+        let is_same_machine = from.is_some_and(|from| from.board.name == broker.board.name);
         let bound = broker.config.listeners.first().and_then(|first| first.bind_address.as_deref());
         let has_own_certificate = broker.gets_tls && self.writer.security.tls == Tls::Own;
-        if is_own && bound.is_none_or(is_loopback) && !has_own_certificate {
+        if is_same_machine && bound.is_none_or(is_loopback) && !has_own_certificate {
             Address { host: "localhost".to_owned(), ..address }
         } else {
             address
         }
     }
 
+    /// The `[[board.program]]` table of a program that connects to the real `broker`.
     fn keys(&self, program: &Program, broker: &Machine<'_>) -> Table {
         let mut keys: Table = program.setup.written_keys().collect();
         keys.insert("name".to_owned(), program.name.as_str().into());
@@ -143,8 +152,8 @@ impl<'a> Systems<'a> {
         keys
     }
 
-    /// The same display with a client id of its own. Its session is clean, so the broker queues nothing for a laptop
-    /// that is gone.
+    /// The table of a display's copy on the laptop. It has a client id of its own, and a clean
+    /// session, so that the broker queues nothing for a laptop that is gone.
     fn keys_of_watcher(&self, display: &Program, broker: &Machine<'_>) -> Table {
         let built_in = sensors::keys_of(display.setup.kind.name).and_then(|keys| keys.parse().ok());
         let mut keys: Table = built_in.unwrap_or_else(|| display.setup.written_keys().collect());
@@ -163,7 +172,8 @@ impl<'a> Systems<'a> {
         keys
     }
 
-    /// Adds the login of `user` if the broker gets passwords, or else the one that the program has in the lab.
+    /// Adds the login of `user` if the broker gets passwords, or else the one that the program has
+    /// in the lab.
     fn add_login(&self, keys: &mut Table, program: &Program, broker: &Machine<'_>, user: &str) {
         let users = self.writer.users.get(broker.board.name.as_str());
         let (user, password) = match users.and_then(|users| users.get_key_value(user)) {
@@ -171,11 +181,14 @@ impl<'a> Systems<'a> {
             None => (program.link.username.as_ref(), program.link.password.as_ref()),
         };
         for (key, value) in [("username", user), ("password", password)] {
-            keys.extend(value.map(|value| (key.to_owned(), Value::from(value.as_str()))));
+            if let Some(value) = value {
+                keys.insert(key.to_owned(), value.as_str().into());
+            }
         }
     }
 
-    /// `programs` are those of each board.
+    /// The files of a scenario with these remote brokers. It runs on the machine `from`, or else on
+    /// the laptop. `programs` has the tables of the programs by their boards.
     fn files(
         &self,
         title: &str,
@@ -247,7 +260,7 @@ impl<'a> Systems<'a> {
     }
 }
 
-/// Whether it shows the sensors or the messages of others, and publishes nothing.
+/// Whether a program shows the sensors or the messages of others, and publishes nothing.
 fn is_display(program: &Program) -> bool {
     let facts = &program.setup.facts;
     let shows = !program.setup.sensors.is_empty() || is_plain_client(program);
@@ -278,10 +291,10 @@ mod tests {
     }
 
     fn open(files: &Files, folder: &str) -> Option<System> {
-        let own = files.iter().filter_map(|(name, text)| {
+        let inside = files.iter().filter_map(|(name, text)| {
             Some((name.strip_prefix(&format!("machines/{folder}/"))?.to_owned(), text.clone()))
         });
-        let folder = Folder::of("test", own.collect());
+        let folder = Folder::of("test", inside.collect());
         folder.files.get(SCENARIO_FILE)?;
         let opened = folder.open("host").unwrap_or_else(|error| panic!("{error}"));
         Some(System::new("test", opened).expect("a system"))

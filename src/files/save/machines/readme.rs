@@ -1,4 +1,7 @@
-//! Writes `machines/README.md`, which has the commands for each machine.
+//! Writes `machines/README.md`, when a system is saved for real machines.
+//!
+//! The page has a section for each machine, with the shell commands that install its files for
+//! mosquitto and start its programs. Fixed texts from `assets/machines` follow.
 
 use std::fmt;
 
@@ -11,10 +14,11 @@ const TITLE: &str = "# Which file goes where";
 #[derive(Debug, Default)]
 pub(super) struct Readme {
     pub sections: Vec<Section>,
-    /// The folder of the system for a laptop.
+    /// The folder of the scenario with which a laptop watches the machines, if there is one.
     pub watch: Option<String>,
 }
 
+/// The instructions for the real machine that takes the place of one simulated board.
 #[derive(Debug)]
 pub(super) struct Section {
     pub board: String,
@@ -35,7 +39,8 @@ impl fmt::Display for Readme {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
-            "{TITLE}\n\nEach machine needs mosquitto, and Twinboard if it has programs. Copy only its own folder there."
+            "{TITLE}\n\nEach machine needs mosquitto, and Twinboard if it has programs. Copy only \
+             its own folder there."
         )?;
         for section in &self.sections {
             write!(f, "\n{section}")?;
