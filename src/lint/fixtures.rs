@@ -9,7 +9,8 @@ pub(crate) fn system(files: &[(&str, &str)]) -> System {
     with_clients(files, &[])
 }
 
-/// The same with programs that publish with QoS 2. A program is a file, a client id and a topic.
+/// A [`system`] with programs that publish with QoS 2. Each is given by the file of its broker,
+/// its client id and its topic.
 pub(crate) fn with_clients(files: &[(&str, &str)], clients: &[(&str, &str, &str)]) -> System {
     let mut mistakes = Vec::new();
     let node = |(file, text): &(&str, &str)| {
@@ -18,14 +19,14 @@ pub(crate) fn with_clients(files: &[(&str, &str)], clients: &[(&str, &str, &str)
             if has_option { (*text).to_owned() } else { format!("{text}\nallow_anonymous true") };
         let (conf, found) = Config::read(file, &text, "host");
         mistakes.extend(found);
-        let own = clients.iter().filter(|(at, ..)| at == file);
+        let local_clients = clients.iter().filter(|(broker_file, ..)| broker_file == file);
         let client = |(_, id, topic): &(&str, &str, &str)| Client {
             id: (*id).to_owned(),
             publishes: vec![(Topic::parse(topic).expect("a topic"), QoS::ExactlyOnce)],
             subscribes: Vec::new(),
         };
         let name = file.trim_end_matches(".conf").to_owned();
-        Node { name, conf, clients: own.map(client).collect() }
+        Node { name, conf, clients: local_clients.map(client).collect() }
     };
     let nodes = files.iter().map(node).collect();
     System { nodes, mistakes }
@@ -52,7 +53,7 @@ pub(crate) fn expect(
     assert_eq!(found(check, &system(&[("a.conf", text)])), expected, "\n{text}");
 }
 
-/// The same for a file with one bridge. Its first line in `rest` is line 3.
+/// Asserts the findings of a check in a file with one bridge. `rest` begins in line 3.
 pub(crate) fn expect_bridge(
     check: &'static Check,
     rest: &str,

@@ -1,4 +1,8 @@
-//! What an answer about a system has assumed, and what it has not checked.
+//! Makes the lines "Assumed: …" and "Not checked: …" of the answer of `twinboard check`.
+//!
+//! Config files do not tell everything, such as the version of mosquitto, what a plugin does, or
+//! the settings of a remote broker. These lines tell the user how far the answer can be trusted.
+//! The *site* of a config is what is known about where its broker runs, for example in a container.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -13,7 +17,7 @@ use crate::mqtt::QoS;
 use crate::mqtt::packet::ProtocolLevel;
 use crate::text::{counted, listed};
 
-/// A line names so many brokers or places, and counts the others.
+/// A line names at most this many brokers or places, and counts the others.
 const MAX_NAMES: usize = 3;
 /// The release of mosquitto 2.0 with which the broker's differences were compared.
 const SIMULATED_PATCH: u8 = 21;
@@ -32,12 +36,15 @@ impl Facts {
         }
     }
 
-    /// A fact that holds for exactly the subjects in `all` stands without them, together with the others of that kind.
+    /// Each fact as `subjects: fact`. The facts that hold for exactly the subjects in `all` come
+    /// first, in one clause without subjects.
     fn clauses(self, all: &[String]) -> Vec<String> {
         let (common, others): (Vec<_>, Vec<_>) =
             self.0.into_iter().partition(|(_, subjects)| subjects == all);
-        let common =
-            common.into_iter().map(|(fact, _)| fact).reduce(|one, other| format!("{one}; {other}"));
+        let common = common
+            .into_iter()
+            .map(|(fact, _)| fact)
+            .reduce(|clause, fact| format!("{clause}; {fact}"));
         let others = others
             .into_iter()
             .map(|(fact, subjects)| format!("{}: {fact}", listed(subjects, MAX_NAMES)));
@@ -71,7 +78,8 @@ impl fmt::Display for Place {
     }
 }
 
-/// Something whose effect `check` did not follow.
+/// Something whose effect `check` did not follow. `check --fix` leaves a broker or a bridge
+/// with a gap alone.
 pub(super) struct Gap {
     pub place: Place,
     fact: String,
@@ -83,7 +91,7 @@ impl Gap {
     }
 }
 
-/// Each is a sentence without its full stop.
+/// What an answer has assumed and has not checked, as sentences without their full stops.
 pub(crate) struct Limits {
     pub assumed: Vec<String>,
     pub not_checked: Vec<String>,
@@ -91,13 +99,14 @@ pub(crate) struct Limits {
 
 impl Limits {
     pub(crate) fn lines(self) -> impl Iterator<Item = String> {
-        let assumed = self.assumed.into_iter().map(|own| format!("Assumed: {own}."));
-        assumed.chain(self.not_checked.into_iter().map(|own| format!("Not checked: {own}.")))
+        let assumed = self.assumed.into_iter().map(|fact| format!("Assumed: {fact}."));
+        assumed.chain(self.not_checked.into_iter().map(|fact| format!("Not checked: {fact}.")))
     }
 }
 
 pub(crate) fn limits(system: &System) -> Limits {
-    let (mut assumed, mut unfollowed) = (Facts::default(), Facts::default());
+    let mut assumed = Facts::default();
+    let mut unfollowed = Facts::default();
     for node in &system.nodes {
         assume_broker(node, &mut assumed);
         add_unseen(&node.conf, &mut unfollowed);
@@ -114,7 +123,7 @@ pub(crate) fn limits(system: &System) -> Limits {
     Limits { assumed: assumed.clauses(&all), not_checked: unfollowed.clauses(&all) }
 }
 
-/// Adds the files of a broker that are not among those of the user. Unlike a [`Gap`], they do not stop `--fix`.
+/// Adds the files of a broker that are not among those of the user. They do not stop `--fix`.
 fn add_unseen(conf: &Config, unseen: &mut Facts) {
     let Some(site) = conf.site() else { return };
     if site.is_part {
@@ -152,8 +161,8 @@ fn add_unreadable(system: &System, unfollowed: &mut Facts) {
     }
 }
 
-/// What to try if a remote broker that may not be mosquitto refuses a bridge; empty if no bridge to such a broker has a
-/// default that others refuse.
+/// What to try if a remote broker that may not be mosquitto refuses a bridge; empty if no bridge to
+/// such a broker has a default that others refuse.
 fn refused_defaults(system: &System, links: &[Link<'_>]) -> String {
     let of_mosquitto = links.iter().filter(|link| link.conf.origins.other_broker.is_none());
     let doubtful: Vec<_> = of_mosquitto
@@ -179,7 +188,10 @@ fn refused_defaults(system: &System, links: &[Link<'_>]) -> String {
 }
 
 fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
-    let Some(site) = conf.site().filter(|_| conf.settings.limits.like_mosquitto) else { return };
+    let Some(site) = conf.site() else { return };
+    if !conf.settings.limits.like_mosquitto {
+        return;
+    }
     let mut add = |fact: &str| assumed.add(format!("broker `{name}`"), fact);
     match site.container.as_ref().map(|container| (container.image, &container.image_name)) {
         Some((Some(Image::V1), image)) => add(&format!(
@@ -201,7 +213,7 @@ fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
     if conf.has_unseen_main_file() {
         return;
     }
-    if site.container.as_ref().is_some_and(|own| own.has_only_dockerfile) {
+    if site.container.as_ref().is_some_and(|container| container.has_only_dockerfile) {
         add(
             "`docker run` publishes its ports, and mounts its data and each file that the image lacks",
         );
@@ -272,8 +284,8 @@ pub(super) fn gaps_of_broker(Node { conf, .. }: &Node) -> Vec<Gap> {
         .site()
         .iter()
         .flat_map(|site| &site.container)
-        .flat_map(|own| &own.unfollowed)
-        .map(|own| Gap::at((&own.place.0, own.place.1), &own.what))
+        .flat_map(|container| &container.unfollowed)
+        .map(|setting| Gap::at((&setting.place.0, setting.place.1), &setting.what))
         .collect::<Vec<_>>();
     let includes = conf.origins.unread_includes.iter().map(|line| {
         let is_of_image = conf.site().is_some_and(|site| site.image_files.contains(line));
@@ -304,21 +316,21 @@ pub(super) fn gaps_of_broker(Node { conf, .. }: &Node) -> Vec<Gap> {
 }
 
 pub(super) fn gaps_of_bridge(link: &Link<'_>) -> Vec<Gap> {
-    let lazy = (link.settings.start == StartType::Lazy).then(|| {
+    let mut gaps = Vec::new();
+    if link.settings.start == StartType::Lazy {
         let fact = format!(
             "with `start_type lazy`, mosquitto connects only when {} messages are queued (`threshold`); \
              the simulated bridge connects at once",
             link.settings.threshold
         );
-        Gap::at(link.at(link.lines.line_or_start("start_type")), fact)
-    });
-    let with_qos_2 = link.rules().find(|(rule, _)| rule.qos() == QoS::ExactlyOnce);
-    let stalls =
-        with_qos_2.filter(|_| link.conf.image() == Some(Image::V2_0(11))).map(|(_, line)| {
-            Gap::at(
-                link.at(line.line),
-                "the table does not show that this version's bridge stalls after 20 QoS 2 messages",
-            )
-        });
-    lazy.into_iter().chain(stalls).collect()
+        gaps.push(Gap::at(link.at(link.lines.line_or_start("start_type")), fact));
+    }
+    if link.conf.image() == Some(Image::V2_0(11))
+        && let Some((_, line)) = link.rules().find(|(rule, _)| rule.qos() == QoS::ExactlyOnce)
+    {
+        let fact =
+            "the table does not show that this version's bridge stalls after 20 QoS 2 messages";
+        gaps.push(Gap::at(link.at(line.line), fact));
+    }
+    gaps
 }

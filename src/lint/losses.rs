@@ -1,19 +1,25 @@
-//! What each failure of each broker and bridge loses, and which change prevents it.
+//! The table of losses: what each failure of each broker and bridge loses, and what prevents that.
+//!
+//! A [`Row`] is one failure: a broker is restarted or killed, its container is replaced, or the
+//! connection of a bridge is cut. `experiment` simulates the failure with test messages, and runs
+//! again with each proposed change to verify it. A [`Way`] is the rules of a bridge that have one
+//! direction and one QoS. `report/losses.rs` prints the table.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use super::Proof;
 use super::fix::{Advised, Change, Fix, proposals};
-use super::system::{Link, System};
+use super::system::{Link, Node, System};
 use crate::conf::mosquitto::Config;
 use crate::conf::scenario::StepTarget;
 use crate::conf::site::{Image, Location, Store, StoreFault};
 use crate::experiment::{Cause, Ending, Failure, Outcome, Retained, Way, of_bridge, of_broker};
 use crate::text::counted;
 
-/// The outcomes for a whole system: its brokers, then its bridges. Brokers that cannot be simulated are left out, and so
-/// are their bridges. Of a broker whose main config file is unseen, only the bridges count.
+/// The outcomes for a whole system: its brokers, then its bridges. Brokers that cannot be simulated
+/// are left out, and so are their bridges. Of a broker whose main config file is unseen, only the
+/// bridges count.
 #[derive(Debug)]
 pub(crate) struct Losses<'a> {
     pub system: &'a System,
@@ -33,15 +39,58 @@ pub(crate) struct Row {
     subject: Subject,
 }
 
+/// What fails in a row, by its index in the system.
 #[derive(Debug, Clone)]
 #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only `check` reads the ending"))]
 enum Subject {
-    Broker(usize, Ending),
-    Bridge(usize, Vec<Way>),
+    Broker { node: usize, ending: Ending },
+    Bridge { link: usize, ways: Vec<Way> },
 }
 
 impl Row {
-    /// Whether it loses only what the broker has not saved yet. How often to save is the owner's choice.
+    /// The rows for the ways in which a broker can end.
+    fn of_broker(system: &System, node: usize) -> impl Iterator<Item = Self> {
+        let Node { name, conf, .. } = &system.nodes[node];
+        let mut failures = vec![
+            (Failure::Restart(name.clone()), Ending::Stop),
+            (Failure::Kill(StepTarget::Broker(name.clone())), Ending::Kill),
+        ];
+        if conf.site().is_some_and(|site| site.store == Store::InContainer) {
+            failures.push((Failure::NewContainer(name.clone()), Ending::StoreRemoved));
+        }
+        failures.into_iter().map(move |(failure, ending)| Self {
+            failure,
+            broker: name.clone(),
+            rules: None,
+            outcome: Some(of_broker(&conf.settings, ending)),
+            subject: Subject::Broker { node, ending },
+        })
+    }
+
+    /// The rows for a cut of a bridge: one for each outcome that its rules have.
+    fn of_bridge(system: &System, link: &Link<'_>) -> impl Iterator<Item = Self> {
+        let mut by_outcome: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for way in system.ways(link) {
+            by_outcome.entry(Some(way.outcome)).or_default().push(way);
+        }
+        if by_outcome.is_empty() {
+            by_outcome.insert(None, Vec::new());
+        }
+        let rules_differ = by_outcome.len() > 1;
+        by_outcome.into_iter().rev().map(move |(outcome, ways)| {
+            let rules = ways.iter().map(|way| format!("{} {}", way.direction, way.qos.level()));
+            Self {
+                failure: Failure::Cut(link.settings.name.clone()),
+                broker: system.nodes[link.local_node].name.clone(),
+                rules: if rules_differ { Some(rules.collect::<Vec<_>>().join(", ")) } else { None },
+                outcome,
+                subject: Subject::Bridge { link: link.number, ways },
+            }
+        })
+    }
+
+    /// Whether the failure loses only what the broker has not saved yet. How often to save is the
+    /// owner's choice.
     pub(crate) fn is_trade_off(&self) -> bool {
         self.outcome.is_some_and(|outcome| outcome.cause == Some(Cause::NotSavedYet))
     }
@@ -72,80 +121,53 @@ pub(crate) struct Advice {
 impl fmt::Display for Advice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.cause)?;
-        self.remedy.iter().try_for_each(|remedy| write!(f, "; fix: {remedy}"))
+        if let Some(remedy) = &self.remedy {
+            write!(f, "; fix: {remedy}")?;
+        }
+        Ok(())
     }
 }
 
 impl<'a> Losses<'a> {
     pub(crate) fn of(system: &'a System) -> Self {
-        let (links, mut rows): (Vec<_>, _) = (system.links().collect(), Vec::new());
+        let links: Vec<_> = system.links().collect();
+        let mut rows = Vec::new();
         let is_simulated = |node: usize| system.nodes[node].conf.origins.other_broker.is_none();
-        for (at, node) in system.nodes.iter().enumerate().filter(|(at, _)| is_simulated(*at)) {
-            if node.conf.has_unseen_main_file() {
-                continue;
+        for (index, node) in system.nodes.iter().enumerate() {
+            if is_simulated(index) && !node.conf.has_unseen_main_file() {
+                rows.extend(Row::of_broker(system, index));
             }
-            let name = &node.name;
-            let failures = [
-                Some((Failure::Restart(name.clone()), Ending::Stop)),
-                Some((Failure::Kill(StepTarget::Broker(name.clone())), Ending::Kill)),
-                node.conf
-                    .site()
-                    .is_some_and(|site| site.store == Store::InContainer)
-                    .then(|| (Failure::NewContainer(name.clone()), Ending::StoreRemoved)),
-            ];
-            rows.extend(failures.into_iter().flatten().map(|(failure, ending)| Row {
-                failure,
-                broker: name.clone(),
-                rules: None,
-                outcome: Some(of_broker(&node.conf.settings, ending)),
-                subject: Subject::Broker(at, ending),
-            }));
         }
         for link in links.iter().filter(|link| is_simulated(link.local_node)) {
-            let mut by_outcome: BTreeMap<_, Vec<_>> = BTreeMap::new();
-            for way in system.ways(link) {
-                by_outcome.entry(Some(way.outcome)).or_default().push(way);
-            }
-            if by_outcome.is_empty() {
-                by_outcome.insert(None, Vec::new());
-            }
-            let differs = by_outcome.len() > 1;
-            rows.extend(by_outcome.into_iter().rev().map(|(outcome, ways)| {
-                let rules = ways.iter().map(|way| format!("{} {}", way.direction, way.qos.level()));
-                Row {
-                    failure: Failure::Cut(link.settings.name.clone()),
-                    broker: system.nodes[link.local_node].name.clone(),
-                    rules: differs.then(|| rules.collect::<Vec<_>>().join(", ")),
-                    outcome,
-                    subject: Subject::Bridge(link.number, ways),
-                }
-            }));
+            rows.extend(Row::of_bridge(system, link));
         }
         Self { system, links, rows }
     }
 
-    /// The rows in which something is lost that need not be. A kill that loses the same as a restart is left out.
+    /// The rows in which something is lost that need not be. A kill that loses the same as a
+    /// restart is left out.
     #[cfg(feature = "live")]
     pub(crate) fn faults(&self) -> impl Iterator<Item = &Row> {
         let rows = self.rows.iter().enumerate().filter(|(at, row)| {
-            let repeats = matches!(row.subject, Subject::Broker(_, Ending::Kill))
+            let repeats = matches!(row.subject, Subject::Broker { ending: Ending::Kill, .. })
                 && self.rows[at - 1].outcome == row.outcome;
             !repeats && !row.is_trade_off() && row.outcome.is_none_or(|outcome| outcome.is_loss())
         });
         rows.map(|(_, row)| row)
     }
 
-    /// How many of those rows have a loss.
+    /// The number of [`Self::faults`], without the bridges that forward nothing.
     #[cfg(feature = "live")]
     pub(crate) fn count(&self) -> usize {
         self.faults().filter(|row| row.outcome.is_some()).count()
     }
 
-    /// What follows "a crash loses", if the row is a trade-off.
+    /// The rest of the sentence "a crash loses …", if the row is a trade-off.
     pub(crate) fn crash_loss(&self, row: &Row) -> Option<String> {
-        let (&Subject::Broker(node, _), true) = (&row.subject, row.is_trade_off()) else {
+        let Subject::Broker { node, .. } = row.subject else { return None };
+        if !row.is_trade_off() {
             return None;
-        };
+        }
         let conf = &self.system.nodes[node].conf;
         if conf.site().is_some_and(|site| site.location == Location::NotFound) {
             return Some("everything while its `persistence_location` is missing".to_owned());
@@ -166,43 +188,58 @@ impl<'a> Losses<'a> {
         Some(format!("up to its last {amount}; a shorter `autosave_interval` costs more writes"))
     }
 
-    /// What to do about the losses of a row: one piece of advice for each cause. It contradicts nothing that is `advised`.
-    /// `prove` looks at a fix that the experiment has verified.
+    /// What to do about the losses of a row: one piece of advice for each cause. It contradicts
+    /// nothing that is already `advised`. `prove` checks a verified fix once more, in the changed
+    /// files.
     pub(crate) fn advice(
         &self,
         row: &Row,
         advised: &Advised,
         prove: impl Fn(&Fix) -> Proof,
     ) -> Vec<Advice> {
-        let verified = |cause| {
-            let fix = self.verified_fix(row, cause);
-            let is_more = cause == Cause::CleanSession && fix.as_ref().is_some_and(Fix::lowers_qos);
-            let more = if is_more {
-                ", and with one it would still lose some QoS 2 messages after a cut"
-            } else {
-                ""
-            };
-            let remedy = fix.as_ref().map(|fix| {
-                advised.instead_of(fix).unwrap_or_else(|| fix.words_with("", &prove(fix)))
-            });
-            Advice { cause: format!("{cause}{more}"), remedy, fix }
-        };
-        let of_cause = row.outcome.and_then(|outcome| outcome.cause).map(|cause| {
-            let crash = self.crash_loss(row).map(|loss| format!("a crash loses {loss}"));
-            match (self.missing_volume(row, cause), crash.or_else(|| self.of_plugin(row, cause))) {
-                (Some((cause, remedy)), _) => Advice { cause, remedy: Some(remedy), fix: None },
-                (None, Some(cause)) => Advice { cause, remedy: None, fix: None },
-                (None, None) => verified(cause),
-            }
-        });
-        of_cause.into_iter().chain(self.of_stale_message(row)).collect()
+        let mut advice = Vec::new();
+        if let Some(cause) = row.outcome.and_then(|outcome| outcome.cause) {
+            advice.push(self.advice_for_cause(row, cause, advised, prove));
+        }
+        if let Some(stale) = self.advice_for_stale_message(row) {
+            advice.push(stale);
+        }
+        advice
     }
 
-    fn of_stale_message(&self, row: &Row) -> Option<Advice> {
-        let (Retained::Stale, Subject::Bridge(link, ways)) = (row.outcome?.retained?, &row.subject)
-        else {
-            return None;
+    fn advice_for_cause(
+        &self,
+        row: &Row,
+        cause: Cause,
+        advised: &Advised,
+        prove: impl Fn(&Fix) -> Proof,
+    ) -> Advice {
+        if let Some(advice) = self.missing_volume(row, cause) {
+            return advice;
+        }
+        if let Some(loss) = self.crash_loss(row) {
+            return Advice { cause: format!("a crash loses {loss}"), remedy: None, fix: None };
+        }
+        if let Some(cause) = self.plugin_cause(row, cause) {
+            return Advice { cause, remedy: None, fix: None };
+        }
+        let Some(fix) = self.verified_fix(row, cause) else {
+            return Advice { cause: cause.to_string(), remedy: None, fix: None };
         };
+        let second_cause = if cause == Cause::CleanSession && fix.lowers_qos() {
+            ", and with one it would still lose some QoS 2 messages after a cut"
+        } else {
+            ""
+        };
+        let remedy = advised.instead_of(&fix).unwrap_or_else(|| fix.words_with("", &prove(&fix)));
+        Advice { cause: format!("{cause}{second_cause}"), remedy: Some(remedy), fix: Some(fix) }
+    }
+
+    fn advice_for_stale_message(&self, row: &Row) -> Option<Advice> {
+        let Subject::Bridge { link, ways } = &row.subject else { return None };
+        if row.outcome?.retained? != Retained::Stale {
+            return None;
+        }
         let link = &self.links[*link];
         let mut rules = ways.iter().flat_map(|way| &way.rules).copied();
         let both = rules
@@ -216,22 +253,21 @@ impl<'a> Losses<'a> {
         })
     }
 
-    /// The cause of a loss at a broker that has a persistence plugin, whose options are not simulated.
-    fn of_plugin(&self, row: &Row, cause: Cause) -> Option<String> {
-        let (&Subject::Broker(node, _), Cause::NoPersistence) = (&row.subject, cause) else {
-            return None;
-        };
+    /// The cause of a loss at a broker that has a persistence plugin, whose options are not
+    /// simulated.
+    fn plugin_cause(&self, row: &Row, cause: Cause) -> Option<String> {
+        let Subject::Broker { node, .. } = row.subject else { return None };
         let conf = &self.system.nodes[node].conf;
+        if cause != Cause::NoPersistence || !conf.settings.limits.like_mosquitto {
+            return None;
+        }
         let (file, line) = conf.at(conf.persistence_plugin_line()?);
-        conf.settings
-            .limits
-            .like_mosquitto
-            .then(|| format!("the plugin in {file}:{line} has no place for its data"))
+        Some(format!("the plugin in {file}:{line} has no place for its data"))
     }
 
-    /// The cause and the remedy for a container that does not keep its store, if the compose file has to change.
-    fn missing_volume(&self, row: &Row, cause: Cause) -> Option<(String, String)> {
-        let Subject::Broker(node, _) = row.subject else { return None };
+    /// The advice for a container that does not keep its store, if the compose file has to change.
+    fn missing_volume(&self, row: &Row, cause: Cause) -> Option<Advice> {
+        let Subject::Broker { node, .. } = row.subject else { return None };
         let conf = &self.system.nodes[node].conf;
         let site = conf.site()?;
         let container = site.container.as_ref()?;
@@ -262,17 +298,20 @@ impl<'a> Losses<'a> {
                 "add `persistence_location /mosquitto/data/`, and mount a volume there in {file}:{line}"
             )),
         }?;
-        Some((
-            site.store_fault.as_ref().map_or_else(|| cause.to_string(), ToString::to_string),
-            remedy,
-        ))
+        let cause = match &site.store_fault {
+            Some(fault) => fault.to_string(),
+            None => cause.to_string(),
+        };
+        Some(Advice { cause, remedy: Some(remedy), fix: None })
     }
 
     /// The best of the changes after which the experiment loses no queued message.
     fn verified_fix(&self, row: &Row, cause: Cause) -> Option<Fix> {
         let proposals = match &row.subject {
-            Subject::Broker(node, _) => proposals::for_broker(self.system, *node, cause),
-            Subject::Bridge(link, ways) => proposals::for_bridge(&self.links[*link], ways, cause),
+            Subject::Broker { node, .. } => proposals::for_broker(self.system, *node, cause),
+            Subject::Bridge { link, ways } => {
+                proposals::for_bridge(&self.links[*link], ways, cause)
+            }
         };
         let readable = proposals
             .iter()
@@ -285,10 +324,13 @@ impl<'a> Losses<'a> {
         verified.min_by_key(Fix::rank)
     }
 
+    /// Repeats the experiment with a fix. `conf` returns the changed config of each broker.
     fn loses_nothing<'c>(&self, row: &Row, conf: impl Fn(usize) -> &'c Config) -> bool {
         match &row.subject {
-            Subject::Broker(node, _) => !of_broker(&conf(*node).settings, Ending::Stop).is_loss(),
-            Subject::Bridge(link, before) => {
+            Subject::Broker { node, .. } => {
+                !of_broker(&conf(*node).settings, Ending::Stop).is_loss()
+            }
+            Subject::Bridge { link, ways: before } => {
                 let link = &self.links[*link];
                 let local = &conf(link.local_node).settings;
                 let remote =

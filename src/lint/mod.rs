@@ -6,8 +6,11 @@
 //!                                            '------- the same, with the fix ------'
 //! ```
 //!
-//! Each check has a file in `checks` and an entry in [`CHECKS`]. What it says about messages comes from `routing`. The
-//! linter reads no files: its callers build the [`System`].
+//! Each check has a file in `checks` and an entry in [`CHECKS`]. What it says about messages comes
+//! from `routing`, which sends test messages through simulated brokers. A check may propose
+//! changes, and `fix` verifies them by running all checks on the changed system.
+//!
+//! The linter is behind `twinboard check`. It reads no files: its callers build the [`System`].
 
 mod checks;
 mod fix;
@@ -35,12 +38,7 @@ pub(crate) use scenario::check_scenario_quickly;
 pub use scenario::{check_partial, check_scenario, partial_system};
 pub use system::{Client, Node, System};
 #[cfg(feature = "live")]
-pub(crate) use {
-    checks::Harm,
-    fix::safety,
-    limits::{Limits, limits},
-    standstill::stands_still,
-};
+pub(crate) use {checks::Harm, fix::safety, limits::limits, standstill::stands_still};
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -64,7 +62,7 @@ pub struct Check {
 /// The findings of one check.
 pub struct Findings {
     check: &'static Check,
-    /// Each with the changes that may fix it, the best first.
+    /// Each finding with the sets of changes that may fix it, the best first.
     all: Vec<(Finding, Vec<Vec<Change>>)>,
     walks: Arc<Walks>,
 }
@@ -79,15 +77,25 @@ impl Findings {
         fix: impl Into<String>,
     ) {
         let Check { id, why, .. } = *self.check;
-        let (file, line, message, fix) = (file.to_owned(), line.into(), what.into(), fix.into());
-        self.all.push((Finding { id, severity, file, line, message, why, fix }, Vec::new()));
+        let finding = Finding {
+            id,
+            severity,
+            file: file.to_owned(),
+            line: line.into(),
+            message: what.into(),
+            why,
+            fix: fix.into(),
+        };
+        self.all.push((finding, Vec::new()));
     }
 
-    /// Adds to the last finding that the commands of this broker's container could make it false, if it has such
-    /// commands. The finding is then no error.
+    /// If this broker's container runs commands that may change its config, says so in the last
+    /// finding, and makes that finding at most a warning.
     fn depends_on_scripts_of(&mut self, conf: &Config) {
         let doubt = conf.site().and_then(|site| site.script(Effect::ChangesConfig));
-        if let (Some(doubt), Some((finding, _))) = (doubt, self.all.last_mut()) {
+        if let Some(doubt) = doubt
+            && let Some((finding, _)) = self.all.last_mut()
+        {
             finding.severity = finding.severity.min(Severity::Warning);
             finding.message += &format!("; you can ignore this if {doubt}");
         }
@@ -100,7 +108,7 @@ impl Findings {
         }
     }
 
-    /// What was tried, and the bridges by their numbers in it.
+    /// Where the test messages went, and the bridges, which their hops name by index.
     fn walks<'a>(&self, system: &'a System) -> (Arc<Walks>, Vec<system::Link<'a>>) {
         (Arc::clone(&self.walks), system.links().collect())
     }
@@ -126,7 +134,7 @@ pub fn check(system: &System) -> Vec<Finding> {
     check_with_fixes(system).into_iter().map(|(finding, _)| finding).collect()
 }
 
-/// The same, each with its fix, if simulation has verified one.
+/// The findings of [`check`], each with its fix, if simulation has verified one.
 pub(crate) fn check_with_fixes(system: &System) -> Vec<(Finding, Option<Fix>)> {
     let walks = Arc::new(Walks::of(system, None));
     let mut found = find_all(system, &walks);
@@ -134,7 +142,7 @@ pub(crate) fn check_with_fixes(system: &System) -> Vec<(Finding, Option<Fix>)> {
     fix::verify::try_all(system, &walks, found)
 }
 
-/// The same findings with the general advice of their checks.
+/// The findings of [`check`] with only their general advice. No fix is simulated.
 fn check_without_fixes(system: &System) -> Vec<Finding> {
     let found = find_all(system, &Arc::new(Walks::of(system, None)));
     let mut findings: Vec<_> = found.into_iter().map(|(finding, _)| finding).collect();
@@ -146,7 +154,7 @@ fn worst_first(finding: &Finding) -> impl Ord + use<> {
     (std::cmp::Reverse(finding.severity), finding.file.clone(), finding.line)
 }
 
-/// The errors and warnings that are no losses, counted by their ids.
+/// The errors and warnings that are not about losses, counted by their ids.
 #[cfg(feature = "live")]
 pub(crate) fn count_mistakes(system: &System) -> BTreeMap<&'static str, usize> {
     let mut found = find_all(system, &Arc::new(Walks::of(system, None)));

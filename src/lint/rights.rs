@@ -1,4 +1,5 @@
-//! Who may publish and receive a topic at a broker, in words.
+//! Says whom a broker's ACL lets publish or receive a topic, for the remarks of `routes.rs`. For
+//! example: "the acl_file lets only alice publish it on port 1883".
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,17 +11,19 @@ use crate::text::{joined, listed};
 
 const MAX_USERS: usize = 12;
 
-/// A sentence for each group of ports at which not everybody may do that.
+/// A sentence for each group of ports at which not every client may take this action on the
+/// topic.
 pub(super) fn limits(conf: &Config, action: Action, topic: &Topic) -> Vec<String> {
-    let (mut groups, all) = (BTreeMap::<_, Vec<_>>::new(), conf.reach());
-    for port in all.iter().map(|reach| reach.listener.port) {
+    let listeners = conf.reach();
+    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for port in listeners.iter().map(|reach| reach.listener.port) {
         if let Some(who) = who(conf.settings.access.at(Some(port)), action, topic) {
             groups.entry(who).or_default().push(port);
         }
     }
     let verb = if action == Action::Read { "receive" } else { "publish" };
     let sentences = groups.into_iter().map(|(who, ports)| {
-        let place = if ports.len() == all.len() {
+        let place = if ports.len() == listeners.len() {
             String::new()
         } else {
             format!(" on port {}", joined(ports, "and"))
@@ -30,7 +33,7 @@ pub(super) fn limits(conf: &Config, action: Action, topic: &Topic) -> Vec<String
     sentences.collect()
 }
 
-/// None if all may who can log in.
+/// Who may take the action: "nobody" or "only …". None if every client that can log in may.
 fn who(access: &Access, action: Action, topic: &Topic) -> Option<String> {
     /// A name that no rule is about.
     const STRANGER: &str = "other users";
@@ -44,15 +47,21 @@ fn who(access: &Access, action: Action, topic: &Topic) -> Option<String> {
         }
         _ => acl.users.keys().map(String::as_str).chain(topic.levels()).chain([STRANGER]).collect(),
     };
-    let logins = users.into_iter().map(Some).chain(access.allow_anonymous.then_some(None));
-    let (allowed, others): (Vec<_>, Vec<_>) = logins.partition(|user| may(*user, STRANGER));
+    let mut logins: Vec<_> = users.into_iter().map(Some).collect();
+    if access.allow_anonymous {
+        logins.push(None);
+    }
+    let (allowed, denied): (Vec<_>, Vec<_>) =
+        logins.into_iter().partition(|user| may(*user, STRANGER));
+    if denied.is_empty() {
+        return None;
+    }
     let ids = topic
         .levels()
-        .filter(|id| others.iter().any(|user| may(*user, id)))
+        .filter(|id| denied.iter().any(|user| may(*user, id)))
         .map(|id| format!("the client id {id}"));
     let names =
         allowed.into_iter().map(|user| user.unwrap_or("clients without a user name").to_owned());
     let names = listed(names.chain(ids), MAX_USERS);
-    (!others.is_empty())
-        .then(|| if names.is_empty() { "nobody".to_owned() } else { format!("only {names}") })
+    Some(if names.is_empty() { "nobody".to_owned() } else { format!("only {names}") })
 }

@@ -1,5 +1,9 @@
-//! Where a message goes: the brokers to which bridges bring it, its topics there, the clients that get it, and
-//! where it ends.
+//! Answers "where does a message on this topic go?" for the commands and the window.
+//!
+//! `routing` simulates the message, and returns a [`Walk`] with a [`Hop`] for each crossing of a
+//! bridge. This file turns that into a [`Route`] for the user: the brokers that the message
+//! reaches, its topics there, the clients that receive it, and why the other bridges do not forward
+//! it. A *site* is the index of a broker in the simulation, and a *link* is a bridge.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +11,7 @@ use serde::Serialize;
 
 use super::missing_rule::{self, Missing};
 use super::rights;
-use super::routing::{Hop, Walk, Walker};
+use super::routing::{Delivery, Denial, Hop, Walk, Walker};
 use super::scenario::system;
 use super::system::{Link, Node, System};
 use crate::broker::acl::Action;
@@ -21,7 +25,7 @@ use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
 const OLD_SUBSCRIPTION: &str = ". If you have removed a rule that matched, the remote broker still has its \
      subscription: connect once with `cleansession true`";
 
-/// Each rule that is offered is simulated first, so only so many are.
+/// The most missing rules that an answer offers. Each of them costs a simulation.
 const MAX_OFFERS: usize = 8;
 const IN_A_CLUSTER: &str = "another node of the cluster gets it only if a client there subscribes to it, or if it is retained";
 
@@ -47,7 +51,8 @@ pub struct Arrival {
     pub broker: String,
     pub topic: Topic,
     pub qos: QoS,
-    /// The `topic` line of the bridge. Between the nodes of a cluster, it is the option that joins them.
+    /// The `topic` line of the bridge. Between the nodes of a cluster, it is the option that joins
+    /// them.
     pub rule: String,
     pub file: String,
     pub line: usize,
@@ -76,7 +81,7 @@ pub struct End {
     /// Set if a rule would bring the message to a broker that does not get it yet.
     #[serde(skip)]
     missing: Option<Missing>,
-    /// Which rule to write for that.
+    /// What to write so that the message gets further.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) fix: Option<String>,
 }
@@ -91,6 +96,11 @@ impl End {
             missing: None,
             fix: None,
         }
+    }
+
+    /// A remark that is not about a bridge which stops the message.
+    fn remark(broker: String, text: String) -> Self {
+        Self::new(broker, "", text)
     }
 }
 
@@ -128,13 +138,15 @@ fn at_each_broker(system: &System, walker: &mut Walker<'_>, topic: &Topic) -> Ve
     let routes = system.nodes.iter().enumerate().map(|(site, node)| {
         let walk = walker.walk(site, None, topic.clone(), QoS::ExactlyOnce);
         let mut route = route(system, walker, &walk);
-        let remarks = publishers(node, topic).into_iter().chain(size_limits(node));
-        route.ends.extend(remarks.map(|why| End::new(route.broker.clone(), "", why)));
-        route.ends.extend(receivers(system, walker, &walk));
+        let remarks = publishing_limits(node, topic).into_iter().chain(size_limits(node));
+        route.ends.extend(remarks.map(|text| End::remark(route.broker.clone(), text)));
+        route.ends.extend(receiving_limits(system, walker, &walk));
         route
     });
     let mut routes: Vec<_> = routes.collect();
-    // A broker that is not in the files is named if a bridge brings the message in, or if that may be the question.
+    // A broker that is not in the files gets a route if a bridge brings the message in from
+    // it. If the message crosses no bridge at all, any `in` rule is enough: the user may be
+    // asking why.
     let stays = routes.iter().all(|route| route.arrivals.is_empty());
     for site in system.nodes.len()..walker.names.len() {
         let walk = walker.walk(site, None, topic.clone(), QoS::ExactlyOnce);
@@ -143,10 +155,16 @@ fn at_each_broker(system: &System, walker: &mut Walker<'_>, topic: &Topic) -> Ve
         };
         if !walk.hops.is_empty() || stays && walker.links.iter().any(brings) {
             let mut route = route(system, walker, &walk);
-            route.ends.extend(receivers(system, walker, &walk));
+            route.ends.extend(receiving_limits(system, walker, &walk));
             routes.push(route);
         }
     }
+    offer_missing_rules(system, &walker.links, &mut routes);
+    routes
+}
+
+/// Says which rule would forward the message, first for the bridges that have a similar rule.
+fn offer_missing_rules(system: &System, links: &[Link<'_>], routes: &mut [Route]) {
     let mut ends: Vec<_> = routes
         .iter_mut()
         .flat_map(|route| &mut route.ends)
@@ -154,17 +172,15 @@ fn at_each_broker(system: &System, walker: &mut Walker<'_>, topic: &Topic) -> Ve
         .collect();
     ends.sort_by_key(|end| end.is_for_other_topics);
     for end in ends.into_iter().take(MAX_OFFERS) {
-        end.fix = end
-            .missing
-            .as_ref()
-            .and_then(|missing| missing_rule::advice(system, &walker.links, missing));
+        end.fix =
+            end.missing.as_ref().and_then(|missing| missing_rule::advice(system, links, missing));
     }
-    routes
 }
 
-/// The limits of size that the file sets: marked messages do not try them.
+/// Remarks on the size limits of a broker, which the small test messages do not try.
 fn size_limits(node: &Node) -> impl Iterator<Item = String> {
-    let (conf, limits) = (&node.conf, &node.conf.settings.limits);
+    let conf = &node.conf;
+    let limits = &conf.settings.limits;
     let all = [
         ("max_packet_size", limits.max_packet_size, "a packet", "ends its connection"),
         ("message_size_limit", limits.message_size_limit, "a payload", "is dropped"),
@@ -176,7 +192,7 @@ fn size_limits(node: &Node) -> impl Iterator<Item = String> {
 }
 
 /// Who may publish on a topic, if not everybody.
-fn publishers(node: &Node, topic: &Topic) -> Vec<String> {
+fn publishing_limits(node: &Node, topic: &Topic) -> Vec<String> {
     if is_reserved_topic(topic) {
         vec![
             "only the broker itself publishes below `$SYS`, whatever an acl_file allows".to_owned(),
@@ -192,129 +208,199 @@ fn publishers(node: &Node, topic: &Topic) -> Vec<String> {
 }
 
 /// Who may receive the message at each broker that it reaches, if not everybody.
-fn receivers(system: &System, walker: &Walker<'_>, walk: &Walk) -> Vec<End> {
+fn receiving_limits(system: &System, walker: &Walker<'_>, walk: &Walk) -> Vec<End> {
     let copies: BTreeSet<_> =
         walk.arrivals().map(|hop| (hop.to, &hop.topic)).chain([(walk.site, &walk.topic)]).collect();
-    let ends = copies.into_iter().filter(|(site, _)| *site < system.nodes.len()).flat_map(
-        |(site, topic)| {
-            rights::limits(&system.nodes[site].conf, Action::Read, topic)
-                .into_iter()
-                .map(move |why| End::new(walker.names[site].clone(), "", why))
-        },
-    );
-    ends.collect()
+    let mut remarks = Vec::new();
+    for (site, topic) in copies {
+        let Some(node) = system.nodes.get(site) else { continue };
+        for text in rights::limits(&node.conf, Action::Read, topic) {
+            remarks.push(End::remark(walker.names[site].clone(), text));
+        }
+    }
+    remarks
 }
+
+/// The message at a broker: the original, or a copy that a bridge has brought.
+#[derive(Clone, Copy)]
+struct MessageAt<'a> {
+    site: usize,
+    topic: &'a Topic,
+    /// The link that has brought the copy; none for the original.
+    came_over: Option<usize>,
+}
+
+/// The message at each broker, by the index of the hop that brought it. The original has no
+/// index.
+type Copies<'a> = BTreeMap<Option<usize>, MessageAt<'a>>;
 
 fn route(system: &System, walker: &Walker<'_>, walk: &Walk) -> Route {
-    let name = |site: usize| walker.names[site].clone();
-    let (mut arrivals, mut clients, mut ends) = (Vec::new(), Vec::<Reader>::new(), Vec::new());
-    // The copies, by the hops that brought them.
-    let mut copies = BTreeMap::from([(None, (walk.site, &walk.topic, None))]);
-    for (at, hop) in walk.hops.iter().enumerate() {
-        let link = &walker.links[hop.link];
-        if !copies.contains_key(&hop.previous) {
-            continue;
-        }
-        let not_connected = walker.refused.get(&hop.link).map(ToString::to_string);
-        if let Some(why) = not_connected.or_else(|| hop.refusal.clone()) {
-            ends.push(End::new(name(hop.from), &link.settings.name, why));
-            continue;
-        }
-        let (file, number) = link.rule_at(hop.rule);
-        let rule = if link.is_of_cluster() {
-            "cluster_secret".to_owned()
-        } else {
-            link.settings.rules[hop.rule].to_string()
-        };
-        arrivals.push(Arrival {
-            broker: name(hop.to),
-            topic: hop.topic.clone(),
-            qos: hop.qos,
-            rule,
-            file: file.to_owned(),
-            line: number,
-        });
-        let remark = if link.settings.start == StartType::Lazy {
-            Some(format!("connects only when {} messages are queued", link.settings.threshold))
-        } else {
-            link.settings.rules[hop.rule].filter(hop.direction).group().map(|group| {
-                format!("shares the messages with the other members of the group `{group}`")
-            })
-        };
-        let remark = remark.map(|remark| format!("bridge {} {remark}", link.settings.name));
-        let remark = remark.or_else(|| link.is_of_cluster().then(|| IN_A_CLUSTER.to_owned()));
-        ends.extend(remark.map(|why| End::new(name(hop.from), "", why)));
-        ends.extend(
-            kept_prefix(&link.settings.rules[hop.rule], hop)
-                .map(|why| End::new(name(hop.from), "", why)),
-        );
-        copies.insert(Some(at), (hop.to, &hop.topic, Some(hop.link)));
-    }
-    let sites: BTreeSet<_> = copies.values().map(|(site, ..)| *site).collect();
-    for (site, at, topic, qos) in walk.readers.iter().filter(|(site, ..)| sites.contains(site)) {
-        let all = &system.nodes[*site].clients;
-        let client = all[*at].group_for(topic).map_or_else(
-            || all[*at].id.clone(),
-            |group| {
-                let members = all.iter().filter(|other| other.group_for(topic) == Some(group));
-                members.map(|member| member.id.as_str()).collect::<Vec<_>>().join(" or ")
-            },
-        );
-        clients.push(Reader { broker: name(*site), client, topic: topic.clone(), qos: *qos });
-    }
-    for (site, client, reason) in walk.denied.iter().filter(|(site, ..)| sites.contains(site)) {
-        ends.push(End::new(
-            name(*site),
-            "",
-            format!("client `{client}` does not receive it: {reason}"),
-        ));
-    }
-    let taken: BTreeSet<_> = walk.hops.iter().map(|hop| (hop.previous, hop.link)).collect();
-    for (at, (site, topic, came_over)) in copies {
-        for link in walker.links.iter().filter(|link| {
-            // What has reached a broker outside is not followed further.
-            let remote = link.remote_node.or(at.is_none().then(|| walker.remotes[link.number]));
-            [Some(link.local_node), remote].contains(&Some(site))
-                && !taken.contains(&(at, link.number))
-        }) {
-            let direction = if link.local_node == site { Direction::Out } else { Direction::In };
-            let has_brought = came_over == Some(link.number);
-            let other = if direction == Direction::Out {
-                walker.remotes[link.number]
-            } else {
-                link.local_node
-            };
-            let is_reached = sites.contains(&other);
-            if link.settings.peer
-                && (is_reached || direction == Direction::Out && has_peer_back(walker, link))
-            {
-                continue;
-            }
-            let end = between_peers(walker, came_over, link)
-                .or_else(|| end_at(walker, link, site, (direction, topic), has_brought));
-            ends.extend(end.map(|end| if is_reached { End { missing: None, ..end } } else { end }));
-        }
-    }
-    let mut seen = BTreeSet::new();
-    ends.retain(|end| seen.insert((end.broker.clone(), end.bridge.clone(), end.why.clone())));
-    Route {
-        broker: name(walk.site),
+    let mut route = Route {
+        broker: walker.names[walk.site].clone(),
         topic: walk.topic.clone(),
         qos: walk.qos,
-        arrivals,
-        clients,
-        ends,
+        arrivals: Vec::new(),
+        clients: Vec::new(),
+        ends: Vec::new(),
         loops: !walk.loops.is_empty(),
+    };
+    let copies = route.add_hops(walker, walk);
+    let reached: BTreeSet<_> = copies.values().map(|copy| copy.site).collect();
+    route.add_clients(system, &walker.names, walk, &reached);
+    route.add_unused_bridges(walker, walk, copies, &reached);
+    let mut seen = BTreeSet::new();
+    route.ends.retain(|end| seen.insert((end.broker.clone(), end.bridge.clone(), end.why.clone())));
+    route
+}
+
+impl Route {
+    /// Adds an arrival or an end for each hop, and returns the copies that really arrive. The walk
+    /// may have more, because it also crosses bridges whose login is refused.
+    fn add_hops<'a>(&mut self, walker: &Walker<'_>, walk: &'a Walk) -> Copies<'a> {
+        let name = |site: usize| walker.names[site].clone();
+        let original = MessageAt { site: walk.site, topic: &walk.topic, came_over: None };
+        let mut copies = Copies::from([(None, original)]);
+        for (index, hop) in walk.hops.iter().enumerate() {
+            if !copies.contains_key(&hop.previous) {
+                continue;
+            }
+            let link = &walker.links[hop.link];
+            let not_connected = walker.refused.get(&hop.link).map(ToString::to_string);
+            if let Some(why) = not_connected.or_else(|| hop.refusal.clone()) {
+                self.ends.push(End::new(name(hop.from), &link.settings.name, why));
+                continue;
+            }
+            let rule = &link.settings.rules[hop.rule];
+            let (file, line_number) = link.rule_at(hop.rule);
+            self.arrivals.push(Arrival {
+                broker: name(hop.to),
+                topic: hop.topic.clone(),
+                qos: hop.qos,
+                rule: if link.is_of_cluster() {
+                    "cluster_secret".to_owned()
+                } else {
+                    rule.to_string()
+                },
+                file: file.to_owned(),
+                line: line_number,
+            });
+            if let Some(text) = forwarding_condition(link, hop) {
+                self.ends.push(End::remark(name(hop.from), text));
+            }
+            if let Some(text) = kept_prefix(rule, hop) {
+                self.ends.push(End::remark(name(hop.from), text));
+            }
+            let copy = MessageAt { site: hop.to, topic: &hop.topic, came_over: Some(hop.link) };
+            copies.insert(Some(index), copy);
+        }
+        copies
+    }
+
+    /// Adds the clients at the `reached` sites that receive the message, or are denied it.
+    fn add_clients(
+        &mut self,
+        system: &System,
+        names: &[String],
+        walk: &Walk,
+        reached: &BTreeSet<usize>,
+    ) {
+        for Delivery { site, client, topic, qos } in &walk.deliveries {
+            if !reached.contains(site) {
+                continue;
+            }
+            let clients = &system.nodes[*site].clients;
+            let client = match clients[*client].group_for(topic) {
+                Some(group) => {
+                    let members =
+                        clients.iter().filter(|other| other.group_for(topic) == Some(group));
+                    members.map(|member| member.id.as_str()).collect::<Vec<_>>().join(" or ")
+                }
+                None => clients[*client].id.clone(),
+            };
+            let broker = names[*site].clone();
+            self.clients.push(Reader { broker, client, topic: topic.clone(), qos: *qos });
+        }
+        for Denial { site, client, reason } in &walk.denials {
+            if reached.contains(site) {
+                let text = format!("client `{client}` does not receive it: {reason}");
+                self.ends.push(End::remark(names[*site].clone(), text));
+            }
+        }
+    }
+
+    /// Adds an end for each bridge that leads on from the broker of a copy, and has not forwarded
+    /// it.
+    fn add_unused_bridges(
+        &mut self,
+        walker: &Walker<'_>,
+        walk: &Walk,
+        copies: Copies<'_>,
+        reached: &BTreeSet<usize>,
+    ) {
+        let forwarded: BTreeSet<_> = walk.hops.iter().map(|hop| (hop.previous, hop.link)).collect();
+        for (hop_index, copy) in copies {
+            for link in &walker.links {
+                let remote = walker.remotes[link.number];
+                // What has reached a broker outside the files is not followed further.
+                let follows_remote = link.remote_node.is_some() || hop_index.is_none();
+                let (direction, receiver) = if link.local_node == copy.site {
+                    (Direction::Out, remote)
+                } else if follows_remote && remote == copy.site {
+                    (Direction::In, link.local_node)
+                } else {
+                    continue;
+                };
+                if forwarded.contains(&(hop_index, link.number)) {
+                    continue;
+                }
+                let is_reached = reached.contains(&receiver);
+                if link.settings.peer
+                    && (is_reached || direction == Direction::Out && has_peer_back(walker, link))
+                {
+                    continue;
+                }
+                let end = between_peers(walker, copy.came_over, link)
+                    .or_else(|| not_forwarded(walker, link, direction, copy));
+                if let Some(mut end) = end {
+                    if is_reached {
+                        end.missing = None;
+                    }
+                    self.ends.push(end);
+                }
+            }
+        }
     }
 }
 
-/// The end of a message that has come over the bridge of one peer, at the bridge of another one.
+/// A remark if the real bridge makes this hop only under a condition.
+fn forwarding_condition(link: &Link<'_>, hop: &Hop) -> Option<String> {
+    let name = &link.settings.name;
+    if link.settings.start == StartType::Lazy {
+        let threshold = link.settings.threshold;
+        Some(format!("bridge {name} connects only when {threshold} messages are queued"))
+    } else if let Some(group) = link.settings.rules[hop.rule].filter(hop.direction).group() {
+        Some(format!(
+            "bridge {name} shares the messages with the other members of the group `{group}`"
+        ))
+    } else if link.is_of_cluster() {
+        Some(IN_A_CLUSTER.to_owned())
+    } else {
+        None
+    }
+}
+
+/// The end of a message that has come over the bridge of one peer, at the bridge of another
+/// peer.
 fn between_peers(walker: &Walker<'_>, came_over: Option<usize>, link: &Link<'_>) -> Option<End> {
     let first = &walker.links[came_over.filter(|over| *over != link.number)?];
-    let [from, here, to] = [walker.remotes[first.number], first.local_node, link.local_node]
-        .map(|site| &walker.names[site]);
+    let from = &walker.names[walker.remotes[first.number]];
+    let here = &walker.names[first.local_node];
+    let to = &walker.names[link.local_node];
+    if !first.settings.peer || !link.settings.peer || here == to {
+        return None;
+    }
     let why = "a broker does not pass on to a peer what it has received from another peer";
-    (first.settings.peer && link.settings.peer && here != to).then(|| End {
+    Some(End {
         fix: Some(format!("add a bridge with `peer true` from {to} to {from}")),
         ..End::new(here.clone(), &link.settings.name, why.to_owned())
     })
@@ -328,86 +414,99 @@ fn has_peer_back(walker: &Walker<'_>, link: &Link<'_>) -> bool {
     })
 }
 
-/// `#` also matches the level above it. That topic does not begin with the prefix, so the prefix is not removed.
+/// A remark if a rule does not remove its prefix: `a/#` also matches `a`, which does not begin
+/// with the prefix `a/`.
 fn kept_prefix(rule: &BridgeRule, hop: &Hop) -> Option<String> {
-    let (local, remote) = (rule.local_prefix(), rule.remote_prefix());
-    let prefix = if hop.direction == Direction::Out { local } else { remote };
-    (prefix.strip_suffix('/') == Some(hop.sent.0.as_str())).then(|| {
-        format!("the prefix `{prefix}` is not removed, because the topic ends before the prefix's last slash; use a \
-             prefix that is one level shorter")
-    })
+    let prefix =
+        if hop.direction == Direction::Out { rule.local_prefix() } else { rule.remote_prefix() };
+    if prefix.strip_suffix('/') != Some(hop.sent_topic.as_str()) {
+        return None;
+    }
+    Some(format!(
+        "the prefix `{prefix}` is not removed, because the topic ends before the prefix's last \
+         slash; use a prefix that is one level shorter"
+    ))
 }
 
-/// Why a bridge has not taken a message at the broker `site`. `has_brought` says that the message came over it.
-fn end_at(
+/// Why a bridge has not forwarded a copy; none if that needs no explanation, or has none.
+fn not_forwarded(
     walker: &Walker<'_>,
     link: &Link<'_>,
-    site: usize,
-    (direction, topic): (Direction, &Topic),
-    has_brought: bool,
+    direction: Direction,
+    copy: MessageAt<'_>,
 ) -> Option<End> {
-    let (mut is_for_other_topics, mut missing) = (false, None);
+    let MessageAt { site, topic, came_over } = copy;
     let rules = &link.settings.rules;
-    let takes = |topic: &Topic| !rules.matching(direction, topic).is_empty();
-    let why = match (takes(topic), has_brought) {
+    let has_rule = !rules.matching(direction, topic).is_empty();
+    let why = if came_over == Some(link.number) {
         // A rule for one direction only is no reason to mention the way back.
-        (false, true) => None,
-        (false, false) if link.settings.peer && direction == Direction::Out => Some(format!(
-            "the bridge of a peer only subscribes, so {} needs its own bridge with `peer true` to this broker",
+        if !has_rule {
+            return None;
+        }
+        "this is about a copy that has arrived over this same bridge, and a bridge does not send \
+         such a copy back"
+            .to_owned()
+    } else if !has_rule && link.settings.peer && direction == Direction::Out {
+        format!(
+            "the bridge of a peer only subscribes, so {} needs its own bridge with `peer true` to \
+             this broker",
             walker.names[walker.remotes[link.number]]
-        )),
-        (false, false) => {
-            let name = topic.as_str();
-            let similar = [
-                format!("/{name}"),
-                name.trim_matches('/').to_owned(),
-                name.trim_start_matches('/').to_owned(),
-                name.to_lowercase(),
-            ];
-            let similar =
-                similar.iter().find(|name| Topic::parse(name).is_ok_and(|own| takes(&own)));
-            let keeps_old = direction == Direction::In
-                && !link.settings.cleansession
-                && link.conf.settings.limits.has(Difference::OldSubscriptions)
-                && link.remote_node.is_none();
-            let is_hidden = topic.is_dollar()
-                && link
-                    .rules_for(direction)
-                    .any(|(rule, _)| rule.filter(direction).as_str().starts_with(['#', '+']));
-            is_for_other_topics = similar.is_none()
-                && !is_hidden
-                && missing_rule::opposite(link, direction, topic).is_none();
-            missing = Some(Missing { link: link.number, direction, site, topic: topic.clone() });
-            let more = match similar {
-                _ if is_hidden => {
-                    ", because `#` and `+` do not match a first level that begins with `$`"
-                        .to_owned()
-                }
-                Some(name) => format!("; there is a rule for `{name}`"),
-                None if keeps_old => OLD_SUBSCRIPTION.to_owned(),
-                None => String::new(),
-            };
-            Some(format!("no `{direction}` rule matches `{topic}`{more}"))
-        }
-        (true, true) => Some(
-            "this is about a copy that has arrived over this same bridge, and a bridge does not \
-             send such a copy back"
-                .to_owned(),
-        ),
-        _ if rules.rename(direction, topic).is_none() => {
-            Some(format!("the new name of `{topic}` would not be a valid topic"))
-        }
-        _ => walker.refused.get(&link.number).map(ToString::to_string).or_else(|| {
-            let is_refused =
-                direction == Direction::In && walker.unsubscribed.contains(&link.number);
-            is_refused.then(|| "the remote broker refuses its subscription".to_owned())
-        }),
-    }?;
-    Some(End {
-        is_for_other_topics,
-        missing,
+        )
+    } else if !has_rule {
+        return Some(no_matching_rule(walker, link, direction, copy));
+    } else if rules.rename(direction, topic).is_none() {
+        format!("the new name of `{topic}` would not be a valid topic")
+    } else if let Some(not_connected) = walker.refused.get(&link.number) {
+        not_connected.to_string()
+    } else if direction == Direction::In && walker.unsubscribed.contains(&link.number) {
+        "the remote broker refuses its subscription".to_owned()
+    } else {
+        return None;
+    };
+    Some(End::new(walker.names[site].clone(), &link.settings.name, why))
+}
+
+/// The end at a bridge that has no rule for a topic, with a hint at the likely mistake.
+fn no_matching_rule(
+    walker: &Walker<'_>,
+    link: &Link<'_>,
+    direction: Direction,
+    MessageAt { site, topic, .. }: MessageAt<'_>,
+) -> End {
+    let name = topic.as_str();
+    let spellings = [
+        format!("/{name}"),
+        name.trim_matches('/').to_owned(),
+        name.trim_start_matches('/').to_owned(),
+        name.to_lowercase(),
+    ];
+    let has_rule = |topic: Topic| !link.settings.rules.matching(direction, &topic).is_empty();
+    let similar = spellings.iter().find(|name| Topic::parse(name).is_ok_and(has_rule));
+    let keeps_old_subscriptions = direction == Direction::In
+        && !link.settings.cleansession
+        && link.conf.settings.limits.has(Difference::OldSubscriptions)
+        && link.remote_node.is_none();
+    let is_hidden_by_dollar = topic.is_dollar()
+        && link
+            .rules_for(direction)
+            .any(|(rule, _)| rule.filter(direction).as_str().starts_with(['#', '+']));
+    let hint = if is_hidden_by_dollar {
+        ", because `#` and `+` do not match a first level that begins with `$`".to_owned()
+    } else if let Some(name) = similar {
+        format!("; there is a rule for `{name}`")
+    } else if keeps_old_subscriptions {
+        OLD_SUBSCRIPTION.to_owned()
+    } else {
+        String::new()
+    };
+    let why = format!("no `{direction}` rule matches `{topic}`{hint}");
+    End {
+        is_for_other_topics: similar.is_none()
+            && !is_hidden_by_dollar
+            && missing_rule::opposite(link, direction, topic).is_none(),
+        missing: Some(Missing { link: link.number, direction, site, topic: topic.clone() }),
         ..End::new(walker.names[site].clone(), &link.settings.name, why)
-    })
+    }
 }
 
 #[cfg(test)]

@@ -1,4 +1,8 @@
-//! Checks a scenario: builds the linter's [`System`] from the conf files and the programs.
+//! Runs the linter on a scenario: the file that describes boards, each with a broker and programs.
+//!
+//! This file builds the linter's [`System`] from it, which then also knows what the programs
+//! publish and subscribe to. The constructors of the runnable `system::System` are here as well,
+//! because that system carries the linter's findings, and its module may not import the linter.
 
 use super::{Client, Finding, Node, System, check};
 use crate::conf::mosquitto::Config;
@@ -7,7 +11,8 @@ use crate::conf::{ConfText, Engine, Mistake};
 use crate::files::folder::{CheckedScenario, Folder, PartialScenario};
 
 impl crate::system::System {
-    /// The system of a folder as it was opened. The findings about copies are those about their originals.
+    /// The system of an opened folder. If the folder has adapted copies of a user's config files,
+    /// the findings are about the originals.
     pub(crate) fn of_folder(
         folder: &Folder,
         mut scenario: CheckedScenario,
@@ -17,7 +22,7 @@ impl crate::system::System {
         for (board, text) in scenario.scenario.boards.iter().zip(&mut scenario.texts) {
             let original =
                 board.conf.as_ref().and_then(|file| folder.home.originals.brokers.get(file));
-            if let Some(original) = original.filter(|own| own.copy == text.text) {
+            if let Some(original) = original.filter(|original| original.copy == text.text) {
                 text.origins.point_to(original.users_lines());
             }
         }
@@ -28,8 +33,8 @@ impl crate::system::System {
     /// Builds the system of a scenario, with the linter's findings.
     ///
     /// # Errors
-    /// In words, when a listener's address cannot be resolved, when a program has no broker to connect
-    /// to, or when an engine cannot do what a conf asks.
+    /// In words, when a listener's address cannot be resolved, when a program has no broker to
+    /// connect to, or when an engine cannot do what a conf asks.
     pub fn new(name: &str, scenario: CheckedScenario) -> Result<Self, String> {
         let findings = check_scenario(&scenario).into();
         Ok(Self { findings, ..Self::build(name, scenario)? })
@@ -41,7 +46,7 @@ pub fn check_scenario(opened: &CheckedScenario) -> Vec<Finding> {
     applicable(check(&checked_system(opened)), &remote_files(&opened.scenario, &opened.texts))
 }
 
-/// The same findings without the simulations that verify their fixes.
+/// The findings of [`check_scenario`], without the simulations that verify their fixes.
 pub(crate) fn check_scenario_quickly(opened: &CheckedScenario) -> Vec<Finding> {
     let findings = super::check_without_fixes(&checked_system(opened));
     applicable(findings, &remote_files(&opened.scenario, &opened.texts))
@@ -59,7 +64,8 @@ fn remote_files(scenario: &Scenario, texts: &[ConfText]) -> Vec<String> {
     remote.map(|(_, text)| text.file.clone()).collect()
 }
 
-/// The lab runs no old version of mosquitto, and a remote broker has other settings than the file that describes it here.
+/// Removes the findings that do not apply to a scenario. The lab runs no old version of
+/// mosquitto, and a remote broker has other settings than the file that describes it here.
 fn applicable(mut findings: Vec<Finding>, remote_files: &[String]) -> Vec<Finding> {
     findings.retain(|finding| {
         !finding.is_about_old_mosquitto() && !remote_files.contains(&finding.file)
@@ -86,6 +92,8 @@ pub(super) fn system(
     mistakes: Vec<Mistake>,
 ) -> System {
     let boards = scenario.boards.iter().zip(confs).filter(|(board, _)| board.has_broker());
+    // A visitor is a program with an `address`, which may lead to the broker of another
+    // board.
     let visitors: Vec<_> = scenario
         .boards
         .iter()
@@ -102,16 +110,16 @@ pub(super) fn system(
             conf.origins.other_broker = Some(board.engine.name());
         }
         let ports = conf.ports();
-        let is_behind = |port| {
+        let is_behind_balancer = |port| {
             balancers
                 .iter()
                 .any(|balancer| balancer.port == port && balancer.targets.contains(&board.name))
         };
-        let visitors = visitors
-            .iter()
-            .filter(|(_, to)| to.is_loopback() && (ports.contains(&to.port) || is_behind(to.port)));
-        let own = board.programs.iter().filter(|program| program.address.is_none());
-        let clients = own.chain(visitors.map(|(program, _)| *program)).map(|program| {
+        let visitors = visitors.iter().filter(|(_, to)| {
+            to.is_loopback() && (ports.contains(&to.port) || is_behind_balancer(to.port))
+        });
+        let residents = board.programs.iter().filter(|program| program.address.is_none());
+        let clients = residents.chain(visitors.map(|(program, _)| *program)).map(|program| {
             let port = program
                 .address
                 .as_ref()
@@ -122,7 +130,9 @@ pub(super) fn system(
                 program.name.clone(),
                 (program.link.username.clone(), port.unwrap_or_default()),
             );
-            conf.origins.commands.extend(program.setup.command().map(|_| program.name.clone()));
+            if program.setup.command().is_some() {
+                conf.origins.commands.push(program.name.clone());
+            }
             client(scenario, program)
         });
         Some(Node { name: board.name.clone(), clients: clients.collect(), conf })

@@ -1,6 +1,8 @@
-//! Whether a system stands still even without a failure: a broker does not start, or a bridge never connects or loops.
-//! What a failure loses then means little. A finding with a condition, such as a file that only this computer lacks,
-//! does not count.
+//! Tells `twinboard check` whether a system stands still even without a failure: a broker does not
+//! start, or a bridge never connects or loops. The table of what each failure loses then means
+//! little.
+//!
+//! A finding with a condition, such as a file that only this computer lacks, does not count.
 
 use super::checks::Harm;
 use super::system::{Link, System};
@@ -9,7 +11,7 @@ use crate::compat::markers::is_about_unreadable;
 use crate::conf::mosquitto::is_host;
 use crate::conf::reach::Login;
 
-/// `findings` are those that the user sees.
+/// Whether the system cannot work, judged by the `findings` that the user sees.
 pub(crate) fn stands_still(system: &System, findings: &[Finding]) -> bool {
     let serious: Vec<_> =
         findings.iter().filter(|finding| finding.severity > Severity::Note).collect();

@@ -1,5 +1,8 @@
-//! The input of the linter: conf files that belong together, the topics that programs publish to,
-//! and the brokers to which bridges connect.
+//! The input of the linter: the config files of brokers that belong together, and their programs.
+//!
+//! A [`Node`] is a broker, a [`Client`] is a program, and a [`Link`] is a bridge whose address has
+//! been resolved to a broker of the system, where that is possible. The *site* of a config is what
+//! `files/discover` has found out about where its broker runs, and where its addresses lead.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +18,8 @@ use crate::experiment::{Way, of_bridge};
 use crate::files::discover::Project;
 use crate::mqtt::{BridgeRule, Direction, Filter, QoS, Topic};
 
-/// No config file can have this port. A cluster's link has it, and the name of the other node as its host.
+/// The port that marks a link between the nodes of a cluster, because no config file can have
+/// it. The host of such an address is the name of the other node.
 pub(super) const CLUSTER_PORT: u16 = 0;
 
 /// Brokers that belong together.
@@ -26,6 +30,7 @@ pub struct System {
     pub mistakes: Vec<Mistake>,
 }
 
+/// A broker.
 #[derive(Debug, Clone)]
 pub struct Node {
     /// The name of the board or of the file.
@@ -36,6 +41,7 @@ pub struct Node {
     pub clients: Vec<Client>,
 }
 
+/// A program that connects to a broker.
 #[derive(Debug, Clone)]
 pub struct Client {
     pub id: String,
@@ -44,6 +50,7 @@ pub struct Client {
     pub subscribes: Vec<(Filter, QoS)>,
 }
 
+/// A bridge, with its config file and the brokers at its two ends.
 #[derive(Debug, Clone, Copy)]
 pub struct Link<'a> {
     /// The index among all bridges of the system.
@@ -89,27 +96,31 @@ impl System {
         Self { nodes: nodes.collect(), mistakes: mistakes.cloned().collect() }
     }
 
-    /// The same with the links that the nodes of a cluster make by themselves. They stand in the line of `cluster_secret`,
-    /// and bring all messages: a real node asks only for those to which its clients subscribe.
+    /// A copy of the system with the links that the nodes of a cluster make by themselves. They are
+    /// placed in the line of `cluster_secret`, and bring all messages, whereas a real node asks
+    /// only for those to which its clients subscribe.
     pub(super) fn with_cluster_links(&self) -> Self {
         let mut joined = self.clone();
         let cluster_of = |node: &Node| {
-            node.conf.settings.cluster.clone().filter(|_| node.conf.origins.other_broker.is_none())
+            if node.conf.origins.other_broker.is_some() {
+                return None;
+            }
+            node.conf.settings.cluster.clone()
         };
         let nodes: Vec<_> =
             self.nodes.iter().filter_map(|node| Some((&node.name, cluster_of(node)?))).collect();
         for node in &mut joined.nodes {
-            let Some(own) = cluster_of(node) else { continue };
+            let Some(cluster) = cluster_of(node) else { continue };
             let Config { settings, lines, .. } = &mut node.conf;
             // A scenario has added its own links, which have no lines.
             settings.bridges.truncate(lines.bridges.len());
             let line = lines.options.get("cluster_secret").copied().unwrap_or(1);
             for (name, other) in nodes
                 .iter()
-                .filter(|(_, other)| other.secret == own.secret && other.node != own.node)
+                .filter(|(_, other)| other.secret == cluster.secret && other.node != cluster.node)
             {
                 let address = Address { host: (*name).clone(), port: CLUSTER_PORT };
-                settings.bridges.push(own.bridge_to(&other.node, address));
+                settings.bridges.push(cluster.bridge_to(&other.node, address));
                 let rules = vec![RuleLine { line, has_qos: true }];
                 lines.bridges.push(BridgeLineNumbers {
                     connection: line,
@@ -136,49 +147,62 @@ impl System {
         });
         all.enumerate().map(move |(number, (local_node, node, settings, lines))| {
             let mut addresses = settings.addresses.iter();
-            let remote_node = addresses.find_map(|address| {
-                if address.port == CLUSTER_PORT {
-                    return self.nodes.iter().position(|other| other.name == address.host);
-                }
-                if let Some(site) = node.conf.site() {
-                    return Some(site.leads.get(address)?.broker()?.0)
-                        .filter(|at| *at < self.nodes.len());
-                }
-                let others = by_port
-                    .get(&address.port)?
-                    .iter()
-                    .map(|(at, other)| (*at, *other))
-                    .filter(|(at, _)| *at != local_node);
-                let (numbers, brokers): (Vec<_>, Vec<_>) =
-                    std::iter::once((local_node, node.reachable())).chain(others).unzip();
-                match remote::named(address, 0, &brokers)[..] {
-                    [only] => Some(numbers[only]),
-                    // The files are for different machines.
-                    _ => None,
-                }
-            });
+            let remote_node =
+                addresses.find_map(|address| self.resolve(address, local_node, &by_port));
             Link { number, local_node, conf: &node.conf, settings, lines, remote_node }
         })
     }
 
-    /// What a cut does to the messages of a bridge.
+    /// The index of the broker that an address in the config file of `local_node` means. `by_port`
+    /// has the brokers that listen on each port.
+    fn resolve(
+        &self,
+        address: &Address,
+        local_node: usize,
+        by_port: &BTreeMap<u16, BTreeMap<usize, Reachable<'_>>>,
+    ) -> Option<usize> {
+        if address.port == CLUSTER_PORT {
+            return self.nodes.iter().position(|other| other.name == address.host);
+        }
+        let node = &self.nodes[local_node];
+        if let Some(site) = node.conf.site() {
+            let (index, _port) = site.leads.get(address)?.broker()?;
+            return if index < self.nodes.len() { Some(index) } else { None };
+        }
+        let others = by_port
+            .get(&address.port)?
+            .iter()
+            .map(|(index, other)| (*index, *other))
+            .filter(|(index, _)| *index != local_node);
+        let (indexes, brokers): (Vec<_>, Vec<_>) =
+            std::iter::once((local_node, node.reachable())).chain(others).unzip();
+        match remote::named(address, 0, &brokers)[..] {
+            [only] => Some(indexes[only]),
+            // The files are for different machines.
+            _ => None,
+        }
+    }
+
+    /// Simulates a cut of a bridge's connection. The result has a [`Way`] for each direction and
+    /// QoS of its rules.
     pub(super) fn ways(&self, link: &Link<'_>) -> Vec<Way> {
         let remote = self.remote_node(link).map(|node| (&node.conf.settings, link.remote_port()));
         of_bridge(&link.conf.settings, link.settings, remote)
     }
 
-    /// The limits of the listener that a bridge dials.
+    /// The limits of the listener to which a bridge connects.
     pub(super) fn remote_limits(&self, link: &Link<'_>) -> Option<&Limits> {
         let settings = &self.remote_node(link)?.conf.settings;
         Some(settings.limits_by_port.get(&link.remote_port()).unwrap_or(&settings.limits))
     }
 
-    /// The access list of that listener.
+    /// The ACL of the listener to which a bridge connects.
     pub(super) fn remote_acl(&self, link: &Link<'_>) -> Option<&Acl> {
         self.remote_node(link)?.conf.settings.access.at(Some(link.remote_port())).acl.as_ref()
     }
 
-    /// Whether the remote broker of a bridge may be neither mosquitto nor Twinboard's, and so may refuse `try_private`.
+    /// Whether the remote broker of a bridge may be neither mosquitto nor Twinboard's, and so may
+    /// refuse `try_private`.
     pub(super) fn may_lead_to_other_broker(&self, link: &Link<'_>) -> bool {
         self.remote_node(link).is_none_or(|node| node.conf.origins.other_broker.is_some())
     }
@@ -190,7 +214,7 @@ impl System {
 }
 
 impl Client {
-    /// Its shared subscription for a topic, if no other one matches.
+    /// The client's shared subscription for a topic, unless an ordinary subscription matches, too.
     pub(super) fn group_for(&self, topic: &Topic) -> Option<&Filter> {
         let matching =
             self.subscribes.iter().map(|(filter, _)| filter).filter(|filter| filter.matches(topic));
@@ -210,7 +234,7 @@ impl<'a> Link<'a> {
         self.conf.at(line)
     }
 
-    /// Its index among the bridges of its broker. `links` are all bridges of the system.
+    /// The bridge's index among those of its broker. `links` are all bridges of the system.
     pub(super) fn index(&self, links: &[Self]) -> usize {
         self.number - links.partition_point(|other| other.local_node < self.local_node)
     }
@@ -225,7 +249,8 @@ impl<'a> Link<'a> {
         self.at(self.lines.rules[rule].line)
     }
 
-    /// The port that it dials, as the conf file of the remote broker names it.
+    /// The port to which the bridge connects, as the config file of the remote broker names it.
+    /// Docker may publish that port under another number.
     pub(super) fn remote_port(&self) -> u16 {
         let inside = self
             .settings
@@ -235,7 +260,7 @@ impl<'a> Link<'a> {
         inside.or(self.settings.addresses.first().map(|address| address.port)).unwrap_or_default()
     }
 
-    /// The public service to which it leads, with the port that it dials there.
+    /// The public service, such as AWS IoT Core, to which the bridge connects, and the port there.
     pub(super) fn service(&self) -> Option<(&'static Service, u16)> {
         self.settings.addresses.iter().find_map(|address| {
             let service = service::of_bridge(address, &self.settings.rules)?;
@@ -244,27 +269,29 @@ impl<'a> Link<'a> {
         })
     }
 
-    /// Its client id, or `+` if the file has none.
+    /// The bridge's client id for the topic filters of a service: the wildcard `+` if the file
+    /// gives no id.
     pub(super) fn client_id(&self) -> &'a str {
         let is_given = self.lines.options.contains_key("remote_clientid");
         if is_given { self.settings.remote_clientid.as_str() } else { "+" }
     }
 
-    /// Whether it is one of those that [`System::with_cluster_links`] adds.
+    /// Whether [`System::with_cluster_links`] has added this link.
     pub(super) fn is_of_cluster(&self) -> bool {
         self.settings.addresses.first().is_some_and(|address| address.port == CLUSTER_PORT)
     }
 
-    /// Whether its client id begins with the name of its machine, which no file has.
+    /// Whether the bridge's client id begins with the name of its machine, which no file tells.
     pub(super) fn id_has_host_name(&self) -> bool {
         self.conf.site().is_some() && !self.lines.options.contains_key("remote_clientid")
     }
 
-    /// Its settings without what a wire does not need.
+    /// The bridge's settings for the simulated network, which needs no address and no TLS.
     pub(super) fn bridge_for_routing(&self) -> BridgeSettings {
         let addresses = vec![Address { host: String::new(), port: 0 }];
         let mut bridge = BridgeSettings { addresses, tls: None, ..self.settings.clone() };
-        // A file with mistakes is tried, too.
+        // A file with mistakes is simulated, too, so the client id may not fit into a topic.
+        // The zeros stand for the number that `routing` may append to the id.
         bridge.notifications &= bridge.notification_topic.is_some()
             || Topic::parse(&format!(
                 "$SYS/broker/connection/{} 000000/state",
@@ -287,17 +314,18 @@ impl<'a> Link<'a> {
         self.rules().filter(move |(rule, _)| rule.goes(direction))
     }
 
-    /// The rules that subscribe at the broker that sends, with their lines. See [`crate::mqtt::BridgeRules`].
+    /// The rules that subscribe at the broker that sends, with their lines. See
+    /// [`crate::mqtt::BridgeRules`].
     pub fn subscribing(
         &self,
         direction: Direction,
     ) -> impl Iterator<Item = (&'a BridgeRule, RuleLine)> + use<'a> {
-        let (settings, lines) = (self.settings, self.lines);
+        let Self { settings, lines, .. } = *self;
         settings.rules.subscribing(direction).map(move |(at, rule)| (rule, lines.rules[at]))
     }
 
-    /// Whether the remote broker knows that this is a bridge. It then does not send back what the bridge has published,
-    /// and keeps the retain flag.
+    /// Whether the remote broker knows that this is a bridge. It then does not send back what the
+    /// bridge has published, and keeps the retain flag.
     pub fn is_known_as_bridge(&self) -> bool {
         self.settings.is_known_as_bridge()
     }

@@ -36,7 +36,7 @@ fn serious_findings_come_first() {
 }
 
 /// Two brokers like mosquitto. The bridge of `a` has `rules`, from line 7 on.
-fn two(rules: &str, of_b: &str) -> [(&'static str, String); 2] {
+fn two_brokers(rules: &str, of_b: &str) -> [(&'static str, String); 2] {
     let start = |port| {
         format!(
             "listener {port} localhost\nallow_anonymous true\nlike_mosquitto true\npersistence true\n"
@@ -53,7 +53,7 @@ fn read(files: &[(&str, String); 2]) -> super::System {
 }
 
 fn apply(fix: &super::Fix, files: &mut [(&str, String)]) {
-    for edits in fix.edits.chunk_by(|one, other| one.file == other.file) {
+    for edits in fix.edits.chunk_by(|edit, next| edit.file == next.file) {
         let (_, text) = files.iter_mut().find(|(name, _)| *name == edits[0].file).expect("a file");
         *text = super::Edit::apply_all(edits, text);
     }
@@ -62,7 +62,7 @@ fn apply(fix: &super::Fix, files: &mut [(&str, String)]) {
 #[test]
 fn a_cure_is_the_changed_lines_and_works_in_the_file() {
     let back = |rule| format!("connection back\naddress localhost:1\n{rule}");
-    for (id, rules, of_b, cure) in [
+    for (id, rules, of_b, advice) in [
         (
             "loop",
             "topic # both 1",
@@ -139,16 +139,16 @@ fn a_cure_is_the_changed_lines_and_works_in_the_file() {
             "write `topic # out 1 home/ far/` in line 7 (verified by simulation)",
         ),
     ] {
-        let mut files = two(rules, &of_b);
+        let mut files = two_brokers(rules, &of_b);
         let (finding, fix) = super::check_with_fixes(&read(&files))
             .into_iter()
-            .find(|(own, _)| own.id == id)
+            .find(|(finding, _)| finding.id == id)
             .expect(id);
-        assert_eq!(finding.fix, cure, "{finding}");
+        assert_eq!(finding.fix, advice, "{finding}");
         apply(&fix.expect("a fix"), &mut files);
         let left = check(&read(&files));
         assert!(
-            left.iter().all(|own| own.id != id && own.severity == Severity::Note),
+            left.iter().all(|finding| finding.id != id && finding.severity == Severity::Note),
             "{id}: {left:?}"
         );
     }
@@ -162,14 +162,14 @@ fn logins_access_lists_and_groups_decide() {
     let mistakes = |system: &super::System| {
         check(system)
             .iter()
-            .filter(|own| !own.is_loss() && own.severity > Severity::Note)
-            .map(|own| (own.id, own.line))
+            .filter(|finding| !finding.is_loss() && finding.severity > Severity::Note)
+            .map(|finding| (finding.id, finding.line))
             .collect::<Vec<_>>()
     };
     let route = |system: &super::System, topic| {
         super::routes_of(system, &Topic::parse(topic).expect("a topic")).remove(0)
     };
-    let mut system = read(&two("topic a/# out 1\ntopic b/# out 1\ntopic c/# in 1", ""));
+    let mut system = read(&two_brokers("topic a/# out 1\ntopic b/# out 1\ntopic c/# in 1", ""));
     let anonymous = vec![Rule { permission: Permission::ReadWrite, filter: filter("a/only/this") }];
     std::sync::Arc::make_mut(&mut system.nodes[1].conf.settings.access).common.acl =
         Some(Acl { anonymous, ..Acl::default() });
@@ -185,7 +185,11 @@ fn logins_access_lists_and_groups_decide() {
     }
     assert_eq!(mistakes(&system)[0], ("split-group", Some(7)));
     let readers = |system: &super::System| {
-        route(system, "a/only/this").clients.into_iter().map(|own| own.client).collect::<Vec<_>>()
+        route(system, "a/only/this")
+            .clients
+            .into_iter()
+            .map(|reader| reader.client)
+            .collect::<Vec<_>>()
     };
     assert_eq!(readers(&system), ["one or two", "three"]);
     std::sync::Arc::make_mut(&mut system.nodes[1].conf.settings.access).common.allow_anonymous =
@@ -201,7 +205,8 @@ fn a_refused_qos_does_not_hide_what_a_lower_one_does() {
         ("topic t out 2\ncleansession true", "max_qos 1", "no-session"),
         ("topic a/+ out 2\ntopic +/b out 2", "max_qos 1", "overlap"),
     ] {
-        let ids: Vec<_> = check(&read(&two(rules, of_b))).iter().map(|own| own.id).collect();
+        let ids: Vec<_> =
+            check(&read(&two_brokers(rules, of_b))).iter().map(|finding| finding.id).collect();
         assert!(ids.contains(&id) && ids.contains(&"dead-rule"), "{rules}: {ids:?}");
     }
 }
@@ -211,7 +216,7 @@ fn ten_times_as_many_rules_need_ten_times_as_many_hops() {
     let hops = |count| {
         let rules: Vec<_> =
             (0..count).map(|number| format!("topic line/{number}/state both 1")).collect();
-        let walks = super::Walks::of(&read(&two(&rules.join("\n"), "")), None);
+        let walks = super::Walks::of(&read(&two_brokers(&rules.join("\n"), "")), None);
         (walks.arrivals().count(), walks.is_complete)
     };
     assert_eq!([hops(300), hops(3_000)], [(600, true), (6_000, true)]);

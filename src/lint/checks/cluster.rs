@@ -54,20 +54,20 @@ mod tests {
 
     #[test]
     fn names_and_secrets() {
-        let check = |one: &str, two: &str, expected: &[&str]| {
-            let files = [("a.conf", one), ("b.conf", two)];
-            assert_eq!(found(&CHECK, &with_clients(&files, &[])), expected, "{one}\n{two}");
+        let check = |a_conf: &str, b_conf: &str, expected: &[&str]| {
+            let files = [("a.conf", a_conf), ("b.conf", b_conf)];
+            assert_eq!(found(&CHECK, &with_clients(&files, &[])), expected, "{a_conf}\n{b_conf}");
         };
-        let one = "cluster_node a\ncluster_secret s\n";
-        check(one, "cluster_node b\ncluster_secret s\n", &[]);
-        check(one, "listener 1\n", &[]);
+        let a_conf = "cluster_node a\ncluster_secret s\n";
+        check(a_conf, "cluster_node b\ncluster_secret s\n", &[]);
+        check(a_conf, "listener 1\n", &[]);
         check(
-            one,
+            a_conf,
             "cluster_secret s\ncluster_node a\n",
             &["b.conf:2 error: the cluster node in a.conf has the same name: a"],
         );
         check(
-            one,
+            a_conf,
             "cluster_node b\n",
             &["b.conf:1 error: the cluster node in a.conf has a different \
              `cluster_secret`, so the two nodes ignore each other"],

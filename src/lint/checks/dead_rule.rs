@@ -1,8 +1,12 @@
-//! Finds rules of which no message arrives.
+//! Finds bridge rules whose messages the remote broker always refuses, for example by its ACL.
+//!
+//! `routing` has sent test messages through the system, and each attempt to cross a bridge is a
+//! [`Hop`]. A rule is dead in one direction if all its hops in that direction were refused.
 
 use std::collections::BTreeMap;
 
 use crate::lint::fix::Change;
+use crate::lint::routing::{Hop, Walks};
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::{Direction, QoS};
 
@@ -17,23 +21,15 @@ pub(super) static CHECK: Check = Check {
 
 fn find(system: &System, found: &mut Findings) {
     let (walks, links) = found.walks(system);
-    // A copy that has arrived, or else the first one.
-    let mut rules = BTreeMap::new();
-    for hop in walks
-        .all
-        .iter()
-        .filter(|walk| !walk.is_second_try())
-        .flat_map(|walk| &walk.hops)
-        .filter(|hop| !walks.refused.contains_key(&hop.link))
-    {
-        let known =
-            rules.entry((hop.link, hop.rule, hop.direction == Direction::Out)).or_insert(hop);
-        if hop.refusal.is_none() {
-            *known = hop;
-        }
+    // A topic that was not tried might pass.
+    if !walks.is_complete {
+        return;
     }
-    for ((link, at, is_out), hop) in rules.into_iter().filter(|_| walks.is_complete) {
-        let (link, Some(why)) = (&links[link], &hop.refusal) else { continue };
+    for hop in best_hop_of_each_rule(&walks) {
+        let Some(why) = &hop.refusal else { continue };
+        let link = &links[hop.link];
+        let is_out = hop.direction == Direction::Out;
+        // The ACL depends on the client id, and the files do not tell the real one.
         let mut patterns = system.remote_acl(link).into_iter().flat_map(|acl| &acl.patterns);
         if link.id_has_host_name() && patterns.any(|rule| rule.filter.as_str().contains("%c")) {
             continue;
@@ -43,8 +39,8 @@ fn find(system: &System, found: &mut Findings) {
         {
             continue;
         }
-        let filter = link.settings.rules[at].remote_filter();
-        let most = system.remote_limits(link).map_or(QoS::ExactlyOnce, |limits| limits.max_qos);
+        let filter = link.settings.rules[hop.rule].remote_filter();
+        let max_qos = system.remote_limits(link).map_or(QoS::ExactlyOnce, |limits| limits.max_qos);
         let (why, fix) = if is_out && filter.levels().next() == Some("$SYS") {
             (
                 format!("only the broker itself may publish on `{filter}`"),
@@ -52,19 +48,16 @@ fn find(system: &System, found: &mut Findings) {
                     .to_owned(),
             )
         } else {
-            let who = link
-                .settings
-                .remote_username
-                .as_ref()
-                .map_or("clients without a user name".to_owned(), |user| {
-                    format!("the user `{user}`")
-                });
+            let who = match &link.settings.remote_username {
+                Some(user) => format!("the user `{user}`"),
+                None => "clients without a user name".to_owned(),
+            };
             (
                 why.clone(),
                 format!(
                     "at the remote broker, let {who} {} `{filter}`{}",
                     if is_out { "write" } else { "read" },
-                    if hop.qos > most { format!(" with {}", hop.qos) } else { String::new() }
+                    if hop.qos > max_qos { format!(" with {}", hop.qos) } else { String::new() }
                 ),
             )
         };
@@ -72,11 +65,26 @@ fn find(system: &System, found: &mut Findings) {
             "the remote broker refuses what this rule {}: {why}",
             if is_out { "sends" } else { "asks for" }
         );
-        found.add(Severity::Warning, link.rule_at(at), what, fix);
-        if hop.qos > most {
-            found.propose([Change::qos(link, at, most)]);
+        found.add(Severity::Warning, link.rule_at(hop.rule), what, fix);
+        if hop.qos > max_qos {
+            found.propose([Change::qos(link, hop.rule, max_qos)]);
         }
     }
+}
+
+/// For each rule and direction of the bridges that connect: a hop that has arrived, or else the
+/// first hop.
+fn best_hop_of_each_rule(walks: &Walks) -> impl Iterator<Item = &Hop> {
+    let hops = walks.all.iter().filter(|walk| !walk.is_second_try()).flat_map(|walk| &walk.hops);
+    let mut by_rule = BTreeMap::new();
+    for hop in hops.filter(|hop| !walks.refused.contains_key(&hop.link)) {
+        let best =
+            by_rule.entry((hop.link, hop.rule, hop.direction == Direction::Out)).or_insert(hop);
+        if hop.refusal.is_none() {
+            *best = hop;
+        }
+    }
+    by_rule.into_values()
 }
 
 #[cfg(test)]
@@ -89,8 +97,8 @@ mod tests {
         let check = |rule: &str, expected: Option<&str>| {
             let what = expected.map(|filter| {
                 format!(
-                    "a.conf:3 warning: the remote broker refuses what this rule sends: only the broker itself may \
-                     publish on `{filter}`"
+                    "a.conf:3 warning: the remote broker refuses what this rule sends: only the \
+                     broker itself may publish on `{filter}`"
                 )
             });
             expect_bridge(&CHECK, &format!("topic {rule}"), what);

@@ -1,9 +1,11 @@
 //! Finds rules whose messages come back over the same bridge.
+//!
+//! It searches the paths (walks) of the test messages for an `in` crossing (hop) of a bridge that
+//! directly follows an `out` crossing of that bridge.
 
 use std::collections::BTreeSet;
 
 use crate::lint::fix::{BridgeOption, Change};
-use crate::lint::routing::Hop;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::Direction;
 
@@ -22,12 +24,11 @@ fn find(system: &System, found: &mut Findings) {
     let (walks, links) = found.walks(system);
     let mut seen = BTreeSet::new();
     for (walk, back) in walks.arrivals().filter(|(_, hop)| hop.direction == Direction::In) {
-        let is_new = |out: &&Hop| {
-            out.link == back.link
-                && out.direction == Direction::Out
-                && seen.insert((out.link, out.rule))
-        };
-        let Some(out) = walk.before(back).filter(is_new) else { continue };
+        let Some(out) = walk.before(back) else { continue };
+        let is_echo = out.link == back.link && out.direction == Direction::Out;
+        if !is_echo || !seen.insert((out.link, out.rule)) {
+            continue;
+        }
         let link = &links[out.link];
         let cause = if link.is_known_as_bridge() {
             "a shared subscription also gets what its own client publishes"

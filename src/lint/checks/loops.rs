@@ -1,9 +1,13 @@
-//! Finds loops across bridges.
+//! Finds loops across bridges, and proposes the rules or bridges to remove.
+//!
+//! `routing` has sent test messages through the system. Each crossing of a bridge is a [`Hop`], and
+//! a *round* is the hops that take a message once around a loop. Many messages run into the same
+//! loop, so this check picks one example for each set of bridges.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::lint::fix::Change;
-use crate::lint::routing::Hop;
+use crate::lint::routing::{Hop, Walks};
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
 
@@ -29,67 +33,51 @@ pub(super) static CHECK: Check = Check {
     find,
 };
 
+/// An example of a loop.
+struct Loop<'a> {
+    round: Vec<&'a Hop>,
+    /// Whether other messages go around the same bridges in the opposite direction.
+    both_ways: bool,
+}
+
 fn find(system: &System, found: &mut Findings) {
     let (walks, links) = found.walks(system);
-    // One loop for each set of bridges, and whether another one goes the other way.
-    let mut loops: BTreeMap<BTreeSet<usize>, (Vec<&Hop>, bool)> = BTreeMap::new();
-    let place = |hop: &Hop| (hop.link, hop.rule);
-    // The best example ends with the rule that is the last in the files.
-    let ends_well =
-        |round: &[&Hop]| round.last().copied().map(place) == round.iter().copied().map(place).max();
-    let (examples, of_programs): (Vec<_>, Vec<_>) =
-        walks.all.iter().partition(|walk| walk.client.is_none());
-    for walk in examples.into_iter().chain(of_programs) {
-        for round in &walk.loops {
-            let mut round: Vec<_> = round.iter().map(|at| &walk.hops[*at]).collect();
-            while round[0].sent.0 == round[round.len() - 1].topic && !ends_well(&round) {
-                round.rotate_left(1);
-            }
-            let (known, both_ways) = loops
-                .entry(round.iter().map(|hop| hop.link).collect())
-                .or_insert_with(|| (round.clone(), false));
-            *both_ways |= round.iter().all(|hop| {
-                known.iter().all(|own| (own.link, own.direction) != (hop.link, hop.direction))
-            });
-            if !ends_well(known) && ends_well(&round) {
-                *known = round;
-            }
-        }
-    }
-    let (mut loops, mut named) = (Vec::from_iter(loops), BTreeSet::new());
-    loops.sort_by_key(|(_, (round, _))| round.len());
-    let (spare, is_single) = (
-        spare_bridges(loops.iter().flat_map(|(_, (round, _))| round.iter().copied())),
-        loops.len() == 1,
-    );
+    let mut loops = Vec::from_iter(loops_by_bridges(&walks));
+    loops.sort_by_key(|(_, example)| example.round.len());
+    let rules_to_try = if loops.len() == 1 { 3 } else { 1 };
+    let spare = spare_bridges(loops.iter().flat_map(|(_, example)| example.round.iter().copied()));
     // A message that goes round is not followed to the end, so it may have more loops on its ways.
     let spare_of_all = spare_bridges(
         walks.arrivals().filter(|(walk, _)| !walk.loops.is_empty()).map(|(_, hop)| hop),
     );
-    for (bridges, (round, both_ways)) in loops {
-        // A mesh has many more loops than bridges.
-        if !bridges.is_subset(&named) {
-            named.extend(bridges);
-            add(found, &walks.names, &links, &round, both_ways);
-            // Its address is wrong, and no simulation can tell the right one.
-            if leads_to_itself(&round) {
-                continue;
-            }
-            for hop in round.iter().rev().take(if is_single { 3 } else { 1 }) {
-                let link = &links[hop.link];
-                found.propose([if both_ways {
-                    Change::Rule(hop.link, hop.rule, None)
-                } else {
-                    Change::without(link, hop.rule, hop.direction)
-                }]);
-            }
-            found.propose(spare.iter().copied().map(Change::RemoveBridge));
-            if spare != spare_of_all {
-                found.propose(spare_of_all.iter().copied().map(Change::RemoveBridge));
-            }
+    let mut reported = BTreeSet::new();
+    for (bridges, Loop { round, both_ways }) in loops {
+        // A mesh has many more loops than bridges, so each finding must name a new bridge.
+        if bridges.is_subset(&reported) {
+            continue;
+        }
+        reported.extend(bridges);
+        report(found, &walks.names, &links, &round, both_ways);
+        // Such a bridge has a wrong address, and no simulation can tell the right one.
+        if leads_to_itself(&round) {
+            continue;
+        }
+        for hop in round.iter().rev().take(rules_to_try) {
+            let link = &links[hop.link];
+            found.propose([if both_ways {
+                Change::Rule { link: hop.link, rule: hop.rule, new: None }
+            } else {
+                Change::without(link, hop.rule, hop.direction)
+            }]);
+        }
+        found.propose(spare.iter().copied().map(Change::RemoveBridge));
+        if spare != spare_of_all {
+            found.propose(spare_of_all.iter().copied().map(Change::RemoveBridge));
         }
     }
-    if let Some(node) = system.nodes.first().filter(|_| !walks.is_complete) {
+    if !walks.is_complete
+        && let Some(node) = system.nodes.first()
+    {
         let what = format!(
             "there are too many paths between the brokers: only {} messages were simulated, so some loops may be \
              missing here",
@@ -104,21 +92,60 @@ fn find(system: &System, found: &mut Findings) {
     }
 }
 
-fn add(
+/// The best example of a loop for each set of bridges.
+fn loops_by_bridges(walks: &Walks) -> BTreeMap<BTreeSet<usize>, Loop<'_>> {
+    let mut loops = BTreeMap::new();
+    let (examples, of_programs): (Vec<_>, Vec<_>) =
+        walks.all.iter().partition(|walk| walk.client.is_none());
+    for walk in examples.into_iter().chain(of_programs) {
+        for round in &walk.loops {
+            let mut round: Vec<_> = round.iter().map(|index| &walk.hops[*index]).collect();
+            // A round that brings back the same topic can begin at any of its hops.
+            while round[0].sent_topic == round[round.len() - 1].topic
+                && !ends_with_last_rule(&round)
+            {
+                round.rotate_left(1);
+            }
+            let best = loops
+                .entry(round.iter().map(|hop| hop.link).collect())
+                .or_insert_with(|| Loop { round: round.clone(), both_ways: false });
+            best.both_ways |= round.iter().all(|hop| {
+                best.round
+                    .iter()
+                    .all(|other| (other.link, other.direction) != (hop.link, hop.direction))
+            });
+            if !ends_with_last_rule(&best.round) && ends_with_last_rule(&round) {
+                best.round = round;
+            }
+        }
+    }
+    loops
+}
+
+/// Whether a round ends with that of its rules which is the last in the files. The finding says
+/// that this rule closes the loop.
+fn ends_with_last_rule(round: &[&Hop]) -> bool {
+    let place = |hop: &&Hop| (hop.link, hop.rule);
+    round.last().map(place) == round.iter().map(place).max()
+}
+
+fn report(
     found: &mut Findings,
     names: &[String],
     links: &[Link<'_>],
     round: &[&Hop],
     both_ways: bool,
 ) {
-    let (first, last) = (round[0], round[round.len() - 1]);
+    let first = round[0];
+    let last = round[round.len() - 1];
     let mut path = names[first.from].clone();
     for hop in round {
-        let (name, (file, line)) =
-            (&links[hop.link].settings.name, links[hop.link].rule_at(hop.rule));
+        let name = &links[hop.link].settings.name;
+        let (file, line) = links[hop.link].rule_at(hop.rule);
         path += &format!(" -> {} ({file}:{line}, bridge {name}, {})", names[hop.to], hop.direction);
     }
-    let (topic, returned) = (&first.sent.0, &last.topic);
+    let topic = &first.sent_topic;
+    let returned = &last.topic;
     let what = if topic == returned {
         "circulates forever".to_owned()
     } else {
@@ -152,16 +179,23 @@ fn leads_to_itself(round: &[&Hop]) -> bool {
 /// The bridges between two brokers that earlier bridges have joined already.
 fn spare_bridges<'a>(hops: impl Iterator<Item = &'a Hop>) -> Vec<usize> {
     let hops = hops.filter(|hop| hop.from != hop.to);
-    let mut joined = BTreeMap::new();
+    // A union-find structure: brokers are joined if they have the same root.
+    let mut parents = BTreeMap::new();
     let bridges: BTreeMap<_, _> = hops.map(|hop| (hop.link, [hop.from, hop.to])).collect();
-    let spare = bridges.into_iter().filter(|(_, ends)| {
-        let [one, other] = ends.map(|end| {
-            std::iter::successors(Some(end), |site| joined.get(site).copied()).last().unwrap_or(end)
+    let mut spare = Vec::new();
+    for (link, ends) in bridges {
+        let [from_root, to_root] = ends.map(|end| {
+            std::iter::successors(Some(end), |broker| parents.get(broker).copied())
+                .last()
+                .unwrap_or(end)
         });
-        joined.extend((one != other).then_some((one, other)));
-        one == other
-    });
-    spare.map(|(link, _)| link).collect()
+        if from_root == to_root {
+            spare.push(link);
+        } else {
+            parents.insert(from_root, to_root);
+        }
+    }
+    spare
 }
 
 #[cfg(test)]
@@ -187,7 +221,9 @@ mod tests {
     #[test]
     fn a_triangle() {
         let rule = "topic # both 2";
-        let (ab, bc, ca) = (bridge("ab", 2, rule), bridge("bc", 3, rule), bridge("ca", 1, rule));
+        let ab = bridge("ab", 2, rule);
+        let bc = bridge("bc", 3, rule);
+        let ca = bridge("ca", 1, rule);
         check(
             &[&ab, &bc, &ca],
             &[
@@ -213,7 +249,8 @@ mod tests {
     #[test]
     fn a_triangle_without_a_loop() {
         let out = |name, port, pattern: &str| bridge(name, port, &format!("topic {pattern} out 2"));
-        let (ab, bc) = (out("ab", 2, "a/#"), out("bc", 3, "+/b"));
+        let ab = out("ab", 2, "a/#");
+        let bc = out("bc", 3, "+/b");
         check(&[&ab, &bc, &out("ca", 1, "+/c")], &[]);
         check(&[&ab, &bc, &out("ca", 1, "b/+")], &[]);
         check(
@@ -228,7 +265,8 @@ mod tests {
     #[test]
     fn two_brokers() {
         let rule = "topic t/# both 1";
-        let (out, back) = (bridge("one", 2, rule), bridge("two", 1, rule));
+        let out = bridge("one", 2, rule);
+        let back = bridge("two", 1, rule);
         check(&[&out, ""], &[]);
         let message = "a message on a topic such as `t/x` circulates forever: a -> b (a.conf:4, bridge one, out) -> a (";
         check(
@@ -275,7 +313,8 @@ mod tests {
     #[test]
     fn rules_that_change_topics() {
         let there = bridge("there", 2, "topic # out 0 \"\" a/");
-        let (same, other) = ("topic # out 0 a/ \"\"", "topic # out 0 b/ \"\"");
+        let same = "topic # out 0 a/ \"\"";
+        let other = "topic # out 0 b/ \"\"";
         let message = "circulates forever: a -> b (a.conf:4, bridge there, out) -> a (b.conf:4, \
                        bridge back, out). The rule in this line closes the loop";
         check(

@@ -15,8 +15,8 @@ pub(super) static CHECK: Check = Check {
     why: "A broker does not start with such a file. The other lines are still checked, as \
           far as they can be read.",
     find: |system, found| {
-        of_kind(system, found, &system.mistakes, MistakeKind::Invalid, Severity::Error);
-        of_kind(system, found, notes(system), MistakeKind::Refused, Severity::Error);
+        report_kind(system, found, &system.mistakes, MistakeKind::Invalid, Severity::Error);
+        report_kind(system, found, notes(system), MistakeKind::Refused, Severity::Error);
     },
 };
 
@@ -28,7 +28,7 @@ pub(super) static EMPTY_PREFIX: Check = Check {
           topic on that side. As in mosquitto's manual, prefixes beside a pattern may be empty, \
           but an empty pattern needs both.",
     find: |system, found| {
-        of_kind(system, found, &system.mistakes, MistakeKind::EmptyPattern, Severity::Error);
+        report_kind(system, found, &system.mistakes, MistakeKind::EmptyPattern, Severity::Error);
     },
 };
 
@@ -39,8 +39,8 @@ pub(super) static UNSUPPORTED: Check = Check {
           after a warning it does not start. The checks ignore both, so they do not know their \
           effect on security or topics.",
     find: |system, found| {
-        of_kind(system, found, &system.mistakes, MistakeKind::Unsupported, Severity::Warning);
-        of_kind(system, found, notes(system), MistakeKind::Unsupported, Severity::Note);
+        report_kind(system, found, &system.mistakes, MistakeKind::Unsupported, Severity::Warning);
+        report_kind(system, found, notes(system), MistakeKind::Unsupported, Severity::Note);
     },
 };
 
@@ -51,7 +51,7 @@ pub(super) static REFUSES_ALL: Check = Check {
           `allow_anonymous true` allows the others. Without a `password_file`, nobody can connect. \
           Mosquitto starts with such a file, too.",
     find: |system, found| {
-        of_kind(system, found, notes(system), MistakeKind::RefusesAll, Severity::Warning);
+        report_kind(system, found, notes(system), MistakeKind::RefusesAll, Severity::Warning);
     },
 };
 
@@ -61,7 +61,7 @@ pub(super) static MISLEADING: Check = Check {
     why: "Mosquitto starts with such a line and says nothing. The file looks right, and the system does \
           something else.",
     find: |system, found| {
-        of_kind(
+        report_kind(
             system,
             found,
             system.mistakes.iter().chain(notes(system)),
@@ -76,7 +76,9 @@ fn notes(system: &System) -> impl Iterator<Item = &Mistake> {
     system.nodes.iter().flat_map(|node| &node.conf.notes)
 }
 
-/// What could make a mistake false, and the severity that it has for that reason.
+/// If a mistake may not exist in the real system: its lower severity, and the rest of the
+/// sentence "you can ignore this if …". The *site* tells where the broker runs, for example in
+/// a container whose script writes the missing file.
 fn doubt(conf: &Config, mistake: &Mistake) -> Option<(Severity, String)> {
     let site = conf.site()?;
     let refuses_all = mistake.kind == MistakeKind::RefusesAll;
@@ -87,15 +89,15 @@ fn doubt(conf: &Config, mistake: &Mistake) -> Option<(Severity, String)> {
     if !(mistake.stops_mosquitto() || refuses_all || is_about_unreadable(&mistake.message)) {
         return None;
     }
-    // If the files are checked on their own machine, a missing file stops the broker. Nothing in them says whether they are,
-    // or whether another service really makes the file.
+    // If the files are checked on their own machine, a missing file stops the broker. Nothing in
+    // them says whether they are, or whether another service really makes the file.
     let is_likely = site.is_about_file_of_other_machine(mistake)
         || site.writer_of_missing_file(mistake).is_some();
     Some((if is_likely { Severity::Warning } else { Severity::Note }, site.doubt(mistake)?))
 }
 
-/// Adds a finding for each mistake of this kind. It is only a note if something that was not followed could make it false.
-fn of_kind<'a>(
+/// Adds a finding for each mistake of this kind. A [`doubt`] replaces its severity.
+fn report_kind<'a>(
     system: &System,
     found: &mut Findings,
     mistakes: impl IntoIterator<Item = &'a Mistake>,

@@ -1,4 +1,8 @@
-//! The checks, one file each.
+//! The list of the linter's checks, and the groups into which their findings fall.
+//!
+//! Each check has a file with a [`Check`]: its id, the explanation for `check --explain`, and the
+//! function that searches the system. A finding is either a *mistake*, or a *loss*: what a correct
+//! system loses in a failure, or by its QoS.
 
 mod cluster;
 mod dead_rule;
@@ -69,7 +73,8 @@ pub static CHECKS: &[&Check] = &[
     &mistake::UNSUPPORTED,
 ];
 
-/// The checks that say what a correct system loses in a failure, or by the QoS that was chosen. The others find mistakes.
+/// The checks that say what a correct system loses in a failure, or by the QoS that was chosen. The
+/// others find mistakes.
 const LOSSES: [&Check; 10] = [
     &burst::CHECK,
     &never_queued::CHECK,
@@ -83,10 +88,13 @@ const LOSSES: [&Check; 10] = [
     &older_mosquitto::CHECK,
 ];
 
+/// The checks that pass on what the parser has found.
 pub(super) const ABOUT_A_LINE: [&Check; 4] =
     [&mistake::CHECK, &mistake::EMPTY_PREFIX, &mistake::MISLEADING, &mistake::UNSUPPORTED];
+/// The checks about who can connect.
 pub(super) const ABOUT_A_PORT: [&Check; 3] =
     [&unreachable::CHECK, &open_listener::CHECK, &mistake::REFUSES_ALL];
+/// The checks for what stops a real message, but not a simulated one.
 #[cfg(feature = "live")]
 pub(super) const OBSTACLES: [&Check; 3] =
     [&mistake::CHECK, &unreachable::CHECK, &mistake::REFUSES_ALL];
@@ -133,14 +141,14 @@ impl Finding {
         }
     }
 
-    /// Whether this is no mistake, but says what the system loses.
+    /// Whether the finding says what the system loses, and is not about a mistake.
     pub fn is_loss(&self) -> bool {
         // The version in the compose file has this fault, so it is a mistake.
         let is_of_own_version = self.is_about_old_mosquitto() && self.severity > Severity::Note;
         LOSSES.iter().any(|check| check.id == self.id) && !is_of_own_version
     }
 
-    /// Whether the reader of the file has found it.
+    /// Whether the finding comes from the parser of the config file.
     pub(crate) fn is_about_a_line(&self) -> bool {
         ABOUT_A_LINE.iter().any(|check| check.id == self.id)
     }

@@ -30,12 +30,13 @@ fn find(system: &System, found: &mut Findings) {
     }
 }
 
-/// Says that a host whose name is or contains that of a broker was not taken for it.
+/// Notes a bridge whose host is named like a broker of the system, but was not resolved to that
+/// broker.
 fn similar_name(system: &System, link: &Link<'_>, found: &mut Findings) {
-    let Some(address) = link.settings.addresses.first().filter(|_| link.conf.site().is_some())
-    else {
+    if link.conf.site().is_none() {
         return;
-    };
+    }
+    let Some(address) = link.settings.addresses.first() else { return };
     let host = short_name(&address.host);
     let others = system.nodes.iter().enumerate().filter(|(at, _)| *at != link.local_node);
     let mut others = others.map(|(_, node)| node);

@@ -1,4 +1,4 @@
-//! Finds access lists with which no client can publish.
+//! Finds ACLs with which no client can publish, because they allow writing only under `$SYS`.
 
 use crate::broker::acl::{Acl, Permission};
 use crate::lint::{Check, Findings, Severity, System};
@@ -35,7 +35,8 @@ fn find(system: &System, found: &mut Findings) {
     }
 }
 
-/// A list that only lets clients read is meant so.
+/// Whether the ACL has rules for writing, and all are under `$SYS`. An ACL without such rules
+/// is meant to be read-only.
 fn writes_only_under_sys(acl: &Acl) -> bool {
     let rules = acl.users.values().flatten().chain(&acl.anonymous).chain(&acl.patterns);
     let mut writing = rules

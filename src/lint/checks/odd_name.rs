@@ -1,4 +1,5 @@
-//! Finds prefixes that give a name which nobody can have meant.
+//! Finds bridge rules whose prefixes give topics that nobody can have meant: with a doubled level,
+//! as in `home/home/x`, or among the local broker's own `$SYS` topics.
 
 use std::collections::BTreeSet;
 
@@ -64,26 +65,32 @@ fn find_own_topics(link: &Link<'_>, found: &mut Findings) {
     }
 }
 
+/// Finds rules whose pattern begins with the last levels of a prefix. The first test message
+/// that such a rule has forwarded is the example in the finding.
 fn find_repeated(system: &System, found: &mut Findings) {
     let (walks, links) = found.walks(system);
     let mut seen = BTreeSet::new();
     for (_, hop) in walks.arrivals().filter(|(_, hop)| seen.insert((hop.link, hop.rule))) {
         let link = &links[hop.link];
         let rule = &link.settings.rules[hop.rule];
-        let (pattern, local, remote) = (rule.pattern(), rule.local_prefix(), rule.remote_prefix());
-        let ends = [local, remote].into_iter().flat_map(|prefix| {
+        let pattern = rule.pattern();
+        let local = rule.local_prefix();
+        let remote = rule.remote_prefix();
+        let suffixes = [local, remote].into_iter().flat_map(|prefix| {
             std::iter::successors(Some(prefix), |rest| Some(rest.split_once('/')?.1))
         });
-        let Some(twice) = ends
-            .filter(|end| end.len() > 1 && end.ends_with('/') && pattern.starts_with(end))
-            .max_by_key(|end| end.len())
+        let Some(twice) = suffixes
+            .filter(|suffix| {
+                suffix.len() > 1 && suffix.ends_with('/') && pattern.starts_with(suffix)
+            })
+            .max_by_key(|suffix| suffix.len())
         else {
             continue;
         };
         let verb = if hop.direction == Direction::Out { "sends" } else { "brings in" };
         let what = format!(
             "`{twice}` is in both the prefix and the pattern, so this rule {verb} a topic such as `{}` as `{}`",
-            hop.sent.0, hop.topic
+            hop.sent_topic, hop.topic
         );
         found.add(
             Severity::Warning,
@@ -96,7 +103,7 @@ fn find_repeated(system: &System, found: &mut Findings) {
         if let Ok(new) =
             BridgeRule::new(&pattern[twice.len()..], rule.direction(), rule.qos(), local, remote)
         {
-            found.propose([Change::Rule(hop.link, hop.rule, Some(new))]);
+            found.propose([Change::Rule { link: hop.link, rule: hop.rule, new: Some(new) }]);
         }
     }
 }

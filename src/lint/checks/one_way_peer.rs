@@ -1,4 +1,5 @@
-//! Finds bridges to a peer that has no bridge back.
+//! Finds missing bridges between peers: brokers that share all messages over bridges with
+//! Twinboard's option `peer true`. Each peer needs such a bridge to every other one.
 
 use crate::lint::{Check, Findings, Severity, System};
 
@@ -19,7 +20,8 @@ fn find(system: &System, found: &mut Findings) {
     };
     let name = |node: usize| &system.nodes[node].name;
     for link in &peers {
-        let (here, Some(there)) = (link.local_node, link.remote_node) else { continue };
+        let here = link.local_node;
+        let Some(there) = link.remote_node else { continue };
         let at = link.at(link.lines.line_or_start("peer"));
         if !connected(there, here) {
             let what = format!(

@@ -1,8 +1,12 @@
 //! Finds listeners that accept clients from the network without a password.
+//!
+//! A [`Reach`] says from where a listener can be reached, and which login it demands. Most of this
+//! file words the advice, which depends on containers and on the bridges that use the broker.
 
 use std::collections::BTreeSet;
 
-use crate::conf::reach::Login;
+use crate::conf::mosquitto::Config;
+use crate::conf::reach::{Login, Reach};
 use crate::conf::site::Source;
 use crate::lint::{Check, Findings, Severity, System};
 
@@ -19,71 +23,67 @@ fn find(system: &System, found: &mut Findings) {
     let from_afar = system
         .links()
         .filter(|link| link.settings.addresses.iter().any(|address| !address.is_loopback()));
-    let dialled: BTreeSet<_> = from_afar.filter_map(|link| link.remote_node).collect();
+    let bridge_targets: BTreeSet<_> = from_afar.filter_map(|link| link.remote_node).collect();
     for (index, node) in system.nodes.iter().enumerate() {
-        for reach in node
-            .conf
-            .known_reach()
-            .into_iter()
-            .filter(|reach| reach.from_network && reach.login == Login::None)
-        {
+        for reach in node.conf.known_reach() {
+            if !reach.from_network || reach.login != Login::None {
+                continue;
+            }
             let port = reach.listener.port;
-            let has_users = node.conf.settings.access.at(Some(port)).users.is_some();
-            let passwords = match node
-                .conf
-                .origins
-                .logins
-                .get(&reach.listener.line)
-                .map(|line| node.conf.at(*line))
-            {
-                Some((file, line)) if has_users => {
-                    format!("change {file}:{line}, which allows anonymous clients, to `false`")
-                }
-                // Another config file replaces that of the image, with its listener.
-                _ if node.conf.site().is_some_and(|site| site.source == Source::Image) => format!(
-                    "start the service with a config file that has `listener {port}`, `allow_anonymous false` and a \
-                     `password_file`"
-                ),
-                _ => "write `allow_anonymous false` and add a `password_file`".to_owned(),
-            };
-            let clients = reach
-                .listener
-                .bind_address
-                .filter(|host| !matches!(host.trim_matches(['[', ']']), "0.0.0.0" | "::" | "0"))
-                .map_or("every client on the network".to_owned(), |host| {
+            let clients = match &reach.listener.bind_address {
+                Some(host) if !matches!(host.trim_matches(['[', ']']), "0.0.0.0" | "::" | "0") => {
                     format!("every client that reaches {host}")
-                });
-            let has_acl = node.conf.settings.access.at(Some(port)).acl.is_some();
-            let rights = if has_acl { " and its `user` in the ACL" } else { "" };
-            let is_in_container = node.conf.container().is_some()
-                || node
-                    .conf
-                    .persistence_location
-                    .as_ref()
-                    .is_some_and(|folder| folder.starts_with("/mosquitto"));
-            let more = match reach.published.filter(|ports| !ports.text.is_empty()) {
-                _ if dialled.contains(&index) => {
-                    ", and each bridge a `remote_username` and a `remote_password`".to_owned()
                 }
-                Some(ports) => format!(
-                    ". For this machine only, put `127.0.0.1:` before the port in {}:{}",
-                    ports.place.0, ports.place.1
-                ),
-                None if is_in_container => String::new(),
-                None => format!(
-                    ". For this machine only, without a container, write `listener {port} 127.0.0.1`"
-                ),
+                _ => "every client on the network".to_owned(),
             };
-            let fix = format!("{passwords}; then each client needs a login{rights}{more}");
             found.add(
                 Severity::Warning,
                 node.conf.at(reach.listener.line),
                 format!("port {port} accepts {clients} without a password"),
-                fix,
+                how_to_close(&node.conf, &reach, bridge_targets.contains(&index)),
             );
             found.depends_on_scripts_of(&node.conf);
         }
     }
+}
+
+/// The advice for an open listener. `is_bridge_target` says that a bridge connects to the
+/// broker over the network, so that the port cannot be limited to this machine.
+fn how_to_close(conf: &Config, reach: &Reach, is_bridge_target: bool) -> String {
+    let port = reach.listener.port;
+    let access = conf.settings.access.at(Some(port));
+    let has_users = access.users.is_some();
+    let passwords = match conf.origins.logins.get(&reach.listener.line).map(|line| conf.at(*line)) {
+        Some((file, line)) if has_users => {
+            format!("change {file}:{line}, which allows anonymous clients, to `false`")
+        }
+        // Another config file replaces that of the image, with its listener.
+        _ if conf.site().is_some_and(|site| site.source == Source::Image) => format!(
+            "start the service with a config file that has `listener {port}`, `allow_anonymous false` and a \
+                     `password_file`"
+        ),
+        _ => "write `allow_anonymous false` and add a `password_file`".to_owned(),
+    };
+    let rights = if access.acl.is_some() { " and its `user` in the ACL" } else { "" };
+    let is_in_container = conf.container().is_some()
+        || conf
+            .persistence_location
+            .as_ref()
+            .is_some_and(|folder| folder.starts_with("/mosquitto"));
+    let more = match reach.published.as_ref().filter(|ports| !ports.text.is_empty()) {
+        _ if is_bridge_target => {
+            ", and each bridge a `remote_username` and a `remote_password`".to_owned()
+        }
+        Some(ports) => format!(
+            ". For this machine only, put `127.0.0.1:` before the port in {}:{}",
+            ports.place.0, ports.place.1
+        ),
+        None if is_in_container => String::new(),
+        None => format!(
+            ". For this machine only, without a container, write `listener {port} 127.0.0.1`"
+        ),
+    };
+    format!("{passwords}; then each client needs a login{rights}{more}")
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Finds rules of one bridge that have some topics in common.
+//! Finds rules of one bridge that have some topics in common, such as `a/+` and `+/b`. A test
+//! message on such a topic crosses the bridge twice: its path (walk) has a [`Hop`] for each rule.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,8 +22,9 @@ pub(super) static CHECK: Check = Check {
 
 fn find(system: &System, found: &mut Findings) {
     let (walks, links) = found.walks(system);
-    for (first, second) in copies(&walks, &links, false) {
-        let (link, example) = (&links[first.link], &second.sent.0);
+    for (first, second) in duplicates(&walks, &links, Coverage::Partial) {
+        let link = &links[first.link];
+        let example = &second.sent_topic;
         let verb = if first.direction == Direction::Out { "goes out" } else { "comes in" };
         let renamed = if second.topic == *example {
             String::new()
@@ -38,7 +40,8 @@ fn find(system: &System, found: &mut Findings) {
             Severity::Warning,
             link.rule_at(second.rule),
             what,
-            "write rules whose patterns have no topic in common, for example with a different prefix for each",
+            "write rules whose patterns have no topic in common, for example with a different \
+             prefix for each",
         );
         found.propose([Change::without(link, first.rule, first.direction)]);
         if first.from < system.nodes.len() {
@@ -47,13 +50,23 @@ fn find(system: &System, found: &mut Findings) {
     }
 }
 
-/// Two copies of a message on one bridge, once for each later rule. `is_covered`: whether the earlier rule has all its topics.
-pub(super) fn copies<'a>(
+/// Whether the earlier of two rules matches some or all topics of the later rule.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Coverage {
+    Partial,
+    Full,
+}
+
+/// Pairs of hops in which an earlier and a later rule of one bridge forward the same message.
+/// There is at most one pair for each later rule and direction.
+pub(super) fn duplicates<'a>(
     walks: &'a Walks,
     links: &[Link<'_>],
-    is_covered: bool,
+    coverage: Coverage,
 ) -> Vec<(&'a Hop, &'a Hop)> {
-    let (mut pairs, mut seen) = (Vec::new(), BTreeSet::new());
+    let is_covered = coverage == Coverage::Full;
+    let mut pairs = Vec::new();
+    let mut seen = BTreeSet::new();
     let topics =
         |hop: &Hop| TopicSet::of(links[hop.link].settings.rules[hop.rule].filter(hop.direction));
     for walk in walks.all.iter().filter(|walk| walk.hops.len() > 1) {
@@ -69,11 +82,11 @@ pub(super) fn copies<'a>(
                 let first = group
                     .range(..rule)
                     .find(|(_, first)| topics(first).is_superset(&topics(second)) == is_covered);
-                pairs.extend(
-                    first
-                        .filter(|_| seen.insert((link, rule, is_out)))
-                        .map(|(_, first)| (*first, second)),
-                );
+                if let Some((_, &first)) = first
+                    && seen.insert((link, rule, is_out))
+                {
+                    pairs.push((first, second));
+                }
             }
         }
     }

@@ -19,12 +19,12 @@ fn find(system: &System, found: &mut Findings) {
                 (rule.local_prefix(), rule.local_filter()),
                 (rule.remote_prefix(), rule.remote_filter()),
             ];
-            let joined = sides.iter().find_map(|(prefix, joined)| {
-                let (ends, begins) = (prefix.ends_with('/'), pattern.starts_with('/'));
-                (!prefix.is_empty() && ends == begins).then_some((prefix, joined, ends))
+            let faulty = sides.iter().find(|(prefix, _)| {
+                !prefix.is_empty() && prefix.ends_with('/') == pattern.starts_with('/')
             });
-            let Some((prefix, joined, has_both)) = joined else { continue };
-            let problem = if has_both {
+            let Some((prefix, joined)) = faulty else { continue };
+            let has_two_slashes = prefix.ends_with('/');
+            let problem = if has_two_slashes {
                 "with an empty topic level between them"
             } else {
                 "without a slash between them"
@@ -32,7 +32,7 @@ fn find(system: &System, found: &mut Findings) {
             let what = format!(
                 "the prefix `{prefix}` and the pattern `{pattern}` are joined to `{joined}`, {problem}"
             );
-            let fix = if has_both {
+            let fix = if has_two_slashes {
                 format!("write `{}` for the pattern", pattern.trim_start_matches('/'))
             } else {
                 format!("write `{prefix}/` for the prefix")

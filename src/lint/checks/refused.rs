@@ -1,4 +1,5 @@
-//! Finds bridges that their remote broker does not accept.
+//! Finds bridges that their remote broker does not accept. `routing` has tried to connect each
+//! bridge in a simulation; this check turns the reason of each failure into the option to change.
 
 use crate::broker::reasons::{Ending, Refusal};
 use crate::conf::MistakeKind;
@@ -19,7 +20,8 @@ fn find(system: &System, found: &mut Findings) {
     let (walks, links) = found.walks(system);
     for (link, why) in &walks.refused {
         let link = &links[*link];
-        let (refusal, ending) = (why.refusal(), why.ending());
+        let refusal = why.refusal();
+        let ending = why.ending();
         let refuses_all =
             |node: &Node| node.conf.notes.iter().any(|note| note.kind == MistakeKind::RefusesAll);
         // The check `refuses-all` reports that, with the line to change.
@@ -76,7 +78,8 @@ fn find(system: &System, found: &mut Findings) {
             |conf: &&Config| conf.container().is_some_and(Container::may_change_config);
         found.depends_on_scripts_of(remote.filter(has_script).unwrap_or(link.conf));
         if is_about_retain {
-            // Without the state message alone, its first retained message would end the connection.
+            // `notifications false` would not be enough: the bridge's first retained message would
+            // end the connection.
             found.propose([Change::Bridge(link.number, BridgeOption::OutgoingRetain(false))]);
         }
     }
@@ -101,7 +104,7 @@ mod tests {
                     ("edge.conf", "listener 2\nconnection up\naddress localhost:1\ntopic a out 0");
                 let found = CHECK.findings(&system(&[(&hub.0, &hub.1), edge]));
                 assert!(
-                    matches!(&found[..], [one] if one.fix.contains(fix)),
+                    matches!(&found[..], [finding] if finding.fix.contains(fix)),
                     "{name}, {limit}: {found:?}"
                 );
             }

@@ -40,7 +40,10 @@ fn find(system: &System, found: &mut Findings) {
             let may_differ = owner.host_file.is_some()
                 && first.host_file.is_some()
                 && owner.host_file != first.host_file;
-            let Some(at) = owner.location.filter(|_| !may_differ) else { continue };
+            if may_differ {
+                continue;
+            }
+            let Some(at) = owner.location else { continue };
             let place =
                 first.location.map(|(file, line)| format!(" ({file}:{line})")).unwrap_or_default();
             let what = format!(
@@ -54,6 +57,7 @@ fn find(system: &System, found: &mut Findings) {
     }
 }
 
+/// Who uses each client id at each broker. A bridge has an id at both of its brokers.
 fn id_owners(system: &System) -> BTreeMap<(BrokerRef, String), Vec<IdOwner<'_>>> {
     let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (index, node) in system.nodes.iter().enumerate() {
@@ -80,7 +84,7 @@ fn id_owners(system: &System) -> BTreeMap<(BrokerRef, String), Vec<IdOwner<'_>>>
         };
         let is_local = address.is_some_and(|address| is_loopback(&address.host));
         let is_explicit = link.lines.options.contains_key("remote_clientid");
-        let host_file = (!is_explicit && !is_local).then_some(link.conf.file.as_str());
+        let host_file = if is_explicit || is_local { None } else { Some(link.conf.file.as_str()) };
         let at = Some(link.at(link.lines.line_or_start("remote_clientid")));
         let id = link.settings.remote_clientid.to_string();
         all.entry((broker, id)).or_default().push(IdOwner { name, location: at, host_file });

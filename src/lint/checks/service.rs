@@ -1,4 +1,6 @@
-//! Finds bridges to a public service that does not accept what the bridge does.
+//! Finds bridges to a public service, such as AWS IoT Core, that does not accept what the bridge
+//! does. The known limits of each service are in a [`Service`]. This check compares the bridge's
+//! connection and its rules with them, and simulates nothing.
 
 use crate::broker::BridgeSettings;
 use crate::broker::service::{Login, Reaction, Service, version_name};
@@ -19,6 +21,12 @@ pub(super) static CHECK: Check = Check {
 
 fn check(found: &mut Findings, link: &Link<'_>) {
     let Some((service, port)) = link.service() else { return };
+    check_connection(found, link, service, port);
+    check_rules(found, link, service);
+}
+
+/// Reports the settings with which the bridge cannot connect, or cannot stay connected.
+fn check_connection(found: &mut Findings, link: &Link<'_>, service: &Service, port: u16) {
     let mut add = |option: &str, what: String, fix: &str| {
         report(
             found,
@@ -41,7 +49,7 @@ fn check(found: &mut Findings, link: &Link<'_>) {
         add("bridge_protocol_version", what, &fix);
     }
     let sends_bit = settings.try_private && settings.level != ProtocolLevel::V5;
-    if let Some(reaction) = service.bridge_bit.filter(|_| sends_bit) {
+    if sends_bit && let Some(reaction) = service.bridge_bit {
         let what = format!(
             "{reaction} if `try_private` is true, which is the default{}",
             service.certainty("bridge_bit")
@@ -50,8 +58,7 @@ fn check(found: &mut Findings, link: &Link<'_>) {
     }
     let publishes_state = settings.notifications && !settings.notifications_local_only;
     let state = settings.notification_topic();
-    if let Some((reaction, key)) =
-        service.reaction_to(&state, link.client_id()).filter(|_| publishes_state)
+    if publishes_state && let Some((reaction, key)) = service.reaction_to(&state, link.client_id())
     {
         let what = format!(
             "it does not allow the topic `{state}`, on which the bridge publishes its state, so {reaction}{}",
@@ -59,9 +66,10 @@ fn check(found: &mut Findings, link: &Link<'_>) {
         );
         add("notifications", what, "write `notifications false`");
     }
-    let tls = settings.tls.as_ref().filter(|tls| tls.certificate.is_some());
-    if let Some(((_, name), tls)) =
-        service.certificate_alpn.as_ref().filter(|(own, _)| *own == port).zip(tls)
+    if let Some((alpn_port, name)) = &service.certificate_alpn
+        && *alpn_port == port
+        && let Some(tls) = &settings.tls
+        && tls.certificate.is_some()
         && tls.protocol.as_ref() != Some(name)
     {
         add(
@@ -70,10 +78,10 @@ fn check(found: &mut Findings, link: &Link<'_>) {
             &format!("write `bridge_alpn {name}`"),
         );
     }
-    let login = service.login.filter(|_| {
-        !service.has_other_login(settings.tls.as_ref(), settings.remote_username.is_some())
-    });
-    if let Some((what, option, fix)) = login.and_then(|login| missing(login, settings)) {
+    if let Some(login) = service.login
+        && !service.has_other_login(settings.tls.as_ref(), settings.remote_username.is_some())
+        && let Some(MissingLogin { what, option, fix }) = missing_login(login, settings)
+    {
         add(option, what.to_owned(), fix);
     }
     if let Some(id) = &service.client_id
@@ -82,27 +90,34 @@ fn check(found: &mut Findings, link: &Link<'_>) {
         let what = format!("the client id must be {id}");
         add("remote_clientid", what, "add `remote_clientid`");
     }
-    rules(found, link, service);
 }
 
-/// What a bridge lacks to log in, the option for it, and what to do.
-fn missing(
-    login: Login,
-    settings: &BridgeSettings,
-) -> Option<(&'static str, &'static str, &'static str)> {
+/// What a bridge lacks to log in.
+struct MissingLogin {
+    what: &'static str,
+    /// The option at whose line the finding stands.
+    option: &'static str,
+    fix: &'static str,
+}
+
+fn missing_login(login: Login, settings: &BridgeSettings) -> Option<MissingLogin> {
     let has_certificate = settings.tls.as_ref().is_some_and(|tls| tls.certificate.is_some());
     match login {
-        Login::Certificate if !has_certificate => Some((
-            "it requires a client certificate",
-            "bridge_certfile",
-            "add `bridge_cafile`, `bridge_certfile` and `bridge_keyfile`",
-        )),
-        Login::User | Login::Password if settings.remote_username.is_none() => {
-            Some(("it needs a user name", "remote_username", "add `remote_username`"))
-        }
-        Login::Password if settings.remote_password.is_none() => {
-            Some(("it needs a password", "remote_username", "add `remote_password`"))
-        }
+        Login::Certificate if !has_certificate => Some(MissingLogin {
+            what: "it requires a client certificate",
+            option: "bridge_certfile",
+            fix: "add `bridge_cafile`, `bridge_certfile` and `bridge_keyfile`",
+        }),
+        Login::User | Login::Password if settings.remote_username.is_none() => Some(MissingLogin {
+            what: "it needs a user name",
+            option: "remote_username",
+            fix: "add `remote_username`",
+        }),
+        Login::Password if settings.remote_password.is_none() => Some(MissingLogin {
+            what: "it needs a password",
+            option: "remote_username",
+            fix: "add `remote_password`",
+        }),
         _ => None,
     }
 }
@@ -120,14 +135,16 @@ fn report(
     found.add(severity, at, what, fix);
 }
 
-/// The rules with a QoS or a topic that the service does not accept.
-fn rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
+/// Reports the rules with a QoS or a topic that the service does not accept.
+fn check_rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
     let max_qos = service.max_qos();
     for (rule, line) in link.rules() {
         let mut add = |severity, what: String, fix: String| {
             report(found, severity, service, link.at(line.line), &what, &fix);
         };
-        if let Some(reaction) = service.above_max_qos.filter(|_| rule.qos() > max_qos) {
+        if rule.qos() > max_qos
+            && let Some(reaction) = service.above_max_qos
+        {
             let only_subscribes = service.lowers_subscriptions && !rule.goes(Direction::Out);
             let reaction = if only_subscribes { Reaction::Lowers } else { reaction };
             let severity =
@@ -152,13 +169,14 @@ fn rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
                 "remove `$share/GROUP/` from the topic".to_owned(),
             );
         }
-        // Without `try_private`, the check `echo` finds this. With MQTT 5, the bridge asks not to get its own messages.
+        // Without `try_private`, the check `echo` finds this. With MQTT 5, the bridge asks not to
+        // get its own messages.
         let relies_on_the_bit =
             link.settings.try_private && link.settings.level != ProtocolLevel::V5;
         if rule.direction() == Direction::Both && relies_on_the_bit && service.bridge_bit.is_none()
         {
-            let what = "it cannot tell a bridge from a client, so with a `both` rule it sends each of the bridge's \
-                 messages back"
+            let what = "it cannot tell a bridge from a client, so with a `both` rule it sends \
+                        each of the bridge's messages back"
                 .to_owned();
             add(
                 Severity::Warning,
@@ -172,7 +190,7 @@ fn rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
         ];
         for (direction, accepted, verb) in directions {
             let topics = TopicSet::of(rule.remote_filter());
-            let is_inside = accepted.iter().any(|own| TopicSet::of(own).is_superset(&topics));
+            let is_inside = accepted.iter().any(|filter| TopicSet::of(filter).is_superset(&topics));
             if rule.goes(direction) && !accepted.is_empty() && !is_inside {
                 let names: Vec<_> = accepted.iter().map(|filter| format!("`{filter}`")).collect();
                 let (severity, unless) = if service.has_topics_by_account {
@@ -264,14 +282,13 @@ mod tests {
 
     #[test]
     fn what_depends_on_the_login_the_direction_or_the_account() {
-        let (quiet, certificate) =
-            ("notifications false\nbridge_cafile a\n", "bridge_certfile b\nbridge_keyfile c\n");
-        let (aws, azure) = (
-            "x.iot.eu-west-1.amazonaws.com",
-            "hub.azure-devices.net:8883\ntry_private false\nremote_username u",
-        );
-        let (error, warning, note) =
-            (Some(Severity::Error), Some(Severity::Warning), Some(Severity::Note));
+        let quiet = "notifications false\nbridge_cafile a\n";
+        let certificate = "bridge_certfile b\nbridge_keyfile c\n";
+        let aws = "x.iot.eu-west-1.amazonaws.com";
+        let azure = "hub.azure-devices.net:8883\ntry_private false\nremote_username u";
+        let error = Some(Severity::Error);
+        let warning = Some(Severity::Warning);
+        let note = Some(Severity::Note);
         for (lines, expected) in [
             (format!("{aws}:443\nbridge_alpn mqtt\nremote_username u\ntopic a out 1"), None),
             (format!("{aws}:443\n{certificate}topic a out 1"), error),
@@ -314,13 +331,13 @@ mod tests {
     fn the_bridges_of_the_page_are_accepted() {
         let page = include_str!("../../../assets/manual/services.md");
         let bridges = page.split("```conf\n").skip(1).filter_map(|rest| rest.split("```").next());
-        let mut known = BTreeSet::new();
+        let mut documented = BTreeSet::new();
         for text in bridges {
             let address = text.lines().find_map(|line| line.strip_prefix("address "));
             let host = address.and_then(|address| address.split(':').next()).expect("an address");
-            known.insert(&service::find(host).unwrap_or_else(|| panic!("{host}")).name);
+            documented.insert(&service::find(host).unwrap_or_else(|| panic!("{host}")).name);
             expect(&CHECK, text, [""; 0]);
         }
-        assert_eq!(known.len(), service::all().count());
+        assert_eq!(documented.len(), service::all().count());
     }
 }

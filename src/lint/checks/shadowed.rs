@@ -1,5 +1,7 @@
-//! Finds rules that an earlier rule of the same bridge covers.
+//! Finds rules that an earlier rule of the same bridge covers, such as `sensors/#` after `#`. The
+//! search is that of `overlap.rs`, which reports rules that share only some topics.
 
+use super::overlap::{Coverage, duplicates};
 use crate::lint::fix::Change;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::Direction;
@@ -16,23 +18,24 @@ pub(super) static CHECK: Check = Check {
 
 fn find(system: &System, found: &mut Findings) {
     let (walks, links) = found.walks(system);
-    for (first, second) in super::overlap::copies(&walks, &links, true) {
+    for (first, second) in duplicates(&walks, &links, Coverage::Full) {
         let link = &links[first.link];
         let verb = if first.direction == Direction::Out { "sends out" } else { "brings in" };
-        let (number, earlier) = (link.rule_at(first.rule).1, &link.settings.rules[first.rule]);
+        let number = link.rule_at(first.rule).1;
+        let earlier = &link.settings.rules[first.rule];
         let what = format!(
             "line {number} (`{earlier}`) already {verb} everything that this rule {verb}, so messages are sent twice"
         );
         let fix = "remove one of the two rules, or change the patterns so that they have no topic in common";
         found.add(Severity::Warning, link.rule_at(second.rule), what, fix);
-        let qos = Some(link.settings.rules[second.rule].qos()).filter(|qos| *qos > earlier.qos());
-        found.propose(
-            qos.map(|qos| Change::qos(link, first.rule, qos)).into_iter().chain([Change::without(
-                link,
-                second.rule,
-                second.direction,
-            )]),
-        );
+        // The rule that stays gets the higher QoS of the two.
+        let mut changes = Vec::new();
+        let qos = link.settings.rules[second.rule].qos();
+        if qos > earlier.qos() {
+            changes.push(Change::qos(link, first.rule, qos));
+        }
+        changes.push(Change::without(link, second.rule, second.direction));
+        found.propose(changes);
     }
 }
 

@@ -1,7 +1,9 @@
-//! Finds shared subscriptions whose members at two brokers get the same message.
+//! Finds shared subscriptions whose members at two brokers get the same message. It reads who has
+//! received each test message (walk). A *site* is the index of a broker.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::lint::routing::Delivery;
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(super) static CHECK: Check = Check {
@@ -17,15 +19,16 @@ fn find(system: &System, found: &mut Findings) {
     let (walks, links) = found.walks(system);
     let mut seen = BTreeSet::new();
     for walk in &walks.all {
-        let mut groups = BTreeMap::new();
-        for (site, at, topic, _) in &walk.readers {
-            let client = &system.nodes[*site].clients[*at];
+        let mut first_members = BTreeMap::new();
+        for Delivery { site, client, topic, .. } in &walk.deliveries {
+            let client = &system.nodes[*site].clients[*client];
             let Some(group) = client.group_for(topic) else { continue };
-            let (first_site, first) = *groups.entry(group).or_insert((*site, &client.id));
+            let (first_site, first) = *first_members.entry(group).or_insert((*site, &client.id));
             // Behind a balancer, a program counts at each broker.
-            let is_other = first_site != *site
-                && system.nodes[first_site].clients.iter().all(|own| own.id != client.id);
-            if let Some(hop) = walk.arrivals().find(|hop| is_other && hop.to == *site)
+            let is_second_member = first_site != *site
+                && system.nodes[first_site].clients.iter().all(|other| other.id != client.id);
+            if is_second_member
+                && let Some(hop) = walk.arrivals().find(|hop| hop.to == *site)
                 && seen.insert(group)
             {
                 let what = format!(

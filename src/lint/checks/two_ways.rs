@@ -1,9 +1,12 @@
 //! Finds messages that reach a broker over two bridges.
+//!
+//! It searches the path (walk) of each test message for two crossings (hops) of different bridges
+//! that end at one broker with one topic. The finding stands at the later bridge. If all rules of
+//! that bridge only make duplicates, they get one finding together.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::lint::fix::Change;
-
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(super) static CHECK: Check = Check {
@@ -16,7 +19,8 @@ pub(super) static CHECK: Check = Check {
 
 fn find(system: &System, found: &mut Findings) {
     let (walks, links) = found.walks(system);
-    let (mut seen, mut pairs) = (BTreeSet::new(), Vec::new());
+    let mut duplicating_rules = BTreeSet::new();
+    let mut pairs = Vec::new();
     for walk in walks.all.iter().filter(|walk| walk.loops.is_empty()) {
         let mut arrived = BTreeMap::new();
         // An echo has its own finding.
@@ -26,22 +30,26 @@ fn find(system: &System, found: &mut Findings) {
         {
             let first = *arrived.entry((hop.to, &hop.topic)).or_insert(hop);
             let [first, second] = if first.link < hop.link { [first, hop] } else { [hop, first] };
-            if first.link != second.link && seen.insert((second.link, second.rule)) {
+            if first.link != second.link && duplicating_rules.insert((second.link, second.rule)) {
                 pairs.push((walk, first, second));
             }
         }
     }
-    let mut needless = BTreeSet::new();
+    let mut needless_bridges = BTreeSet::new();
     for (walk, first, second) in pairs {
-        let (link, names) = (&links[second.link], &walks.names);
-        // Mosquitto does not start if each rule of a bridge is removed by itself.
+        let link = &links[second.link];
+        let names = &walks.names;
+        // Such a bridge is removed as a whole: mosquitto does not start with a bridge without
+        // rules.
         let count = link.settings.rules.iter().count();
-        let is_whole = count > 1 && (0..count).all(|rule| seen.contains(&(link.number, rule)));
-        if is_whole && !needless.insert(link.number) {
+        let is_whole_bridge =
+            count > 1 && (0..count).all(|rule| duplicating_rules.contains(&(link.number, rule)));
+        if is_whole_bridge && !needless_bridges.insert(link.number) {
             continue;
         }
         let (file, number) = links[first.link].rule_at(first.rule);
-        let more = if is_whole { "; the same applies to each rule of this bridge" } else { "" };
+        let more =
+            if is_whole_bridge { "; the same applies to each rule of this bridge" } else { "" };
         let what = format!(
             "a message on a topic such as `{}`, published at `{}`, arrives twice at `{}`: through this rule, and \
              through the rule in {file}:{number}{more}",
@@ -49,11 +57,11 @@ fn find(system: &System, found: &mut Findings) {
         );
         let fix = "change the rules so that only one of them matches this topic";
         found.add(Severity::Warning, link.rule_at(second.rule), what, fix);
-        if is_whole {
+        if is_whole_bridge {
             found.propose([Change::RemoveBridge(link.number)]);
         }
-        for own in [second, first] {
-            found.propose([Change::without(&links[own.link], own.rule, own.direction)]);
+        for hop in [second, first] {
+            found.propose([Change::without(&links[hop.link], hop.rule, hop.direction)]);
         }
     }
 }

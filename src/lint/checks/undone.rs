@@ -21,34 +21,36 @@ pub(super) static CHECK: Check = Check {
 
 fn find(system: &System, found: &mut Findings) {
     for link in system.links() {
-        for (at, earlier) in link.settings.rules.skipped() {
-            let (rule, other) = (&link.settings.rules[*at], &link.settings.rules[*earlier]);
-            let what = format!(
-                "this rule is ignored, because mosquitto takes it for a repetition of line {} (`{other}`)",
-                link.rule_at(*earlier).1
-            );
-            let (severity, fix) = if rule == other {
-                (Severity::Note, "remove one of the two lines")
-            } else {
-                (
-                    Severity::Warning,
-                    "remove the rule that you do not need, or write prefixes in both",
-                )
-            };
-            let line = link.lines.rules[*at].line;
-            found.add(severity, link.at(line), what, fix);
-            if rule == other {
-                found.propose([Change::Rule(link.number, *at, None)]);
-            }
-        }
+        report_skipped(found, &link);
         for direction in [Direction::Out, Direction::In] {
-            without_subscription(found, &link, direction);
+            report_without_subscription(found, &link, direction);
         }
     }
 }
 
-/// The rules for which the bridge has no subscription of their own.
-fn without_subscription(found: &mut Findings, link: &Link<'_>, direction: Direction) {
+/// Reports the rules that mosquitto skips as repetitions.
+fn report_skipped(found: &mut Findings, link: &Link<'_>) {
+    for (at, earlier) in link.settings.rules.skipped() {
+        let rule = &link.settings.rules[*at];
+        let other = &link.settings.rules[*earlier];
+        let what = format!(
+            "this rule is ignored, because mosquitto takes it for a repetition of line {} (`{other}`)",
+            link.rule_at(*earlier).1
+        );
+        let (severity, fix) = if rule == other {
+            (Severity::Note, "remove one of the two lines")
+        } else {
+            (Severity::Warning, "remove the rule that you do not need, or write prefixes in both")
+        };
+        found.add(severity, link.rule_at(*at), what, fix);
+        if rule == other {
+            found.propose([Change::Rule { link: link.number, rule: *at, new: None }]);
+        }
+    }
+}
+
+/// Reports the rules whose subscription another rule replaces or ends.
+fn report_without_subscription(found: &mut Findings, link: &Link<'_>, direction: Direction) {
     let rules = &link.settings.rules;
     let subscribing: BTreeMap<_, _> =
         rules.subscribing(direction).map(|(at, rule)| (rule.filter(direction), at)).collect();
@@ -65,10 +67,10 @@ fn without_subscription(found: &mut Findings, link: &Link<'_>, direction: Direct
             );
             (*other, what, "write one rule for this pattern")
         } else {
-            let ends = |(other, rule): &(usize, &BridgeRule)| {
+            let unsubscribes = |(other, rule): &(usize, &BridgeRule)| {
                 *other > at && rule.direction() == Direction::Out && rule.remote_filter() == filter
             };
-            let Some((other, _)) = rules.iter().enumerate().find(ends) else { continue };
+            let Some((other, _)) = rules.iter().enumerate().find(unsubscribes) else { continue };
             let what = format!("unsubscribes from `{filter}`, so this rule brings nothing in");
             (other, what, "write `both` in one rule, or put the `out` rule first")
         };

@@ -1,4 +1,9 @@
-//! Finds brokers that their clients or bridges cannot reach.
+//! Finds brokers that their clients or bridges cannot reach: a listener on loopback in a container,
+//! a port mapping that leads nowhere, or a bridge with the wrong port, protocol or TLS setting.
+//!
+//! It simulates nothing, and reads what `files/discover` has found out. The *site* of a config says
+//! where its broker runs, a [`Lead`] says to which broker an address leads, and a [`Reach`] says
+//! from where a listener can be reached.
 
 use core::net::IpAddr;
 
@@ -6,9 +11,9 @@ use crate::broker::Address;
 use crate::broker::transport::Protocol;
 use crate::conf::mosquitto::{ADD_TLS, Config, Listener, TLS_PORT};
 use crate::conf::reach::{Login, Reach};
-use crate::conf::site::{Container, Effect, Lead, Source};
+use crate::conf::site::{Container, Effect, Lead, Site, Source};
 use crate::files::discover::compose::CONF;
-use crate::lint::system::Link;
+use crate::lint::system::{Link, Node};
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(super) static CHECK: Check = Check {
@@ -22,14 +27,21 @@ pub(super) static CHECK: Check = Check {
     find,
 };
 
+/// The lines that open a broker to other machines.
+const OPENING_LINES: &str = "`listener 1883`, a `password_file` and `allow_anonymous false`; then \
+                             each client needs a login";
+
 fn find(system: &System, found: &mut Findings) {
     for node in &system.nodes {
-        of_broker(&node.conf, found);
-        of_text_listeners(&node.conf, found);
+        check_broker(&node.conf, found);
+        check_text_listeners(&node.conf, found);
     }
     for link in system.links() {
-        if let Some((what, fix)) =
-            link.settings.addresses.iter().find_map(|address| of_bridge(system, &link, address))
+        if let Some((what, fix)) = link
+            .settings
+            .addresses
+            .iter()
+            .find_map(|address| address_problem(system, &link, address))
         {
             let what = format!("bridge {} never connects: {what}", link.settings.name);
             found.add(Severity::Warning, link.at(link.lines.line_or_start("address")), what, fix);
@@ -39,16 +51,16 @@ fn find(system: &System, found: &mut Findings) {
 }
 
 /// Only Twinboard's broker has `protocol text`, and its clients cannot send a password.
-fn of_text_listeners(conf: &Config, found: &mut Findings) {
+fn check_text_listeners(conf: &Config, found: &mut Findings) {
     for port in conf.reach().iter().filter(|port| port.is_text) {
-        let (at, number) = (conf.at(port.listener.line), port.listener.port);
+        let at = conf.at(port.listener.line);
+        let number = port.listener.port;
         if conf.image().is_some() {
-            found.add(
-                Severity::Error,
-                at,
-                format!("port {number} has Twinboard's own `protocol text`: mosquitto does not start with it"),
-                "run this file with `twinboard broker`, or remove the listener",
+            let what = format!(
+                "port {number} has Twinboard's own `protocol text`: mosquitto does not start with it"
             );
+            let fix = "run this file with `twinboard broker`, or remove the listener";
+            found.add(Severity::Error, at, what, fix);
         }
         if port.login == Login::Impossible {
             let what = format!("port {number} refuses every client: text clients have no password");
@@ -62,27 +74,38 @@ fn of_text_listeners(conf: &Config, found: &mut Findings) {
     }
 }
 
-fn of_broker(conf: &Config, found: &mut Findings) {
+fn check_broker(conf: &Config, found: &mut Findings) {
     let Some(site) = conf.site() else { return };
     if conf.may_have_unseen_listeners() {
         return;
     }
-    let open = "`listener 1883`, a `password_file` and `allow_anonymous false`; then each client needs a login";
-    let Some(container) = conf.container() else {
-        if conf.listeners.is_empty() {
-            let what =
-                "without a `listener` line, only clients on the broker's own machine can connect";
-            found.add(
-                Severity::Note,
-                (conf.beginning().0, None),
-                what,
-                format!("for other machines, add {open}"),
-            );
-        }
-        return;
-    };
+    if let Some(container) = conf.container() {
+        check_container_loopback(conf, site, container, found);
+        check_bind_addresses(conf, container, found);
+        check_port_mappings(conf, container, found);
+    } else if conf.listeners.is_empty() {
+        let what =
+            "without a `listener` line, only clients on the broker's own machine can connect";
+        found.add(
+            Severity::Note,
+            (conf.beginning().0, None),
+            what,
+            format!("for other machines, add {OPENING_LINES}"),
+        );
+    }
+}
+
+/// Reports the ports that only programs inside the container can reach.
+fn check_container_loopback(
+    conf: &Config,
+    site: &Site,
+    container: &Container,
+    found: &mut Findings,
+) {
     for port in conf.reach().iter().filter(|port| !port.from_containers) {
-        let (line, number) = (port.listener.line, port.listener.port);
+        let line = port.listener.line;
+        let number = port.listener.port;
+        // Line 0 stands for the default listener of a config without a `listener` line.
         let (why, fix) = match line {
             0 if site.source == Source::NoConfig => (
                 "its command has no `-c`, so mosquitto reads no config file",
@@ -90,9 +113,9 @@ fn of_broker(conf: &Config, found: &mut Findings) {
             ),
             0 if site.source == Source::Image => (
                 "the config file of its image has no `listener`",
-                format!("mount a config file at {CONF}, with {open}"),
+                format!("mount a config file at {CONF}, with {OPENING_LINES}"),
             ),
-            0 => ("there is no `listener` line", format!("add {open}")),
+            0 => ("there is no `listener` line", format!("add {OPENING_LINES}")),
             _ if port.published.is_none() && conf.listeners.len() > 1 => continue,
             _ => (
                 "the listener's address is the container's own loopback address",
@@ -113,7 +136,10 @@ fn of_broker(conf: &Config, found: &mut Findings) {
             None => found.add(Severity::Warning, conf.at(line.max(1)), what, fix),
         }
     }
-    of_addresses(conf, container, found);
+}
+
+/// Reports the `ports` of a compose file behind which nothing listens.
+fn check_port_mappings(conf: &Config, container: &Container, found: &mut Findings) {
     let is_used = |ports: &std::ops::RangeInclusive<u16>| {
         conf.ports().iter().any(|port| ports.contains(port))
     };
@@ -136,9 +162,13 @@ fn of_broker(conf: &Config, found: &mut Findings) {
     }
 }
 
-/// A container does not have the address of its machine.
-fn of_addresses(conf: &Config, container: &Container, found: &mut Findings) {
-    for listener in conf.listeners.iter().filter(|_| !container.is_in_the_network) {
+/// Reports listeners on an address that the container may not have, such as that of its
+/// machine.
+fn check_bind_addresses(conf: &Config, container: &Container, found: &mut Findings) {
+    if container.is_in_the_network {
+        return;
+    }
+    for listener in &conf.listeners {
         let Some(host) = &listener.bind_address else { continue };
         let is_single =
             host.parse().is_ok_and(|ip: IpAddr| !ip.is_loopback() && !ip.is_unspecified());
@@ -165,7 +195,8 @@ fn how_to_open(conf: &Config, reach: &Reach) -> String {
             "in {file}, write `listener {port}` without an address, which opens the port to others"
         );
     }
-    // The first `listener` line makes `allow_anonymous false` the default, also for the clients of today.
+    // The first `listener` line makes `allow_anonymous false` the default, also for the clients of
+    // today.
     let lines = if conf.lines.options.contains_key("allow_anonymous") {
         format!("`listener {port}`, which opens the port to others")
     } else {
@@ -183,7 +214,11 @@ fn how_to_open(conf: &Config, reach: &Reach) -> String {
 }
 
 /// What is wrong with an address, and what to do.
-fn of_bridge(system: &System, link: &Link<'_>, address: &Address) -> Option<(String, String)> {
+fn address_problem(
+    system: &System,
+    link: &Link<'_>,
+    address: &Address,
+) -> Option<(String, String)> {
     let has_tls = link.settings.tls.is_some() || link.lines.options.contains_key("bridge_psk");
     let lead = link.conf.site().and_then(|site| site.leads.get(address));
     if address.is_loopback() && link.conf.container().is_some() && lead == Some(&Lead::Outside) {
@@ -221,18 +256,31 @@ fn of_bridge(system: &System, link: &Link<'_>, address: &Address) -> Option<(Str
     };
     let name = &remote.name;
     let ports = remote.conf.known_reach();
-    let Some(reach) =
-        ports.iter().filter(|own| own.listener.port == port).max_by_key(|own| own.from_containers)
+    let Some(reach) = ports
+        .iter()
+        .filter(|reach| reach.listener.port == port)
+        .max_by_key(|reach| reach.from_containers)
     else {
-        if remote.conf.may_have_unseen_listeners() {
+        if remote.conf.may_have_unseen_listeners() || !matches!(lead, Some(Lead::Named(..))) {
             return None;
         }
         let fix = format!("write `address {}:{}`", address.host, ports[0].listener.port);
-        return matches!(lead, Some(Lead::Named(..)))
-            .then(|| (format!("{name} does not listen on port {port}"), fix));
+        return Some((format!("{name} does not listen on port {port}"), fix));
     };
-    let (transport, has_key) =
-        (&reach.listener.transport, remote.conf.lines.options.contains_key("psk_hint"));
+    listener_problem(remote, reach, address, has_tls)
+}
+
+/// Why a listener does not accept a bridge to `address`, and what to do. `has_tls` is about the
+/// bridge.
+fn listener_problem(
+    remote: &Node,
+    reach: &Reach,
+    address: &Address,
+    has_tls: bool,
+) -> Option<(String, String)> {
+    let name = &remote.name;
+    let Listener { port, transport, .. } = &reach.listener;
+    let has_key = remote.conf.lines.options.contains_key("psk_hint");
     if reach.login == Login::BrokenTls {
         // The listener has that finding.
         None

@@ -1,4 +1,9 @@
-//! The kinds of changes that a fix can make, what each does to the settings, and whether it can be safe.
+//! The changes that a check can propose, such as "give this rule QoS 1" or "add `persistence
+//! true`".
+//!
+//! A [`Change`] is applied to the parsed config, so that it can be simulated, and yields the
+//! [`Edit`] that does the same to the file. Each kind of change also declares its drawback, and
+//! whether `check --fix` may ever make it.
 
 use super::edit::{Action, Edit};
 use super::{Cost, source};
@@ -13,11 +18,16 @@ use crate::mqtt::{BridgeRule, BridgeRules, Direction, QoS};
 pub(super) const USUAL_QUEUE: usize = 1_000;
 const DAY_S: u32 = 86_400;
 
-/// A change of the settings. Links and brokers are named by their numbers.
+/// A change of the settings. The first field is the index of the bridge (link) or the broker
+/// (node) in the system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::lint) enum Change {
-    /// With the number of the rule. None removes it.
-    Rule(usize, usize, Option<BridgeRule>),
+    /// Replaces the rule with this index, or removes it if `new` is none.
+    Rule {
+        link: usize,
+        rule: usize,
+        new: Option<BridgeRule>,
+    },
     Bridge(usize, BridgeOption),
     RemoveBridge(usize),
     Broker(usize, BrokerOption),
@@ -30,7 +40,8 @@ pub(in crate::lint) enum BridgeOption {
     PersistentLocalSession,
     SessionExpiry,
     Mqtt311,
-    /// Without a state message to the remote broker, mosquitto counts the messages in flight correctly.
+    /// Without a state message to the remote broker, mosquitto counts the messages in flight
+    /// correctly.
     LocalState,
     TryPrivate,
     OutgoingRetain(bool),
@@ -49,7 +60,8 @@ pub(in crate::lint) enum BrokerOption {
     OneCopy,
 }
 
-/// Whether `check --fix` may make a change. Each kind of change declares that in [`Change::safety`].
+/// Whether `check --fix` may make a change. Each kind of change declares that in
+/// [`Change::safety`].
 #[cfg(feature = "live")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Safety {
@@ -71,7 +83,7 @@ pub(super) enum SafeKind {
 
 #[cfg(feature = "live")]
 impl SafeKind {
-    /// What gets worse with it.
+    /// What gets worse with a change of this kind.
     pub(super) fn price(self) -> &'static str {
         match self {
             Self::RaisesQos { .. } => {
@@ -108,7 +120,7 @@ pub(crate) enum Hazard {
 }
 
 impl BridgeOption {
-    /// The name and the value.
+    /// The name and the value of the option in a config file.
     pub(in crate::lint) fn line(self) -> (&'static str, String) {
         let (name, value): (_, &dyn ToString) = match &self {
             Self::PersistentSession => ("cleansession", &false),
@@ -127,7 +139,8 @@ impl BridgeOption {
     fn set(self, bridge: &mut BridgeSettings) {
         match self {
             Self::PersistentSession => {
-                (bridge.cleansession, bridge.local_cleansession) = (false, false);
+                bridge.cleansession = false;
+                bridge.local_cleansession = false;
             }
             Self::PersistentLocalSession => bridge.local_cleansession = false,
             Self::SessionExpiry => bridge.session_expiry_s = DAY_S,
@@ -145,7 +158,7 @@ impl BridgeOption {
 }
 
 impl BrokerOption {
-    /// The name and the value.
+    /// The name and the value of the option in a config file.
     fn line(&self) -> (&'static str, String) {
         let (name, value): (_, &dyn ToString) = match self {
             Self::Persistence => ("persistence", &true),
@@ -159,52 +172,61 @@ impl BrokerOption {
     }
 
     fn set(&self, settings: &mut Settings) {
-        let limits = settings.limits_by_port.values_mut().chain([&mut settings.limits]);
+        let all_limits = settings.limits_by_port.values_mut().chain([&mut settings.limits]);
         match self {
             // A broker whose store has no place is simulated as one without persistence.
             Self::Persistence | Self::Location(_) => settings.persistence = true,
             Self::File(_) => {}
 
-            Self::UsualQueue => limits.for_each(|own| {
-                (own.max_queued_messages, own.max_queued_for_bridge) = (USUAL_QUEUE, USUAL_QUEUE);
-            }),
-            Self::OneCopy => limits.for_each(|own| own.allow_duplicate_messages = false),
+            Self::UsualQueue => {
+                for limits in all_limits {
+                    limits.max_queued_messages = USUAL_QUEUE;
+                    limits.max_queued_for_bridge = USUAL_QUEUE;
+                }
+            }
+            Self::OneCopy => {
+                for limits in all_limits {
+                    limits.allow_duplicate_messages = false;
+                }
+            }
         }
     }
 }
 
 impl Change {
+    /// Gives the rule with the index `at` another QoS.
     pub(crate) fn qos(link: &Link<'_>, at: usize, qos: QoS) -> Self {
         Self::rule(link, at, link.settings.rules[at].direction(), qos)
     }
 
-    /// Ends one direction of a rule.
+    /// Takes one direction from a rule: a `both` rule keeps the other one, and any other rule is
+    /// removed.
     pub(crate) fn without(link: &Link<'_>, at: usize, direction: Direction) -> Self {
-        let (rule, other) = (
-            &link.settings.rules[at],
-            if direction == Direction::Out { Direction::In } else { Direction::Out },
-        );
+        let rule = &link.settings.rules[at];
+        let other = if direction == Direction::Out { Direction::In } else { Direction::Out };
         if rule.goes(other) {
             Self::rule(link, at, other, rule.qos())
         } else {
-            Self::Rule(link.number, at, None)
+            Self::Rule { link: link.number, rule: at, new: None }
         }
     }
 
     pub(crate) fn rule(link: &Link<'_>, at: usize, direction: Direction, qos: QoS) -> Self {
-        Self::Rule(link.number, at, like(&link.settings.rules[at], direction, qos))
+        let new = variant_of(&link.settings.rules[at], direction, qos);
+        Self::Rule { link: link.number, rule: at, new }
     }
 
-    /// A new kind of change must say here whether it can be safe, so no arm has a wildcard for options.
+    /// Whether this kind of change can be safe. No arm has a wildcard for options, so that each new
+    /// option must be decided here.
     #[cfg(feature = "live")]
     pub(super) fn safety(&self, links: &[Link<'_>]) -> Safety {
         use Safety::{Safe, Unsafe};
         match *self {
-            Self::Rule(_, _, None) | Self::RemoveBridge(_) => Unsafe(Hazard::DeletesLine),
-            Self::Rule(link, rule, Some(ref new)) => {
+            Self::Rule { new: None, .. } | Self::RemoveBridge(_) => Unsafe(Hazard::DeletesLine),
+            Self::Rule { link, rule, new: Some(ref new) } => {
                 let old = &links[link].settings.rules[rule];
                 match (old.qos(), new.qos()) {
-                    _ if like(old, old.direction(), new.qos()).as_ref() != Some(new) => {
+                    _ if variant_of(old, old.direction(), new.qos()).as_ref() != Some(new) => {
                         Unsafe(Hazard::ChangesRoutes)
                     }
                     (QoS::AtMostOnce, QoS::AtLeastOnce)
@@ -243,7 +265,7 @@ impl Change {
     /// The broker whose file it changes.
     pub(super) fn node(&self, links: &[Link<'_>]) -> usize {
         match *self {
-            Self::Rule(link, ..) | Self::Bridge(link, ..) | Self::RemoveBridge(link) => {
+            Self::Rule { link, .. } | Self::Bridge(link, ..) | Self::RemoveBridge(link) => {
                 links[link].local_node
             }
             Self::Broker(node, ..) => node,
@@ -255,7 +277,7 @@ impl Change {
         match self {
             Self::Bridge(_, option) => Some(option.line().0),
             Self::Broker(_, option) => Some(option.line().0),
-            Self::Rule(..) | Self::RemoveBridge(_) => None,
+            Self::Rule { .. } | Self::RemoveBridge(_) => None,
         }
     }
 
@@ -290,12 +312,13 @@ impl Change {
             {
                 Some(Cost::NeedsMosquitto)
             }
-            Self::Rule(link, at, Some(new)) => {
-                match (links[*link].settings.rules[*at].qos(), new.qos()) {
+            Self::Rule { link, rule, new: Some(new) } => {
+                match (links[*link].settings.rules[*rule].qos(), new.qos()) {
                     (old, new) if old == new => None,
                     (QoS::AtMostOnce, _) => Some(Cost::Bursts),
                     (_, QoS::AtMostOnce) => Some(Cost::NotQueued),
-                    (old, new) => (new < old).then_some(Cost::Duplicates),
+                    (old, new) if new < old => Some(Cost::Duplicates),
+                    _ => None,
                 }
             }
             _ => None,
@@ -323,32 +346,44 @@ impl Change {
                 conf.settings.bridges[links[link].index(links)].rules = BridgeRules::default();
                 (links[link].lines.connection, Action::RemoveBridge)
             }
-            Self::Rule(link, at, ref new) => {
-                let index = links[link].index(links);
-                let (bridge, numbers) =
-                    (&mut conf.settings.bridges[index], &mut conf.lines.bridges[index]);
-                let (mut rules, place): (Vec<_>, _) =
-                    (bridge.rules.iter().cloned().collect(), numbers.rules[at].line);
-                rules.splice(at..=at, new.clone());
-                numbers.rules[at].has_qos = true;
-                if new.is_none() {
-                    numbers.rules.remove(at);
-                }
-                let action = match new {
-                    Some(rule) => (place, Action::Write(rule_line(rule))),
-                    // Mosquitto refuses a bridge without a rule.
-                    None if rules.is_empty() => (numbers.connection, Action::RemoveBridge),
-                    None => (place, Action::Remove),
-                };
-                bridge.rules = BridgeRules::new(rules, bridge.attempt_unsubscribe);
-                action
+            Self::Rule { link, rule, ref new } => {
+                replace_rule(conf, links[link].index(links), rule, new.as_ref())
             }
         };
         Edit::new(conf, line, action)
     }
 }
 
-/// The same pattern and prefixes with another direction or QoS.
-fn like(rule: &BridgeRule, direction: Direction, qos: QoS) -> Option<BridgeRule> {
+/// Replaces or removes a rule in a config. Returns the line to edit in the file, and how.
+fn replace_rule(
+    conf: &mut Config,
+    bridge_index: usize,
+    rule_index: usize,
+    new: Option<&BridgeRule>,
+) -> (usize, Action) {
+    let bridge = &mut conf.settings.bridges[bridge_index];
+    let lines = &mut conf.lines.bridges[bridge_index];
+    let rule_line_number = lines.rules[rule_index].line;
+    let mut rules = bridge.rules.to_vec();
+    let edit = if let Some(new) = new {
+        rules[rule_index] = new.clone();
+        lines.rules[rule_index].has_qos = true;
+        (rule_line_number, Action::Write(rule_line(new)))
+    } else {
+        rules.remove(rule_index);
+        lines.rules.remove(rule_index);
+        // Mosquitto refuses a bridge without a rule.
+        if rules.is_empty() {
+            (lines.connection, Action::RemoveBridge)
+        } else {
+            (rule_line_number, Action::Remove)
+        }
+    };
+    bridge.rules = BridgeRules::new(rules, bridge.attempt_unsubscribe);
+    edit
+}
+
+/// A rule with the pattern and the prefixes of `rule`, and with this direction and QoS.
+fn variant_of(rule: &BridgeRule, direction: Direction, qos: QoS) -> Option<BridgeRule> {
     BridgeRule::new(rule.pattern(), direction, qos, rule.local_prefix(), rule.remote_prefix()).ok()
 }

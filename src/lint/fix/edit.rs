@@ -1,4 +1,6 @@
-//! A change of a config file: how it is made, and how it is told.
+//! An [`Edit`] is one step of a fix in the text of a config file: a line is written, added or
+//! removed. This file applies edits to a text, and puts them into words, such as "write `topic t
+//! out 1` in line 7".
 
 use super::source;
 use crate::conf::mosquitto::{self, Config, Document, Entry, Line};
@@ -23,7 +25,7 @@ pub(super) enum Action {
 }
 
 impl Edit {
-    /// `line` is one of the configuration, in which the included files count, too.
+    /// `line` counts through the whole configuration, with its included files.
     pub(super) fn new(conf: &Config, line: usize, action: Action) -> Self {
         let source = source(conf);
         let (file, line) = match (line, source) {
@@ -34,7 +36,7 @@ impl Edit {
         Self { file: file.to_owned(), line, action, source }
     }
 
-    /// Whether its file has the line as mosquitto reads it. A compose file, for example, has not.
+    /// Whether the edit is in a file that mosquitto reads, and not, for example, in a compose file.
     pub(crate) fn is_in_a_conf_file(&self) -> bool {
         matches!(self.source, Source::File | Source::Package)
     }
@@ -44,8 +46,9 @@ impl Edit {
         !matches!(self.action, Action::AddBelow(_))
     }
 
-    /// For each line after these edits, and for line 0, its number in the original text. A new line has the number of
-    /// the line above it. `numbers` says the same before the edits, which are in the order of their lines.
+    /// Updates `numbers` for these edits, which are in the order of their lines. For each line, and
+    /// for line 0, `numbers` has its number in the original text. A new line gets the number of the
+    /// line above it.
     #[cfg(feature = "live")]
     pub(crate) fn follow_lines(edits: &[Self], numbers: &mut Vec<usize>) {
         for edit in edits.iter().rev() {
@@ -63,13 +66,12 @@ impl Edit {
     pub(crate) fn apply_all(edits: &[Self], text: &str) -> String {
         let mut document = Document::new(text);
         let entries: Vec<_> = document.entries().collect();
-        let text_of = |edit: &Self| match (
-            &edit.action,
-            entries.binary_search_by_key(&edit.line, |own| own.line.number),
-        ) {
-            (Action::Write(new), Ok(at)) => rewritten(&entries[at], new),
-            (Action::Write(new), Err(_)) => new.clone(),
-            _ => String::new(),
+        let text_of = |edit: &Self| {
+            let Action::Write(new) = &edit.action else { return String::new() };
+            match entries.binary_search_by_key(&edit.line, |entry| entry.line.number) {
+                Ok(index) => rewritten(&entries[index], new),
+                Err(_) => new.clone(),
+            }
         };
         let texts: Vec<_> = edits.iter().map(text_of).collect();
         for (Self { line, action, .. }, text) in edits.iter().zip(texts).rev() {
@@ -78,7 +80,8 @@ impl Edit {
                 Action::AddBelow(new) => document.insert(*line, [new]),
                 Action::Remove => document.replace([(*line, Vec::new())]),
                 Action::RemoveBridge => document.edit(|entry| {
-                    (entry.line.number == *line || entry.section == Some(*line)).then(Vec::new)
+                    let is_of_bridge = entry.line.number == *line || entry.section == Some(*line);
+                    if is_of_bridge { Some(Vec::new()) } else { None }
                 }),
             }
         }
@@ -93,14 +96,14 @@ impl Edit {
             let places = joined(edits.iter().map(|edit| edit.place(here)), "and");
             return format!("remove the bridges that begin in {places}");
         }
-        let is_one = |one: &Self, other: &Self| {
-            (&one.file, one.line) == (&other.file, other.line)
-                && (!one.rewrites() && !other.rewrites() || !one.is_in_a_conf_file())
+        let are_told_together = |edit: &Self, next: &Self| {
+            (&edit.file, edit.line) == (&next.file, next.line)
+                && (!edit.rewrites() && !next.rewrites() || !edit.is_in_a_conf_file())
         };
         // A file is named once.
-        let mut last = here;
-        let words = edits.chunk_by(is_one).map(|edits| {
-            Self::words_for_one_place(edits, std::mem::replace(&mut last, &edits[0].file))
+        let mut last_file = here;
+        let words = edits.chunk_by(are_told_together).map(|edits| {
+            Self::words_for_one_place(edits, std::mem::replace(&mut last_file, &edits[0].file))
         });
         words.collect::<Vec<_>>().join(", and ")
     }
@@ -141,16 +144,21 @@ impl Edit {
     }
 }
 
-/// The new line with the comment of the old one. A rule that gets only another QoS keeps all its other words.
+/// The new line with the comment of the old one. A rule that gets only another QoS keeps all its
+/// other words.
 fn rewritten(old: &Entry<'_>, new: &str) -> String {
     let value = old.line.value;
     if old.name() != "topic" {
         return format!("{new}{}", value.find(" #").map_or("", |at| &value[at..]));
     }
     let read = |text: &str| mosquitto::rule(&Line::parse(1, text)?);
-    let same_words = read(new).and_then(|rule| {
-        let text = old.with_value(&mosquitto::with_qos(value, rule.qos())?);
-        (read(&text)? == rule).then_some(text)
-    });
-    same_words.unwrap_or_else(|| format!("{new}{}", mosquitto::comment(&old.line)))
+    if let Some(rule) = read(new)
+        && let Some(new_value) = mosquitto::with_qos(value, rule.qos())
+    {
+        let text = old.with_value(&new_value);
+        if read(&text) == Some(rule) {
+            return text;
+        }
+    }
+    format!("{new}{}", mosquitto::comment(&old.line))
 }

@@ -6,7 +6,8 @@
 //!                                     `check --fix` <--- `safety`: may it be applied unasked?
 //! ```
 //!
-//! A simulation knows only its model. So a verified fix is advice, and only `safety` decides what is applied.
+//! A simulation knows only its model. So a verified fix is advice, and only `safety` decides what
+//! is applied.
 
 mod change;
 mod edit;
@@ -86,6 +87,34 @@ enum Cost {
     },
 }
 
+impl fmt::Display for Cost {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Memory => f.write_str("that needs more memory"),
+            Self::Bursts => f.write_str("then a burst can fill the queue"),
+            Self::NotRetained => f.write_str("then its messages arrive without the retain flag"),
+            Self::NotQueued => f.write_str("then its messages are not queued during a cut"),
+            Self::NeedsMosquitto => f.write_str(
+                "do that only if the remote broker is mosquitto, because others may then refuse \
+                 the bridge. With those, forward each topic in one direction only",
+            ),
+            Self::Duplicates => {
+                f.write_str("with QoS 1 instead of 2, a message can be delivered twice")
+            }
+            Self::NoBridgeState => {
+                f.write_str("then the remote broker no longer gets the state of the bridge")
+            }
+            Self::Renames { topic, to } => {
+                write!(f, "then messages no longer arrive at `{to}` under topics such as `{topic}`")
+            }
+            Self::Stops { topic, from, to } => write!(
+                f,
+                "then messages on topics such as `{topic}` no longer get from `{from}` to `{to}`"
+            ),
+        }
+    }
+}
+
 /// The configurations that changes have made, by the numbers of their brokers.
 pub(super) type Changed = BTreeMap<usize, Config>;
 
@@ -104,21 +133,21 @@ impl Fix {
         });
         let mut edits: Vec<_> = edits.collect();
         edits.sort_by_key(|(edit, _)| (edit.file.clone(), edit.line));
-        edits.dedup_by(|one, other| one.0 == other.0);
+        edits.dedup_by(|(edit, _), (previous, _)| edit == previous);
         let cost = changes.iter().filter_map(|change| change.cost(system, links)).max();
         let (edits, changes) = edits.into_iter().unzip();
         let mut locations = confs.values().filter_map(Config::site).map(|site| site.location);
         let bad_location =
-            locations.find(|own| matches!(own, Location::Unknown | Location::NotFound));
+            locations.find(|location| matches!(location, Location::Unknown | Location::NotFound));
         (Self { edits, changes, cost, bad_location }, confs)
     }
 
     /// The lines that the changes would rewrite in rules, without a simulation.
     fn outline(links: &[Link<'_>], changes: &[Change]) -> Self {
         let edits = changes.iter().filter_map(|change| match change {
-            Change::Rule(link, at, Some(new)) => {
+            Change::Rule { link, rule, new: Some(new) } => {
                 let Link { conf, lines, .. } = links[*link];
-                Some(Edit::new(conf, lines.rules[*at].line, Action::Write(rule_line(new))))
+                Some(Edit::new(conf, lines.rules[*rule].line, Action::Write(rule_line(new))))
             }
             _ => None,
         });
@@ -155,55 +184,33 @@ impl Fix {
         Edit::words(&self.edits, here)
     }
 
-    /// The same with its drawback.
+    /// The [`Self::steps`] of a verified fix, followed by its drawback.
     pub(crate) fn words(&self, here: &str) -> String {
         self.words_with(here, &Proof::Verified)
     }
 
-    /// The same after a look at the changed files.
+    /// The [`Self::steps`], followed by the result of the second check, the drawback, and what else
+    /// the fix needs.
     pub(crate) fn words_with(&self, here: &str, proof: &Proof) -> String {
-        let cost = match &self.cost {
-            None => String::new(),
-            Some(Cost::Memory) => "; that needs more memory".to_owned(),
-            Some(Cost::Bursts) => "; then a burst can fill the queue".to_owned(),
-            Some(Cost::NotRetained) => {
-                "; then its messages arrive without the retain flag".to_owned()
-            }
-            Some(Cost::NotQueued) => "; then its messages are not queued during a cut".to_owned(),
-            Some(Cost::NeedsMosquitto) => {
-                "; do that only if the remote broker is mosquitto, because others may then refuse the bridge. With those, \
-                 forward each topic in one direction only"
-                    .to_owned()
-            }
-            Some(Cost::Duplicates) => {
-                "; with QoS 1 instead of 2, a message can be delivered twice".to_owned()
-            }
-            Some(Cost::NoBridgeState) => {
-                "; then the remote broker no longer gets the state of the bridge".to_owned()
-            }
-            Some(Cost::Renames { topic, to }) => {
-                format!("; then messages no longer arrive at `{to}` under topics such as `{topic}`")
-            }
-            Some(Cost::Stops { topic, from, to }) => {
-                format!(
-                    "; then messages on topics such as `{topic}` no longer get from `{from}` to `{to}`"
-                )
-            }
-        };
+        let cost = self.cost.as_ref().map(|cost| format!("; {cost}")).unwrap_or_default();
         let needs_2_1 = self.changes.iter().any(Change::needs_2_1);
         let version = if needs_2_1 {
             "; this needs mosquitto 2.1: with 2.0, use `bridge_protocol_version mqttv311` for a persistent session"
         } else {
             ""
         };
-        let switches_on = self
+        let adds_persistence = self
             .changes
             .iter()
-            .any(|own| matches!(own, Change::Broker(_, BrokerOption::Persistence)));
-        let location = match self.bad_location.filter(|_| switches_on) {
-            Some(Location::NotFound) => "; first create the folder in `persistence_location`",
-            Some(_) => "; a service or a container also needs a `persistence_location`",
-            None => "",
+            .any(|change| matches!(change, Change::Broker(_, BrokerOption::Persistence)));
+        let location = match self.bad_location {
+            Some(Location::NotFound) if adds_persistence => {
+                "; first create the folder in `persistence_location`"
+            }
+            Some(_) if adds_persistence => {
+                "; a service or a container also needs a `persistence_location`"
+            }
+            _ => "",
         };
         format!("{}{proof}{cost}{version}{location}", self.steps(here))
     }
@@ -211,42 +218,55 @@ impl Fix {
 
 /// The lines for which an answer already has advice, so that no line gets a second, different one.
 #[derive(Debug, Default)]
-pub(crate) struct Advised(BTreeMap<(String, usize), (&'static str, Option<Edit>)>);
+pub(crate) struct Advised {
+    by_file_and_line: BTreeMap<(String, usize), LineAdvice>,
+}
+
+#[derive(Debug)]
+struct LineAdvice {
+    finding_id: &'static str,
+    /// None if the finding has no verified fix.
+    edit: Option<Edit>,
+}
 
 impl Advised {
     pub(crate) fn of<'a>(found: impl IntoIterator<Item = &'a (Finding, Option<Fix>)>) -> Self {
         let mut advised = Self::default();
-        found.into_iter().for_each(|(finding, fix)| advised.add(finding, fix.as_ref()));
+        for (finding, fix) in found {
+            advised.add(finding, fix.as_ref());
+        }
         advised
     }
 
-    /// Adds the line of a mistake, or the lines that the fix of a finding rewrites. The first finding of a line keeps it.
+    /// Adds the line of a mistake, or the lines that the fix of a finding rewrites. The first
+    /// finding of a line keeps it.
     fn add(&mut self, finding: &Finding, fix: Option<&Fix>) {
         for edit in fix.iter().flat_map(|fix| &fix.edits).filter(|edit| edit.rewrites()) {
-            self.0
-                .entry((edit.file.clone(), edit.line))
-                .or_insert((finding.id, Some(edit.clone())));
+            let advice = LineAdvice { finding_id: finding.id, edit: Some(edit.clone()) };
+            self.by_file_and_line.entry((edit.file.clone(), edit.line)).or_insert(advice);
         }
-        if let Some(line) = finding
-            .line
-            .filter(|_| finding.severity > Severity::Note && !finding.is_loss() && fix.is_none())
+        let is_mistake = finding.severity > Severity::Note && !finding.is_loss();
+        if is_mistake
+            && fix.is_none()
+            && let Some(line) = finding.line
         {
-            self.0.entry((finding.file.clone(), line)).or_insert((finding.id, None));
+            let advice = LineAdvice { finding_id: finding.id, edit: None };
+            self.by_file_and_line.entry((finding.file.clone(), line)).or_insert(advice);
         }
     }
 
     /// What to say in place of a fix that rewrites one of these lines in another way.
     pub(super) fn instead_of(&self, fix: &Fix) -> Option<String> {
-        fix.edits.iter().filter(|edit| edit.rewrites() && edit.is_in_a_conf_file()).find_map(
-            |edit| {
-                let (id, advised) = self.0.get(&(edit.file.clone(), edit.line))?;
-                (advised.as_ref() != Some(edit)).then(|| {
-                    format!(
-                        "first correct the finding `{id}` about {}:{}, and then run `check` again",
-                        edit.file, edit.line
-                    )
-                })
-            },
-        )
+        for edit in fix.edits.iter().filter(|edit| edit.rewrites() && edit.is_in_a_conf_file()) {
+            if let Some(advice) = self.by_file_and_line.get(&(edit.file.clone(), edit.line))
+                && advice.edit.as_ref() != Some(edit)
+            {
+                return Some(format!(
+                    "first correct the finding `{}` about {}:{}, and then run `check` again",
+                    advice.finding_id, edit.file, edit.line
+                ));
+            }
+        }
+        None
     }
 }

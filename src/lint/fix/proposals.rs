@@ -1,4 +1,6 @@
-//! The changes that may prevent each cause of a loss. The checks and the table of losses propose the same ones.
+//! Lists the changes that may prevent each cause of lost messages, such as `persistence true` for a
+//! broker that saves nothing. The checks and the table of losses both ask here, so they propose the
+//! same changes. They simulate each proposal before they call it verified.
 
 use super::{BridgeOption, BrokerOption, Change};
 use crate::broker::event::DropReason;
@@ -26,12 +28,16 @@ pub(in crate::lint) fn for_broker(system: &System, node: usize, cause: Cause) ->
     }
 }
 
-/// The lines with which a broker's state survives a restart; none if no line of its config file helps.
+/// The lines with which a broker's state survives a restart; none if no line of its config file
+/// helps.
 fn for_store(conf: &Config, cause: Cause) -> Option<Vec<BrokerOption>> {
     if conf.settings.limits.like_mosquitto && conf.persistence_plugin_line().is_some() {
-        return (cause == Cause::Dropped(DropReason::QueueFull)).then(Vec::new);
+        // With a persistence plugin, only the caller's longer queue can help.
+        let is_queue_full = cause == Cause::Dropped(DropReason::QueueFull);
+        return if is_queue_full { Some(Vec::new()) } else { None };
     }
-    let (mut options, site) = (Vec::new(), conf.site());
+    let site = conf.site();
+    let mut options = Vec::new();
     if cause == Cause::NoPersistence {
         match site.and_then(|site| site.store_fault.as_ref()) {
             None => options.push(BrokerOption::Persistence),
@@ -51,50 +57,59 @@ fn for_store(conf: &Config, cause: Cause) -> Option<Vec<BrokerOption>> {
     Some(options)
 }
 
-/// `ways` are those of the bridge that lose messages for this cause.
+/// The proposals for a bridge. `ways` has the rules that lose messages for this cause.
 pub(in crate::lint) fn for_bridge(link: &Link<'_>, ways: &[Way], cause: Cause) -> Proposals {
     let mut rules: Vec<_> = ways.iter().flat_map(|way| way.rules.clone()).collect();
     rules.sort_unstable();
     rules.dedup();
     let qos_1: Vec<_> = rules.iter().map(|at| Change::qos(link, *at, QoS::AtLeastOnce)).collect();
     let is_incoming = ways.iter().any(|way| way.direction == Direction::In);
-    let with = |first: &[Change], more: &[Change]| [first, more].concat();
+    let concat = |first: &[Change], more: &[Change]| [first, more].concat();
     let local_state = Change::Bridge(link.number, BridgeOption::LocalState);
     match cause {
         Cause::ServiceQos0 => Vec::new(),
-        Cause::Qos0 => sessions(link, is_incoming).iter().map(|keep| with(&qos_1, keep)).collect(),
+        Cause::Qos0 => sessions(link, is_incoming)
+            .iter()
+            .map(|keep_session| concat(&qos_1, keep_session))
+            .collect(),
         Cause::CleanSession => {
             let more = [Vec::new(), qos_1, vec![local_state]];
             let sessions = sessions(link, is_incoming);
-            sessions.iter().flat_map(|keep| more.iter().map(|more| with(keep, more))).collect()
+            sessions
+                .iter()
+                .flat_map(|keep_session| more.iter().map(|more| concat(keep_session, more)))
+                .collect()
         }
-        // Who has named a topic for the state needs it.
-        Cause::Dropped(DropReason::InFlight) => {
-            let is_needed = link.settings.notification_topic.is_some();
-            [qos_1].into_iter().chain((!is_needed).then(|| vec![local_state])).collect()
+        // A user who has named a topic for the bridge's state needs that message.
+        Cause::Dropped(DropReason::InFlight) if link.settings.notification_topic.is_some() => {
+            vec![qos_1]
         }
+        Cause::Dropped(DropReason::InFlight) => vec![qos_1, vec![local_state]],
         _ => vec![
             ways.iter().filter_map(|way| link.sender(way.direction)).map(longer_queue).collect(),
         ],
     }
 }
 
-/// The ways to a persistent session, the best one first. There is at least one, which may be empty.
+/// The sets of changes that give a bridge a persistent session, the best first. There is at
+/// least one set, which may be empty.
 fn sessions(link: &Link<'_>, is_incoming: bool) -> Proposals {
-    let mut keep = Vec::new();
+    let mut keep_session = Vec::new();
     if link.settings.cleansession {
-        keep.push(Change::Bridge(link.number, BridgeOption::PersistentSession));
+        keep_session.push(Change::Bridge(link.number, BridgeOption::PersistentSession));
     }
     if link.settings.local_cleansession && link.lines.options.contains_key("local_cleansession") {
-        keep.push(Change::Bridge(link.number, BridgeOption::PersistentLocalSession));
+        keep_session.push(Change::Bridge(link.number, BridgeOption::PersistentLocalSession));
     }
     if !(is_incoming && lacks_expiry(link)) {
-        return vec![keep];
+        return vec![keep_session];
     }
     // Mosquitto 2.0 has no option for the expiry.
     let options = [BridgeOption::SessionExpiry, BridgeOption::Mqtt311].into_iter();
-    let known = options.filter(|option| link.conf.may_know(option.line().0));
-    known.map(|option| [&keep[..], &[Change::Bridge(link.number, option)]].concat()).collect()
+    let supported = options.filter(|option| link.conf.may_know(option.line().0));
+    supported
+        .map(|option| [&keep_session[..], &[Change::Bridge(link.number, option)]].concat())
+        .collect()
 }
 
 /// Whether the session at the remote broker ends with the connection, whatever `cleansession` says.

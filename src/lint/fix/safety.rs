@@ -7,14 +7,15 @@
 //! - a broker that is not in the files sees no difference, except QoS 1 in place of 0;
 //! - nothing that `check` did not follow has a bearing on the fix.
 //!
-//! A fix must pass three tests: its kind can be safe, the files meet the conditions of that kind, and a simulation with all
-//! accepted fixes finds nothing worse. The simulation can only reject a fix.
+//! A fix must pass three tests: its kind can be safe, the files meet the conditions of that kind,
+//! and a simulation with all accepted fixes finds nothing worse. The simulation can only reject a
+//! fix.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::change::{Hazard, SafeKind, Safety, USUAL_QUEUE};
-use super::verify::{counts, with, work};
+use super::verify::{counts, with_confs, work};
 use super::{BrokerOption, Change, Edit, Fix};
 use crate::compat::markers::is_about_unreadable;
 use crate::conf::MistakeKind;
@@ -113,12 +114,12 @@ pub(crate) struct Decision {
     pub price: Option<&'static str>,
 }
 
-/// Decides on the fixes of a system. All that are safe can be applied together. `of_file` says what the disk has against
-/// changing a file.
+/// Decides on the fixes of a system. All that are safe can be applied together. `risk_of_file`
+/// says why a file must not be changed, which only the caller can see on the disk.
 pub(crate) fn decide<'a>(
     system: &System,
     fixes: impl IntoIterator<Item = &'a Fix>,
-    of_file: impl Fn(&str) -> Option<Risk>,
+    risk_of_file: impl Fn(&str) -> Option<Risk>,
 ) -> Vec<Decision> {
     let links: Vec<_> = system.links().collect();
     let mut seen = BTreeSet::new();
@@ -127,33 +128,36 @@ pub(crate) fn decide<'a>(
     if parts.is_empty() {
         return Vec::new();
     }
-    let judge = Judge::new(system, links);
+    let baseline = Baseline::new(system, links);
     let decide = |fix: Fix| {
-        let risk = judge
-            .in_the_files(&fix)
-            .or_else(|| fix.edits.iter().find_map(|edit| of_file(&edit.file)));
-        let price = fix.changes.iter().find_map(|change| match change.safety(&judge.links) {
+        let risk = baseline
+            .risk_in_files(&fix)
+            .or_else(|| fix.edits.iter().find_map(|edit| risk_of_file(&edit.file)));
+        let price = fix.changes.iter().find_map(|change| match change.safety(&baseline.links) {
             Safety::Safe(kind) => Some(kind.price()),
             Safety::Unsafe(_) => None,
         });
         Decision { fix, risk, price }
     };
     let mut decisions: Vec<_> = parts.into_iter().map(decide).collect();
-    let mut open: Vec<_> = decisions.iter_mut().filter(|own| own.risk.is_none()).collect();
-    let mut tries = (MAX_WORK / work(system, &judge.walks)).max(1);
-    judge.simulate(&mut open, &mut Vec::new(), &mut tries);
+    let mut undecided: Vec<_> =
+        decisions.iter_mut().filter(|decision| decision.risk.is_none()).collect();
+    let mut tries_left = (MAX_WORK / work(system, &baseline.walks)).max(1);
+    baseline.simulate(&mut undecided, &mut Vec::new(), &mut tries_left);
     decisions
 }
 
-/// A higher QoS helps each rule by itself, and persistence helps without a longer queue. Other changes need each other.
+/// Splits a fix into the parts that are useful alone. A higher QoS helps each rule by itself,
+/// and persistence helps without a longer queue. Other changes need each other.
 fn parts(fix: &Fix, links: &[Link<'_>]) -> Vec<Fix> {
-    let raises = |own: &Change| {
+    let raises = |change: &Change| {
         matches!(
-            own.safety(links),
+            change.safety(links),
             Safety::Safe(SafeKind::RaisesQos { .. }) | Safety::Unsafe(Hazard::Overrides)
         )
     };
-    let saves = |own: &Change| matches!(own.safety(links), Safety::Safe(SafeKind::Saves { .. }));
+    let saves =
+        |change: &Change| matches!(change.safety(links), Safety::Safe(SafeKind::Saves { .. }));
     if fix.changes.iter().all(raises) {
         let all = fix.edits.iter().cloned().zip(fix.changes.iter().cloned());
         return all
@@ -164,15 +168,21 @@ fn parts(fix: &Fix, links: &[Link<'_>]) -> Vec<Fix> {
             })
             .collect();
     }
-    let halves = [fix.part(saves), fix.part(|own| !saves(own))];
+    let halves = [fix.part(saves), fix.part(|change| !saves(change))];
     halves.into_iter().filter(|half| !half.edits.is_empty()).collect()
 }
 
-/// A message, by its broker, publisher, topic and QoS.
-type Sent<'a> = (usize, Option<&'a str>, &'a Topic, QoS);
+/// What identifies a test message in the simulations before and after a fix.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Sent<'a> {
+    broker: usize,
+    publisher: Option<&'a str>,
+    topic: &'a Topic,
+    qos: QoS,
+}
 
 /// The system before any fix.
-struct Judge<'a> {
+struct Baseline<'a> {
     system: &'a System,
     links: Vec<Link<'a>>,
     walks: Arc<Walks>,
@@ -183,7 +193,7 @@ struct Judge<'a> {
     mistakes: BTreeMap<(String, usize), &'static str>,
 }
 
-impl<'a> Judge<'a> {
+impl<'a> Baseline<'a> {
     fn new(system: &'a System, links: Vec<Link<'a>>) -> Self {
         let walks = Arc::new(Walks::of(system, None));
         let found = find_all(system, &walks);
@@ -195,13 +205,14 @@ impl<'a> Judge<'a> {
         Self { system, links, walks, has_loop, counts, mistakes: mistakes.collect() }
     }
 
-    /// The first two tests.
-    fn in_the_files(&self, fix: &Fix) -> Option<Risk> {
+    /// The first two tests: each change is of a kind that can be safe, and the files meet the
+    /// conditions of that kind.
+    fn risk_in_files(&self, fix: &Fix) -> Option<Risk> {
         let kinds = fix.changes.iter().map(|change| match change.safety(&self.links) {
             Safety::Safe(kind) => Ok(kind),
             Safety::Unsafe(hazard) => Err(hazard),
         });
-        let of_edits = || fix.edits.iter().find_map(|edit| self.of_edit(edit));
+        let of_edits = || fix.edits.iter().find_map(|edit| self.risk_of_edit(edit));
         let mut kinds: Vec<_> = match kinds.collect() {
             Ok(kinds) => kinds,
             Err(Hazard::Overrides) => return of_edits().or(Some(Risk::Kind(Hazard::Overrides))),
@@ -214,172 +225,206 @@ impl<'a> Judge<'a> {
         }
         let mut changes = fix.changes.iter().zip(&fix.edits);
         let overrides =
-            changes.any(|(change, edit)| edit.rewrites() && !matches!(change, Change::Rule(..)));
-        of_edits().or(overrides.then_some(Risk::Kind(Hazard::Overrides))).or_else(|| {
-            kinds.into_iter().find_map(|kind| match kind {
-                SafeKind::RaisesQos { link, rule } => self.of_raising_qos(&self.links[link], rule),
-                SafeKind::ClearsRetain { link } => self.of_clearing_retain(&self.links[link]),
-                SafeKind::Saves { node } => self.of_saving(node, fix),
-            })
+            changes.any(|(change, edit)| edit.rewrites() && !matches!(change, Change::Rule { .. }));
+        if let Some(risk) = of_edits() {
+            return Some(risk);
+        }
+        if overrides {
+            return Some(Risk::Kind(Hazard::Overrides));
+        }
+        kinds.into_iter().find_map(|kind| match kind {
+            SafeKind::RaisesQos { link, rule } => self.risk_of_raising_qos(&self.links[link], rule),
+            SafeKind::ClearsRetain { link } => self.risk_of_clearing_retain(&self.links[link]),
+            SafeKind::Saves { node } => self.risk_of_saving(node, fix),
         })
     }
 
-    fn of_edit(&self, edit: &Edit) -> Option<Risk> {
+    fn risk_of_edit(&self, edit: &Edit) -> Option<Risk> {
         if !edit.is_in_a_conf_file() {
             return Some(Risk::NoConfigFile);
         }
-        let (file, line) = (edit.file.clone(), edit.line);
-        let id = self.mistakes.get(&(file.clone(), line)).filter(|_| edit.rewrites())?;
-        Some(Risk::OtherFinding { place: Place { file, line: Some(line) }, id })
+        if !edit.rewrites() {
+            return None;
+        }
+        let id = self.mistakes.get(&(edit.file.clone(), edit.line))?;
+        let place = Place { file: edit.file.clone(), line: Some(edit.line) };
+        Some(Risk::OtherFinding { place, id })
     }
 
-    /// What stands against any change of a broker. A missing password file or certificate does not: people keep those out
-    /// of their folders.
-    fn of_broker(&self, node: usize) -> Option<Risk> {
-        let own = &self.system.nodes[node];
-        let refused = own.conf.notes.iter().filter(|note| note.kind == MistakeKind::Refused);
+    /// What stands against any change of a broker. A missing password file or certificate does not:
+    /// people keep those out of their folders.
+    fn risk_at_broker(&self, node: usize) -> Option<Risk> {
+        let broker = &self.system.nodes[node];
+        let refused = broker.conf.notes.iter().filter(|note| note.kind == MistakeKind::Refused);
         let mut mistakes =
             self.system.mistakes.iter().filter(|mistake| mistake.stops_mosquitto()).chain(refused);
         let mistake = mistakes.find(|mistake| {
-            own.conf.files().any(|file| file == mistake.file)
+            broker.conf.files().any(|file| file == mistake.file)
                 && !is_about_unreadable(&mistake.message)
         });
-        let gap = || Some(Risk::NotFollowed(gaps_of_broker(own).into_iter().next()?.place));
-        mistake.map(|mistake| Risk::Mistake(Place::of(mistake))).or_else(gap)
+        if let Some(mistake) = mistake {
+            return Some(Risk::Mistake(Place::of(mistake)));
+        }
+        let gap = gaps_of_broker(broker).into_iter().next()?;
+        Some(Risk::NotFollowed(gap.place))
     }
 
-    /// The same for a bridge and its two brokers.
-    fn of_bridge(&self, link: &Link<'_>) -> Option<Risk> {
-        let gap = || Some(Risk::NotFollowed(gaps_of_bridge(link).into_iter().next()?.place));
-        ends(link).find_map(|node| self.of_broker(node)).or_else(gap)
+    /// What stands against any change of a bridge, in its own settings or at its two brokers.
+    fn risk_at_bridge(&self, link: &Link<'_>) -> Option<Risk> {
+        if let Some(risk) = brokers_of(link).find_map(|node| self.risk_at_broker(node)) {
+            return Some(risk);
+        }
+        let gap = gaps_of_bridge(link).into_iter().next()?;
+        Some(Risk::NotFollowed(gap.place))
     }
 
-    /// A QoS 0 message is sent at once. With QoS 1, it needs a place in flight or in the queue.
-    fn of_raising_qos(&self, link: &Link<'_>, rule: usize) -> Option<Risk> {
+    /// What stands against QoS 1 for a rule. A QoS 0 message is sent at once, but with QoS 1 it
+    /// needs a place in flight or in the queue.
+    fn risk_of_raising_qos(&self, link: &Link<'_>, rule: usize) -> Option<Risk> {
         let is_tight = |node: &usize| {
             let Config { settings, lines, .. } = &self.system.nodes[*node].conf;
             let limits = &settings.limits;
-            let sends = [Direction::Out, Direction::In]
-                .into_iter()
-                .any(|way| link.settings.rules[rule].goes(way) && link.sender(way) == Some(*node));
+            let sends = [Direction::Out, Direction::In].into_iter().any(|direction| {
+                link.settings.rules[rule].goes(direction) && link.sender(direction) == Some(*node)
+            });
+            // In mosquitto, each queued QoS 0 message keeps one of the places in flight.
+            let loses_places = sends && limits.queue_qos0_messages && limits.like_mosquitto;
             (1..USUAL_QUEUE).contains(&limits.max_queued_messages)
                 || limits.max_queued_bytes > 0 && lines.options.contains_key("max_queued_bytes")
                 || limits.memory_limit > 0 && lines.options.contains_key("memory_limit")
-                // Each queued QoS 0 message keeps one of the places in flight.
-                || sends && limits.queue_qos0_messages && limits.like_mosquitto
+                || loses_places
         };
-        let tight =
-            || Some(Risk::TightQueue(self.system.nodes[ends(link).find(is_tight)?].name.clone()));
-        let too_large = || {
-            let ways = [Direction::Out, Direction::In].into_iter();
-            let mut ways = ways.filter(|way| link.settings.rules[rule].goes(*way));
-            ways.find_map(|way| self.size_limit(link, way))
-        };
-        self.of_bridge(link).or_else(tight).or_else(too_large)
+        if let Some(risk) = self.risk_at_bridge(link) {
+            return Some(risk);
+        }
+        if let Some(node) = brokers_of(link).find(is_tight) {
+            return Some(Risk::TightQueue(self.system.nodes[node].name.clone()));
+        }
+        [Direction::Out, Direction::In]
+            .into_iter()
+            .filter(|direction| link.settings.rules[rule].goes(*direction))
+            .find_map(|direction| self.size_limit(link, direction))
     }
 
-    /// A receiver ends the connection over a message that is too large. With QoS 1, that message then blocks all others.
-    fn size_limit(&self, link: &Link<'_>, way: Direction) -> Option<Risk> {
-        let node = if way == Direction::Out { link.remote_node? } else { link.local_node };
+    /// The risk of a size limit at the receiving broker, which ends the connection over a message
+    /// that is too large. With QoS 1, that message then blocks all others.
+    fn size_limit(&self, link: &Link<'_>, direction: Direction) -> Option<Risk> {
+        let node = if direction == Direction::Out { link.remote_node? } else { link.local_node };
         let Node { name, conf, .. } = &self.system.nodes[node];
         let has_limit = conf.lines.options.contains_key("max_packet_size")
             || conf.settings.limits.message_size_limit > 0
                 && link.settings.level == ProtocolLevel::V5;
-        has_limit.then(|| Risk::SizeLimit(name.clone()))
+        if has_limit { Some(Risk::SizeLimit(name.clone())) } else { None }
     }
 
-    fn of_clearing_retain(&self, link: &Link<'_>) -> Option<Risk> {
-        let is_certain = match (&link.settings.addresses[..], link.conf.site()) {
+    fn risk_of_clearing_retain(&self, link: &Link<'_>) -> Option<Risk> {
+        let is_remote_certain = match (&link.settings.addresses[..], link.conf.site()) {
             ([only], Some(site)) => {
                 matches!(site.leads.get(only), Some(Lead::Told(..) | Lead::Named(..)))
             }
             ([_], None) => link.remote_node.is_some(),
             _ => false,
         };
-        self.of_bridge(link)
-            .or((!is_certain).then_some(Risk::OtherRemote))
-            .or((link.conf.image() == Some(Image::V1)).then_some(Risk::OldVersion))
+        if let Some(risk) = self.risk_at_bridge(link) {
+            Some(risk)
+        } else if !is_remote_certain {
+            Some(Risk::OtherRemote)
+        } else if link.conf.image() == Some(Image::V1) {
+            Some(Risk::OldVersion)
+        } else {
+            None
+        }
     }
 
-    fn of_saving(&self, node: usize, fix: &Fix) -> Option<Risk> {
-        let own = &self.system.nodes[node];
-        let has = |is_it: fn(&BrokerOption) -> bool| {
-            fix.changes
-                .iter()
-                .any(|change| matches!(change, Change::Broker(_, option) if is_it(option)))
-        };
-        let switches_on = has(|option| *option == BrokerOption::Persistence);
-        let of_store = own.conf.site().and_then(|site| match (site.location, &site.store_rival) {
-            (Location::Unknown, _) => Some(Risk::NoLocation),
-            (Location::NotFound, _) => Some(Risk::NoFolder),
-            // A broker with persistence may have saved data in its working folder, except in mosquitto's plain image.
-            (Location::Missing(_), _)
-                if !switches_on && (site.container.is_none() || site.store_fault.is_none()) =>
-            {
-                Some(Risk::NoLocation)
+    fn risk_of_saving(&self, node: usize, fix: &Fix) -> Option<Risk> {
+        let broker = &self.system.nodes[node];
+        self.risk_at_broker(node)
+            .or_else(|| self.risk_of_store(&broker.conf, fix))
+            .or_else(|| self.risk_of_stale_retained(node))
+            .or_else(|| risk_of_shared_subscription(broker, fix))
+            .or_else(|| self.risk_of_blocked_bridge(node))
+    }
+
+    /// What stands against the folder or the file in which the broker would save.
+    fn risk_of_store(&self, conf: &Config, fix: &Fix) -> Option<Risk> {
+        let site = conf.site()?;
+        // A broker with persistence may have saved data in its working folder, except in
+        // mosquitto's plain image.
+        let may_have_saved =
+            !adds_persistence(fix) && (site.container.is_none() || site.store_fault.is_none());
+        match site.location {
+            Location::Unknown => return Some(Risk::NoLocation),
+            Location::NotFound => return Some(Risk::NoFolder),
+            Location::Missing(_) if may_have_saved => return Some(Risk::NoLocation),
+            _ => {}
+        }
+        if let Some(StoreRival::SharedWith(other)) = &site.store_rival {
+            return Some(Risk::SharedStore(other.clone()));
+        }
+        // A file that includes this one may have a plugin or a second `persistence_file`.
+        let names_file = fix
+            .changes
+            .iter()
+            .any(|change| matches!(change, Change::Broker(_, BrokerOption::File(_))));
+        let has_unread = |node: &Node| !node.conf.origins.unread_includes.is_empty();
+        if site.may_be_included && (names_file || self.system.nodes.iter().any(has_unread)) {
+            return Some(Risk::MayBeIncluded(conf.file.clone()));
+        }
+        None
+    }
+
+    /// Finds a bridge that would spread the saved retained messages. Without persistence, the
+    /// broker starts empty, and gets the newest ones back over that bridge.
+    fn risk_of_stale_retained(&self, node: usize) -> Option<Risk> {
+        let mut bridges = self.links.iter().filter(|link| brokers_of(link).any(|end| end == node));
+        let link = bridges.find(|link| {
+            self.system.ways(link).iter().any(|way| way.outcome.retained == Some(Retained::Stale))
+        })?;
+        Some(Risk::StaleRetained(link.settings.name.clone()))
+    }
+
+    /// Finds a bridge that a too large message in this broker's queue can block. Without
+    /// persistence, a restart frees that bridge.
+    fn risk_of_blocked_bridge(&self, node: usize) -> Option<Risk> {
+        for link in &self.links {
+            for direction in [Direction::Out, Direction::In] {
+                if link.sender(direction) == Some(node)
+                    && link.rules_for(direction).any(|(rule, _)| rule.qos() > QoS::AtMostOnce)
+                    && let Some(risk) = self.size_limit(link, direction)
+                {
+                    return Some(risk);
+                }
             }
-            (_, Some(StoreRival::SharedWith(other))) => Some(Risk::SharedStore(other.clone())),
-            _ => None,
-        });
-        // In the file that includes it, there may be a plugin or a second `persistence_file`.
-        let has_unread =
-            || self.system.nodes.iter().any(|node| !node.conf.origins.unread_includes.is_empty());
-        let is_doubtful = own.conf.site().is_some_and(|site| site.may_be_included)
-            && (has(|option| matches!(option, BrokerOption::File(_))) || has_unread());
-        let of_store = of_store.or(is_doubtful.then(|| Risk::MayBeIncluded(own.conf.file.clone())));
-        // A broker that starts empty gets the newest retained messages back over such a bridge.
-        let stale = || {
-            let mut near = self.links.iter().filter(|link| ends(link).any(|end| end == node));
-            let overwrites = |link: &&Link<'_>| {
-                self.system
-                    .ways(link)
-                    .iter()
-                    .any(|way| way.outcome.retained == Some(Retained::Stale))
-            };
-            near.find(overwrites).map(|link| Risk::StaleRetained(link.settings.name.clone()))
-        };
-        let group = || {
-            let mut clients = own
-                .clients
-                .iter()
-                .filter(|_| switches_on && own.conf.settings.limits.like_mosquitto);
-            let member = clients.find(|client| {
-                client.subscribes.iter().any(|(filter, _)| filter.group().is_some())
-            });
-            member.map(|client| Risk::SharedSubscription(client.id.clone()))
-        };
-        // Without persistence, a restart frees a bridge that such a message blocks.
-        let too_large = || {
-            let ways = |link| [Direction::Out, Direction::In].map(|way| (link, way));
-            let mut ways = self.links.iter().flat_map(ways).filter(|(link, way)| {
-                link.sender(*way) == Some(node)
-                    && link.rules_for(*way).any(|(rule, _)| rule.qos() > QoS::AtMostOnce)
-            });
-            ways.find_map(|(link, way)| self.size_limit(link, way))
-        };
-        self.of_broker(node).or(of_store).or_else(stale).or_else(group).or_else(too_large)
+        }
+        None
     }
 
-    /// The third test. If the fixes together do harm, each half of them is tried. `accepted` gets the changes of those that pass.
-    fn simulate(&self, open: &mut [&mut Decision], accepted: &mut Vec<Change>, tries: &mut usize) {
-        if open.is_empty() {
+    /// The third test: simulates the fixes together. If they do harm, each half of them is tried.
+    /// `accepted` gets the changes of those that pass.
+    fn simulate(
+        &self,
+        undecided: &mut [&mut Decision],
+        accepted: &mut Vec<Change>,
+        tries_left: &mut usize,
+    ) {
+        if undecided.is_empty() {
             return;
         }
-        let changes = open.iter().flat_map(|own| &own.fix.changes);
+        let changes = undecided.iter().flat_map(|decision| &decision.fix.changes);
         let all: Vec<_> = accepted.iter().chain(changes).cloned().collect();
-        let risk = if *tries == 0 { Some(Risk::TooLarge) } else { self.harm(&all) };
-        *tries = tries.saturating_sub(1);
+        let risk = if *tries_left == 0 { Some(Risk::TooLarge) } else { self.harm(&all) };
+        *tries_left = tries_left.saturating_sub(1);
         match risk {
             None => *accepted = all,
-            Some(_) if open.len() > 1 && *tries > 0 => {
-                let (first, second) = open.split_at_mut(open.len() / 2);
-                self.simulate(first, accepted, tries);
-                self.simulate(second, accepted, tries);
+            Some(_) if undecided.len() > 1 && *tries_left > 0 => {
+                let (first, second) = undecided.split_at_mut(undecided.len() / 2);
+                self.simulate(first, accepted, tries_left);
+                self.simulate(second, accepted, tries_left);
             }
             Some(risk) => {
-                let risk = if open.len() == 1 { risk } else { Risk::TooLarge };
-                for own in open {
-                    own.risk = Some(risk.clone());
+                let risk = if undecided.len() == 1 { risk } else { Risk::TooLarge };
+                for decision in undecided {
+                    decision.risk = Some(risk.clone());
                 }
             }
         }
@@ -387,30 +432,34 @@ impl<'a> Judge<'a> {
 
     /// What gets worse with these changes.
     fn harm(&self, changes: &[Change]) -> Option<Risk> {
-        let fixed = with(self.system, Fix::new(self.system, &self.links, changes).1);
+        let (_, confs) = Fix::new(self.system, &self.links, changes);
+        let fixed = with_confs(self.system, confs);
         let after = Arc::new(Walks::of(&fixed, Some(&self.walks)));
         if !(self.walks.is_complete && after.is_complete) {
             return Some(Risk::TooLarge);
         }
         let new_finding = || {
-            let left = find_all(&fixed, &after);
-            let now = counts(&left);
-            let mut left = left.iter().map(|(finding, _)| finding).filter(|own| !own.is_loss());
-            left.find(|own| now.get(own.id) > self.counts.get(own.id))
-                .map(|own| Risk::NewFinding(own.id))
+            let remaining = find_all(&fixed, &after);
+            let new_counts = counts(&remaining);
+            let mut remaining =
+                remaining.iter().map(|(finding, _)| finding).filter(|finding| !finding.is_loss());
+            remaining
+                .find(|finding| new_counts.get(finding.id) > self.counts.get(finding.id))
+                .map(|finding| Risk::NewFinding(finding.id))
         };
-        self.in_routes(&after).or_else(|| self.in_cuts(&fixed)).or_else(new_finding)
+        self.risk_in_routes(&after).or_else(|| self.risk_in_cuts(&fixed)).or_else(new_finding)
     }
 
-    fn in_routes(&self, after: &Walks) -> Option<Risk> {
+    /// Finds a message that no longer arrives somewhere, or that is new to a broker outside the
+    /// files.
+    fn risk_in_routes(&self, after: &Walks) -> Option<Risk> {
         let now = arrivals(after);
         arrivals(&self.walks).into_iter().find_map(|(sent, old)| {
             // A lower QoS is tried only if a higher one is refused.
-            let new =
-                now.get(&sent).or_else(|| now.get(&(sent.0, sent.1, sent.2, QoS::ExactlyOnce)));
+            let new = now.get(&sent).or_else(|| now.get(&Sent { qos: QoS::ExactlyOnce, ..sent }));
             let Some(new) = new.filter(|new| old.keys().all(|place| new.contains_key(place)))
             else {
-                return Some(Risk::Stops(sent.2.clone()));
+                return Some(Risk::Stops(sent.topic.clone()));
             };
             let mut outside = new.iter().filter(|((site, _), _)| *site >= self.system.nodes.len());
             let differs = outside.find(|(place, qos)| {
@@ -420,7 +469,8 @@ impl<'a> Judge<'a> {
         })
     }
 
-    fn in_cuts(&self, fixed: &System) -> Option<Risk> {
+    /// Finds a bridge that loses more than before when its connection is cut.
+    fn risk_in_cuts(&self, fixed: &System) -> Option<Risk> {
         let outcomes = |system: &System, link: &Link<'_>| -> BTreeMap<_, _> {
             let by_rule = system.ways(link).into_iter().flat_map(|way| {
                 way.rules
@@ -435,17 +485,34 @@ impl<'a> Judge<'a> {
                 || new.in_flight == Some(InFlight::Lost) && old.in_flight != new.in_flight
         };
         self.links.iter().zip(fixed.links()).find_map(|(old, new)| {
-            let (before, after) = (outcomes(self.system, old), outcomes(fixed, &new));
+            let before = outcomes(self.system, old);
+            let after = outcomes(fixed, &new);
             let loses_more = before
                 .iter()
                 .any(|(rule, old)| after.get(rule).is_none_or(|new| is_worse(old, new)));
-            loses_more.then(|| Risk::LosesMore(old.settings.name.clone()))
+            if loses_more { Some(Risk::LosesMore(old.settings.name.clone())) } else { None }
         })
     }
 }
 
+fn adds_persistence(fix: &Fix) -> bool {
+    fix.changes.iter().any(|change| matches!(change, Change::Broker(_, BrokerOption::Persistence)))
+}
+
+/// Finds a client whose session mosquitto would restore without its shared subscription.
+fn risk_of_shared_subscription(broker: &Node, fix: &Fix) -> Option<Risk> {
+    if !adds_persistence(fix) || !broker.conf.settings.limits.like_mosquitto {
+        return None;
+    }
+    let member = broker
+        .clients
+        .iter()
+        .find(|client| client.subscribes.iter().any(|(filter, _)| filter.group().is_some()))?;
+    Some(Risk::SharedSubscription(member.id.clone()))
+}
+
 /// The brokers of a bridge that are in the system.
-fn ends(link: &Link<'_>) -> impl Iterator<Item = usize> + use<> {
+fn brokers_of(link: &Link<'_>) -> impl Iterator<Item = usize> + use<> {
     [link.local_node].into_iter().chain(link.remote_node)
 }
 
@@ -453,8 +520,13 @@ fn ends(link: &Link<'_>) -> impl Iterator<Item = usize> + use<> {
 fn arrivals(walks: &Walks) -> BTreeMap<Sent<'_>, BTreeMap<(usize, &Topic), QoS>> {
     let mut all: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
     for walk in &walks.all {
-        let places =
-            all.entry((walk.site, walk.client.as_deref(), &walk.topic, walk.qos)).or_default();
+        let sent = Sent {
+            broker: walk.site,
+            publisher: walk.client.as_deref(),
+            topic: &walk.topic,
+            qos: walk.qos,
+        };
+        let places = all.entry(sent).or_default();
         for hop in walk.arrivals() {
             let qos = places.entry((hop.to, &hop.topic)).or_insert(hop.qos);
             *qos = hop.qos.max(*qos);

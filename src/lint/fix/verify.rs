@@ -1,9 +1,13 @@
-//! Verifies the changes that a check proposes. A fix counts if its finding is gone, and nothing new has come but notes on
-//! losses: a message that is now queued can be lost with that queue.
+//! Verifies the changes that a check proposes: applies them to a copy of the system, and runs all
+//! checks again.
+//!
+//! The changes are a fix if their finding is gone, and no new one has appeared. New notes on losses
+//! do not count, because a message that is now queued can be lost with that queue.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::proposals::Proposals;
 use super::{Advised, Change, Changed, Cost, Fix, source};
 use crate::conf::site::Source;
 use crate::lint::routing::Walks;
@@ -23,22 +27,15 @@ pub(in crate::lint) fn try_all(
     walks: &Walks,
     found: Vec<(Finding, Vec<Vec<Change>>)>,
 ) -> Vec<(Finding, Option<Fix>)> {
-    let before = Before { system, links: system.links().collect(), walks, known: counts(&found) };
-    let mut tries = MAX_WORK / work(system, walks);
+    let before = Before { system, links: system.links().collect(), walks, counts: counts(&found) };
+    let mut tries_left = MAX_WORK / work(system, walks);
     let confs = system.nodes.iter().map(|node| &node.conf);
     let vernemq: BTreeSet<_> =
         confs.filter(|conf| source(conf) == Source::VerneMq).map(|conf| &conf.file).collect();
     let fixed = found.into_iter().map(|(mut finding, proposals)| {
-        let (mut best, mut is_tried) = (None::<Fix>, false);
-        let readable =
-            proposals.iter().filter(|changes| Change::are_readable(changes, system, &before.links));
-        for changes in readable.take(tries) {
-            (tries, is_tried) = (tries - 1, true);
-            best = best.into_iter().chain(before.play(&finding, changes)).min_by_key(Fix::rank);
-            if best.as_ref().is_some_and(|best| best.rank() == 0) {
-                break;
-            }
-        }
+        let tries_before = tries_left;
+        let best = before.best_fix(&finding, &proposals, &mut tries_left);
+        let is_tried = tries_left < tries_before;
         finding.fix = match &best {
             Some(fix) => fix.words(&finding.file),
             None if is_tried => {
@@ -55,20 +52,36 @@ pub(in crate::lint) fn try_all(
         (finding, best, proposals)
     });
     let mut fixed: Vec<_> = fixed.collect();
+    withdraw_conflicting_advice(&mut fixed, &before.links);
+    fixed.into_iter().map(|(finding, fix, _)| (finding, fix)).collect()
+}
+
+/// Where two findings would rewrite a line differently, the less urgent one loses its fix, and
+/// refers to the other finding.
+fn withdraw_conflicting_advice(
+    fixed: &mut [(Finding, Option<Fix>, Proposals)],
+    links: &[Link<'_>],
+) {
     // A line that mosquitto misreads comes first, then other mistakes, and then losses.
     let mut ordered: Vec<_> = fixed.iter_mut().collect();
     ordered.sort_by_key(|(finding, ..)| (finding.is_loss(), !finding.is_about_a_line()));
     let mut advised = Advised::default();
     for (finding, fix, proposals) in ordered {
         // The words of a loss without a verified fix are those of its first proposal.
-        let first = proposals.first().filter(|_| fix.is_none() && finding.is_loss());
-        let first = first.map(|changes| Fix::outline(&before.links, changes));
-        match fix.as_ref().or(first.as_ref()).and_then(|fix| advised.instead_of(fix)) {
-            Some(words) => (finding.fix, *fix) = (words, None),
-            None => advised.add(finding, fix.as_ref()),
+        let instead = match (&fix, proposals.first()) {
+            (Some(fix), _) => advised.instead_of(fix),
+            (None, Some(changes)) if finding.is_loss() => {
+                advised.instead_of(&Fix::outline(links, changes))
+            }
+            (None, _) => None,
+        };
+        if let Some(words) = instead {
+            finding.fix = words;
+            *fix = None;
+        } else {
+            advised.add(finding, fix.as_ref());
         }
     }
-    fixed.into_iter().map(|(finding, fix, _)| (finding, fix)).collect()
 }
 
 /// What one simulation of a changed system costs.
@@ -78,7 +91,7 @@ pub(super) fn work(system: &System, walks: &Walks) -> usize {
         + walks.all.iter().map(|walk| 1 + walk.hops.len()).sum::<usize>()
 }
 
-/// The checks give their advice in mosquitto's options, which VerneMQ does not know.
+/// The advice for a config file of VerneMQ, which does not know mosquitto's options.
 fn for_vernemq(finding: &Finding) -> &'static str {
     match finding.id {
         "open-listener" => "write `allow_anonymous = off`, or listen on 127.0.0.1",
@@ -94,29 +107,59 @@ struct Before<'a> {
     system: &'a System,
     links: Vec<Link<'a>>,
     walks: &'a Walks,
-    known: BTreeMap<&'static str, usize>,
+    /// How many findings each check has.
+    counts: BTreeMap<&'static str, usize>,
 }
 
 impl Before<'_> {
+    /// The proposal that fixes the finding with the mildest drawback. Each simulation uses up one
+    /// try.
+    fn best_fix(
+        &self,
+        finding: &Finding,
+        proposals: &[Vec<Change>],
+        tries_left: &mut usize,
+    ) -> Option<Fix> {
+        let readable = proposals
+            .iter()
+            .filter(|changes| Change::are_readable(changes, self.system, &self.links));
+        let mut best: Option<Fix> = None;
+        for changes in readable.take(*tries_left) {
+            *tries_left -= 1;
+            let Some(fix) = self.verify(finding, changes) else { continue };
+            if fix.rank() == 0 {
+                return Some(fix);
+            }
+            if best.as_ref().is_none_or(|best| fix.rank() < best.rank()) {
+                best = Some(fix);
+            }
+        }
+        best
+    }
+
     /// The fix, if the changes remove the finding.
-    fn play(&self, finding: &Finding, changes: &[Change]) -> Option<Fix> {
-        let Self { system, links, walks, known } = self;
+    fn verify(&self, finding: &Finding, changes: &[Change]) -> Option<Fix> {
+        let Self { system, links, walks, counts: old_counts } = self;
         let (fix, confs) = Fix::new(system, links, changes);
-        let fixed = with(system, confs);
+        let fixed = with_confs(system, confs);
         let after = Arc::new(Walks::of(&fixed, Some(walks)));
-        let left = find_all(&fixed, &after);
-        // A loop or a refusal hides what the messages lose. A loop that stays is as bad as two.
-        let (is_loop, hides_losses) =
-            (finding.id == "loop", ["loop", "refused"].contains(&finding.id));
+        let remaining = find_all(&fixed, &after);
+        // A loop or a refusal hides what the messages lose, so its fix may reveal losses.
+        let hides_losses = ["loop", "refused"].contains(&finding.id);
         let matters =
             |other: &Finding| !other.is_loss() || other.severity > Severity::Note && !hides_losses;
-        let now = counts(&left);
-        let is_new = |other: &Finding| matters(other) && now.get(other.id) > known.get(other.id);
-        // With persistence, the note on the save interval takes the place of that finding.
-        let most =
-            if is_loop { 0 } else { known[finding.id] - usize::from(finding.id != "memory-only") };
-        if now.get(finding.id) > Some(&most)
-            || left.iter().any(|(other, _)| other == finding || is_new(other))
+        let new_counts = counts(&remaining);
+        let is_new =
+            |other: &Finding| matters(other) && new_counts.get(other.id) > old_counts.get(other.id);
+        let max_count = match finding.id {
+            // A loop that stays is as bad as two.
+            "loop" => 0,
+            // With persistence, the note on the save interval takes the place of this finding.
+            "memory-only" => old_counts[finding.id],
+            _ => old_counts[finding.id] - 1,
+        };
+        if new_counts.get(finding.id) > Some(&max_count)
+            || remaining.iter().any(|(other, _)| other == finding || is_new(other))
         {
             return None;
         }
@@ -125,7 +168,7 @@ impl Before<'_> {
 }
 
 /// The system with these configurations.
-pub(super) fn with(system: &System, changed: Changed) -> System {
+pub(super) fn with_confs(system: &System, changed: Changed) -> System {
     let mut system = system.clone();
     for (node, conf) in changed {
         system.nodes[node].conf = conf;
@@ -146,20 +189,21 @@ pub(in crate::lint) fn counts(
 
 /// The worst thing that happens to a message which has reached another broker before.
 fn cost_in_routes(before: &Walks, after: &Walks) -> Option<Cost> {
-    let (old, new) = (reached(before), reached(after));
+    let old = reached(before);
+    let new = reached(after);
     let name = |site: usize| before.names[site].clone();
-    let stopped = old.keys().find(|way| !new.contains_key(*way)).map(|(from, topic, to)| {
-        Cost::Stops { topic: Topic::clone(topic), from: name(*from), to: name(*to) }
-    });
-    stopped.or_else(|| {
-        old.iter().find_map(|(way, topics)| {
-            let topic = topics.difference(&new[way]).next()?;
-            Some(Cost::Renames { topic: Topic::clone(topic), to: name(way.2) })
-        })
+    if let Some(&(from, topic, to)) = old.keys().find(|route| !new.contains_key(*route)) {
+        return Some(Cost::Stops { topic: topic.clone(), from: name(from), to: name(to) });
+    }
+    old.iter().find_map(|(route, topics)| {
+        let (_, _, to) = *route;
+        let topic = topics.difference(&new[route]).next()?;
+        Some(Cost::Renames { topic: Topic::clone(topic), to: name(to) })
     })
 }
 
-/// The topics of each broker, each with the other brokers that it reaches, and its names there.
+/// The topics under which each message arrives, by the broker where it is published, its topic
+/// there, and the broker that it reaches.
 fn reached(walks: &Walks) -> BTreeMap<(usize, &Topic, usize), BTreeSet<&Topic>> {
     let mut all: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for (walk, hop) in walks.arrivals().filter(|(walk, hop)| walk.site != hop.to) {

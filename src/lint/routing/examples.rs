@@ -1,7 +1,10 @@
-//! Chooses the topics to try. It only chooses: a run says what happens to them.
+//! Chooses the topics of the linter's test messages. `walks.rs` then finds out what happens to
+//! them.
 //!
-//! A loop may exist only for topics that three rules have in common, after two prefixes. So each set of topics that a
-//! rule, a subscription or an access list names is followed backwards through the rules that could bring it there.
+//! One topic for each rule is not enough: a loop over rules for `a/#` and `+/b` exists only for
+//! `a/b`, and prefixes can rename a topic on its way. So each set of topics that a rule, a shared
+//! subscription or an ACL names is followed backwards through the rules that could bring it there.
+//! A few topics of each resulting set are the examples. A *site* is the index of a broker.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -33,101 +36,149 @@ fn filters<'a>(links: &[Link<'a>]) -> impl Iterator<Item = &'a Filter> {
         .flat_map(|rule| [rule.local_filter(), rule.remote_filter()])
 }
 
-/// Brokers with topics, the plainest first, and whether these are all. `remotes` has the other broker of each link.
+/// A set of topics at a site.
+type TopicsAt = (usize, TopicSet);
+
+/// The rules that bring messages to one site, by their topics there. Each has the site from
+/// which it forwards, and its direction.
+type ArrivingRules<'a> = TopicIndex<(usize, Direction, &'a BridgeRule)>;
+
+/// The sites and topics to try, the plainest first, and whether no limit has cut the list
+/// short. `remotes` has the remote site of each link.
 pub(crate) fn examples(
     system: &System,
     links: &[Link<'_>],
     remotes: &[usize],
 ) -> (Vec<(usize, Topic)>, bool) {
-    let sites = system.nodes.len() + links.len();
-    let (mut arriving, mut leaving) =
-        (vec![TopicIndex::default(); sites], vec![TopicIndex::default(); sites]);
+    let (mut named, arriving) = named_sets(system, links, remotes);
+    let has_all_named = named.len() <= MAX_NAMED;
+    named.truncate(MAX_NAMED);
+    let depth = max_depth(links);
+    let (sets, has_followed_all) = follow_backwards(named, &arriving, depth);
+    (pick_topics(&sets, &unused_level(links), depth), has_all_named && has_followed_all)
+}
+
+/// The sets of topics that the files name, and the rules that arrive at each site.
+fn named_sets<'a>(
+    system: &System,
+    links: &[Link<'a>],
+    remotes: &[usize],
+) -> (Vec<TopicsAt>, Vec<ArrivingRules<'a>>) {
+    let max_sites = system.nodes.len() + links.len();
+    let mut arriving = vec![TopicIndex::default(); max_sites];
     let mut named = Vec::new();
     for (link, &remote) in links.iter().zip(remotes) {
         for (direction, from, to) in
             [(Direction::Out, link.local_node, remote), (Direction::In, remote, link.local_node)]
         {
             for (_, rule) in link.settings.rules.kept(direction) {
-                let there = if direction == Direction::Out {
+                let at_receiver = if direction == Direction::Out {
                     rule.remote_filter()
                 } else {
                     rule.local_filter()
                 };
-                arriving[to].insert(&TopicSet::of(there), (from, direction, rule));
+                arriving[to].insert(&TopicSet::of(at_receiver), (from, direction, rule));
                 named.push((from, TopicSet::of(rule.filter(direction))));
             }
         }
-        named.extend(allowed(system, link).iter().map(|filter| (remote, TopicSet::of(filter))));
+        named.extend(
+            special_filters(system, link).iter().map(|filter| (remote, TopicSet::of(filter))),
+        );
     }
-    for (at, node) in system.nodes.iter().enumerate() {
+    for (site, node) in system.nodes.iter().enumerate() {
         let filters = node
             .clients
             .iter()
             .flat_map(|client| &client.subscribes)
             .filter(|(filter, _)| filter.group().is_some());
-        named.extend(filters.map(|(filter, _)| (at, TopicSet::of(filter))));
+        named.extend(filters.map(|(filter, _)| (site, TopicSet::of(filter))));
     }
-    let (mut seen, has_all) = (BTreeSet::new(), named.len() <= MAX_NAMED);
-    named.truncate(MAX_NAMED);
+    (named, arriving)
+}
+
+/// Adds the sets that rules turn into the `named` ones, and the intersections of sets at one
+/// site. Also returns whether the search has ended within its limits.
+fn follow_backwards(
+    mut named: Vec<TopicsAt>,
+    arriving: &[ArrivingRules<'_>],
+    depth: usize,
+) -> (BTreeSet<TopicsAt>, bool) {
+    let mut seen = BTreeSet::new();
     named.retain(|set| seen.insert(set.clone()));
-    let (most, depth) = (2 * named.len() + MAX_MORE_SETS, max_depth(links));
-    let (mut waiting, mut steps) = (VecDeque::from(named), 0);
-    while seen.len() <= most
-        && steps <= 50 * most
+    let max_sets = 2 * named.len() + MAX_MORE_SETS;
+    let mut followed = vec![TopicIndex::default(); arriving.len()];
+    let mut waiting = VecDeque::from(named);
+    let mut steps = 0;
+    while seen.len() <= max_sets
+        && steps <= 50 * max_sets
         && let Some((site, topics)) = waiting.pop_front()
     {
-        let (rules, others) =
-            (arriving[site].overlapping(&topics), leaving[site].overlapping(&topics));
+        let rules = arriving[site].overlapping(&topics);
+        let others = followed[site].overlapping(&topics);
         steps += rules.len() + others.len();
         let sources = rules.into_iter().filter_map(|(from, direction, rule)| {
-            Some((*from, source(rule, *direction, &topics)?))
+            Some((*from, before_rule(rule, *direction, &topics)?))
         });
         let shared = others
             .into_iter()
             .take(MAX_OVERLAPS)
             .filter_map(|other| Some((site, topics.intersection(other)?)));
         // Deeper topics only lose one more prefix on the same way.
-        let is_new = |set: &(usize, TopicSet)| {
-            set.1.depth() <= topics.depth().max(depth + 2) && seen.insert(set.clone())
-        };
-        waiting.extend(sources.chain(shared).filter(is_new));
-        leaving[site].insert(&topics.clone(), topics);
+        let deepest = topics.depth().max(depth + 2);
+        for (site, set) in sources.chain(shared) {
+            if set.depth() <= deepest && seen.insert((site, set.clone())) {
+                waiting.push_back((site, set));
+            }
+        }
+        followed[site].insert(&topics.clone(), topics);
     }
+    (seen, waiting.is_empty())
+}
+
+/// A topic level that no rule names, usually `x`.
+fn unused_level(links: &[Link<'_>]) -> String {
     let used: BTreeSet<_> = filters(links).flat_map(Filter::levels).collect();
     let mut levels =
         std::iter::once("x".to_owned()).chain((0..=used.len()).map(|at| format!("x{at}")));
-    let name = levels.find(|name| !used.contains(name.as_str())).unwrap_or_default();
+    levels.find(|name| !used.contains(name.as_str())).unwrap_or_default()
+}
+
+/// Up to three topics of different depths for each set, with `filler` in place of wildcards.
+fn pick_topics(sets: &BTreeSet<TopicsAt>, filler: &str, depth: usize) -> Vec<(usize, Topic)> {
     let mut all = Vec::new();
-    for (site, topics) in &seen {
+    for (site, topics) in sets {
         all.extend(
             [0, topics.depth() + 1, depth + 1]
                 .into_iter()
-                .filter_map(|depth| Some((*site, topics.example(&name, depth)?))),
+                .filter_map(|depth| Some((*site, topics.example(filler, depth)?))),
         );
     }
     // For `a/#`, `a/x` is a better example than `a`.
     all.sort_by_cached_key(|(site, topic)| {
-        (topic.levels().all(|level| level != name), topic.as_str().len(), topic.clone(), *site)
+        (topic.levels().all(|level| level != filler), topic.as_str().len(), topic.clone(), *site)
     });
     all.dedup();
-    (all, has_all && waiting.is_empty())
+    all
 }
 
-/// The topics that a rule gives these names.
-fn source(rule: &BridgeRule, direction: Direction, topics: &TopicSet) -> Option<TopicSet> {
-    let (local, remote) = (rule.local_prefix(), rule.remote_prefix());
+/// The topics at the sending broker that a rule forwards as `topics`.
+fn before_rule(rule: &BridgeRule, direction: Direction, topics: &TopicSet) -> Option<TopicSet> {
+    let local = rule.local_prefix();
+    let remote = rule.remote_prefix();
     let (old, new) = if direction == Direction::Out { (local, remote) } else { (remote, local) };
     topics.replace_prefix(new, old)?.intersection(&TopicSet::of(rule.filter(direction)))
 }
 
 /// The topics that the remote broker treats in a special way for a bridge.
-fn allowed(system: &System, link: &Link<'_>) -> Vec<Filter> {
+fn special_filters(system: &System, link: &Link<'_>) -> Vec<Filter> {
     let user = link.settings.remote_username.as_deref();
-    let (acl, limits) = (system.remote_acl(link), system.remote_limits(link));
-    let id = user
-        .filter(|_| limits.is_some_and(|own| own.username_as_client_id))
-        .unwrap_or(link.settings.remote_clientid.as_str());
-    let mount_point = limits.and_then(|own| own.mount_point.as_deref()).unwrap_or_default();
+    let acl = system.remote_acl(link);
+    let limits = system.remote_limits(link);
+    let id = match user {
+        Some(user) if limits.is_some_and(|limits| limits.username_as_client_id) => user,
+        _ => link.settings.remote_clientid.as_str(),
+    };
+    let mount_point = limits.and_then(|limits| limits.mount_point.as_deref()).unwrap_or_default();
     let rules = acl.into_iter().flat_map(|acl| {
         user.map_or(Some(&acl.anonymous), |user| acl.users.get(user))
             .into_iter()

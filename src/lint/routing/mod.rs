@@ -1,12 +1,14 @@
-//! Marked messages that answer the linter's questions about topics. The brokers are those of all other runs.
+//! Finds out where messages go, by sending test messages through the cores of the system's brokers.
+//! The checks read the results, so that none of them has to imitate a broker.
 //!
 //! ```text
-//! System --> examples --> walks: where a marked message goes, and why it ends --> checks
+//! System --> examples: the topics to try --> walks: where each message goes --> checks
 //! ```
 //!
-//! They need no clock, no programs and no verdict. So they use no `World`, which costs many times as much.
+//! The test messages need no clock, no programs and no verdict. So they run on the small network of
+//! `experiment`, and not in a `World`, which costs many times as much.
 
 mod examples;
 mod walks;
 
-pub(super) use walks::{Hop, Walk, Walker, Walks};
+pub(super) use walks::{Delivery, Denial, Hop, Walk, Walker, Walks};

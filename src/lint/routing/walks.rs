@@ -1,7 +1,13 @@
-//! Marked messages on their way through the connected system.
+//! Publishes test messages in a simulated system, and records where the bridges take them.
 //!
-//! One copy crosses a bridge at a time, and gets its own mark there. So each event of a broker belongs to that copy, and
-//! each copy knows the one from which it came.
+//! The record of one message is a [`Walk`], and each crossing of a bridge in it is a [`Hop`]. The
+//! checks search the walks for loops, duplicates and refusals. A *site* is the index of a broker:
+//! first come the brokers of the system, then stand-ins for the addresses outside it. A *link* is a
+//! bridge. An *example* is a broker and a topic that `examples.rs` has chosen.
+//!
+//! The network holds back each PUBLISH between brokers. The [`Walker`] lets one copy cross at a
+//! time, and writes the number of that hop into its payload: the *mark*. So each event of a broker
+//! belongs to that copy, and each later copy tells from which hop it came.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
@@ -11,7 +17,7 @@ use super::examples::{examples, max_depth};
 use crate::broker::event::DropReason;
 use crate::broker::reasons::{Ending, Refusal};
 use crate::broker::service::AsService;
-use crate::broker::{Access, ConnId, Event, Settings};
+use crate::broker::{Access, BridgeSettings, ConnId, Event, Settings};
 use crate::compat::markers::is_about_unreadable;
 use crate::experiment::net::{Net, Target};
 use crate::experiment::stand_in;
@@ -21,23 +27,26 @@ use crate::mqtt::{ClientId, Direction, Message, Packet, PacketId, QoS, Topic};
 
 /// The limit of hops for all walks, in addition to four for each example.
 const MAX_HOPS: usize = 100_000;
-/// After so many hops, a message is followed in depth, and each way only once.
+/// After this many hops, a message is followed depth first, and each topic crosses a bridge
+/// only once in each direction.
 const MANY_HOPS: usize = 1_000;
-/// After so many hops, a message that goes round is not followed further.
+/// After this many hops, a message that loops is not followed further.
 const HOPS_OF_A_LOOP: usize = 30;
 
-/// The hops of such a message count so many times: more of them would show little that is new.
+/// Each hop of a message that loops counts this many times towards [`MAX_HOPS`]: more such
+/// messages would show little that is new.
 const COST_OF_A_LOOP: usize = 40;
 
-/// All that is tried in a connected system.
+/// The walks of all test messages of a system.
 #[derive(Debug, Default)]
 pub(crate) struct Walks {
     /// The messages of the programs, then the examples.
     pub all: Vec<Walk>,
     /// Why bridges do not connect, by their numbers.
     pub refused: BTreeMap<usize, NotConnected>,
-    /// The brokers of the system, then those that stand for other addresses.
+    /// The name of each site. A stand-in is named by its address.
     pub names: Vec<String>,
+    /// False if a limit has left some topics untried.
     pub is_complete: bool,
 }
 
@@ -46,7 +55,7 @@ pub(crate) struct Walks {
 pub(crate) struct NotConnected {
     /// The name of the remote broker, if that refuses the bridge.
     refused_by: Option<String>,
-    /// As a broker has reported it.
+    /// The text of the broker's event.
     reason: String,
 }
 
@@ -72,35 +81,55 @@ impl fmt::Display for NotConnected {
 /// What became of one message.
 #[derive(Debug)]
 pub(crate) struct Walk {
+    /// The broker at which the message was published.
     pub site: usize,
-    /// The program that published it.
+    /// The program that published the message; none for an example.
     pub client: Option<String>,
     pub topic: Topic,
     pub qos: QoS,
     pub hops: Vec<Hop>,
-    /// The broker, the index of its client, and what that client got.
-    pub readers: Vec<(usize, usize, Topic, QoS)>,
-    /// The clients that did not get it, or could not publish it, with their brokers.
-    pub denied: Vec<(usize, ClientId, DropReason)>,
+    pub deliveries: Vec<Delivery>,
+    pub denials: Vec<Denial>,
     /// The indexes of the hops of one round, for each loop.
     pub loops: Vec<Vec<usize>>,
 }
 
-/// A copy that a rule has taken.
+/// A copy of a message that a program has received.
+#[derive(Debug)]
+pub(crate) struct Delivery {
+    pub site: usize,
+    /// The index among the clients of that broker.
+    pub client: usize,
+    pub topic: Topic,
+    pub qos: QoS,
+}
+
+/// A client that did not receive a message, or could not publish it.
+#[derive(Debug)]
+pub(crate) struct Denial {
+    pub site: usize,
+    pub client: ClientId,
+    pub reason: DropReason,
+}
+
+/// One copy of a message on its way over a bridge.
 #[derive(Debug, Clone)]
 pub(crate) struct Hop {
-    /// The hop that brought it to the sending broker.
+    /// The index of the hop that brought the message to the sending broker; none if it was
+    /// published there.
     pub previous: Option<usize>,
     pub link: usize,
     pub rule: usize,
     pub direction: Direction,
     pub from: usize,
     pub to: usize,
-    /// Its topic and its QoS at the sending broker.
-    pub sent: (Topic, QoS),
+    /// The topic and the QoS at the sending broker.
+    pub sent_topic: Topic,
+    pub sent_qos: QoS,
+    /// The topic and the QoS at the receiving broker.
     pub topic: Topic,
     pub qos: QoS,
-    /// Why it has not arrived.
+    /// Why the copy has not arrived; none if it has.
     pub refusal: Option<String>,
 }
 
@@ -123,14 +152,21 @@ impl Walk {
     pub(crate) fn before(&self, hop: &Hop) -> Option<&Hop> {
         Some(&self.hops[hop.previous?])
     }
+
+    /// Whether the rule of `hop` has already forwarded the message on its way to that hop.
+    fn repeats_rule(&self, hop: &Hop) -> bool {
+        std::iter::successors(self.before(hop), |earlier| self.before(earlier))
+            .any(|earlier| earlier.is_by_same_rule(hop))
+    }
 }
 
 impl Walks {
-    /// The messages of `earlier` are tried, too.
+    /// Follows the messages of the programs and the examples. `earlier` has the walks before a fix:
+    /// its examples are tried again, so that the results can be compared.
     pub(crate) fn of(system: &System, earlier: Option<&Self>) -> Self {
         let mut walker = Walker::new(system);
         let (mut examples, mut is_complete) = examples(system, &walker.links, &walker.remotes);
-        let known: BTreeSet<_> = examples.iter().cloned().collect();
+        let chosen: BTreeSet<_> = examples.iter().cloned().collect();
         let earlier = earlier
             .into_iter()
             .flat_map(|walks| &walks.all)
@@ -138,18 +174,19 @@ impl Walks {
         examples.extend(
             earlier
                 .map(|walk| (walk.site, walk.topic.clone()))
-                .filter(|example| !known.contains(example)),
+                .filter(|example| !chosen.contains(example)),
         );
-        let (mut all, mut left) = (walker.of_programs(), MAX_HOPS + 4 * examples.len());
+        let mut all = walker.of_programs();
+        let mut hops_left = MAX_HOPS + 4 * examples.len();
         for (site, topic) in examples {
-            if left == 0 {
+            if hops_left == 0 {
                 is_complete = false;
                 break;
             }
             let mut next = Some(QoS::ExactlyOnce);
             while let Some(qos) = next {
                 let walk = walker.walk(site, None, topic.clone(), qos);
-                left = left.saturating_sub(
+                hops_left = hops_left.saturating_sub(
                     walk.hops.len() * if walk.loops.is_empty() { 1 } else { COST_OF_A_LOOP },
                 );
                 next = walker.lower_qos(&walk);
@@ -165,7 +202,7 @@ impl Walks {
     }
 }
 
-/// A system whose bridges and programs are connected.
+/// A simulated system whose bridges and programs are connected, ready for test messages.
 pub(crate) struct Walker<'a> {
     system: &'a System,
     pub links: Vec<Link<'a>>,
@@ -184,12 +221,13 @@ pub(crate) struct Walker<'a> {
 }
 
 impl<'a> Walker<'a> {
-    /// Public services are ordinary brokers for it: their limits have a check of their own, which must not hide others.
+    /// Treats public services as ordinary brokers. Their limits have a check of their own, and must
+    /// not hide other findings.
     pub(crate) fn new(system: &'a System) -> Self {
         Self::build(system, false)
     }
 
-    /// Public services have their limits.
+    /// Simulates public services, such as AWS IoT Core, with their limits.
     pub(crate) fn with_services(system: &'a System) -> Self {
         Self::build(system, true)
     }
@@ -199,43 +237,32 @@ impl<'a> Walker<'a> {
         let mut names: Vec<_> = system.nodes.iter().map(|node| node.name.clone()).collect();
         let mut sites: Vec<_> =
             system.nodes.iter().map(|node| (settings_of(system, node), Vec::new())).collect();
-        let (mut outside, mut remotes) = (BTreeMap::new(), Vec::new());
-        let programs = system.nodes.iter().enumerate().flat_map(|(at, node)| {
-            node.clients.iter().map(move |own| (at, ClientId::new(&own.id)))
+        let mut stand_ins = BTreeMap::new();
+        let mut remotes = Vec::new();
+        let programs = system.nodes.iter().enumerate().flat_map(|(site, node)| {
+            node.clients.iter().map(move |client| (site, ClientId::new(&client.id)))
         });
-        let mut ids: BTreeSet<_> = programs
+        let mut used_ids: BTreeSet<_> = programs
             .chain(links.iter().map(|link| (link.local_node, link.settings.local_clientid.clone())))
             .collect();
         for link in &links {
             let address = link.settings.addresses.first();
-            // Each machine has its own loopback, and each user may have an account with topics of its own.
+            // Bridges with the same key share a stand-in. Each machine has its own loopback, and
+            // each user may have an account with topics of its own.
             let key = (
                 address,
                 &link.settings.remote_username,
                 address.filter(|address| address.is_loopback()).map(|_| link.local_node),
             );
             let site = link.remote_node.unwrap_or_else(|| {
-                *outside.entry(key).or_insert_with(|| {
+                *stand_ins.entry(key).or_insert_with(|| {
                     names.push(address.map(ToString::to_string).unwrap_or_default());
                     sites.push((stand_in(&link.conf.settings, link.settings), Vec::new()));
                     sites.len() - 1
                 })
             });
             let (settings, targets) = &mut sites[link.local_node];
-            let mut bridge = link.bridge_for_routing();
-            // Equal ids are a finding of their own, which must not hide others.
-            bridge.local_clientid = ClientId::new(&format!("bridge {}", link.number));
-            if link.id_has_host_name() {
-                let prefix = system
-                    .remote_node(link)
-                    .map_or("", |node| &node.conf.settings.limits.client_id_prefix);
-                bridge.remote_clientid =
-                    ClientId::new(&format!("{prefix}{}", bridge.remote_clientid));
-            }
-            if !ids.insert((site, bridge.remote_clientid.clone())) {
-                bridge.remote_clientid =
-                    ClientId::new(&format!("{} {}", bridge.remote_clientid, link.number));
-            }
+            let bridge = with_unique_ids(system, link, site, &mut used_ids);
             let id = bridge.remote_clientid.clone();
             settings.bridges.push(bridge);
             targets.push(Target {
@@ -244,9 +271,9 @@ impl<'a> Walker<'a> {
                 port: link.remote_port(),
                 is_trusted: false,
             });
-            if let Some((service, port)) = link.service().filter(|_| has_services) {
-                let limits = sites[site]
-                    .0
+            if has_services && let Some((service, port)) = link.service() {
+                let (remote_settings, _) = &mut sites[site];
+                let limits = remote_settings
                     .service
                     .get_or_insert_with(|| AsService { service, clients: BTreeMap::new() }.into());
                 let problem = service.bridge_problem(
@@ -257,8 +284,9 @@ impl<'a> Walker<'a> {
                 Arc::make_mut(limits).clients.insert(id, problem.map(str::to_owned));
             }
             if link.is_of_cluster() {
-                // Its secret lets a node in, and no ACL applies to it.
-                Arc::make_mut(&mut sites[site].0.access)
+                // The cluster's secret lets a node in, and no ACL applies to the node.
+                let (remote_settings, _) = &mut sites[site];
+                Arc::make_mut(&mut remote_settings.access)
                     .by_port
                     .insert(CLUSTER_PORT, Access::default());
             }
@@ -268,26 +296,43 @@ impl<'a> Walker<'a> {
         for (settings, targets) in sites {
             net.add(settings, targets);
         }
-        let (refused, unsubscribed, clients, sessions) = Default::default();
         let mut walker = Self {
             system,
             max_depth: max_depth(&links),
             links,
             remotes,
             names,
-            refused,
-            unsubscribed,
+            refused: BTreeMap::new(),
+            unsubscribed: BTreeSet::new(),
             net,
-            clients,
-            sessions,
+            clients: Vec::new(),
+            sessions: BTreeMap::new(),
         };
-        walker.connect();
+        walker.connect_bridges();
+        walker.connect_programs();
         walker
     }
 
-    fn connect(&mut self) {
+    fn connect_bridges(&mut self) {
         self.net.held = Some(VecDeque::new());
         self.net.mend();
+        self.note_refusals();
+        // Connect again without logins, so that a wrong password hides no other finding.
+        self.net.trust_bridges();
+        self.net.mend();
+        for (site, event) in &self.net.events {
+            if let Event::Connected { client, conn, .. } = event {
+                self.sessions.insert((*site, client.clone()), self.net.wire(*conn).target.number);
+            }
+        }
+        // The state messages of the bridges are not followed.
+        while let Some((conn, state)) = self.net.held.as_mut().and_then(VecDeque::pop_front) {
+            self.net.swallow(conn, &state);
+        }
+    }
+
+    /// Reads from the brokers' events which bridges could not connect or subscribe.
+    fn note_refusals(&mut self) {
         let numbers: BTreeMap<_, _> = self
             .links
             .iter()
@@ -300,33 +345,25 @@ impl<'a> Walker<'a> {
                     let refused_by = Some(self.names[*site].clone());
                     cause = Some(NotConnected { refused_by, reason: reason.clone() });
                 }
-                Event::BridgeDown { bridge, reason } => drop(self.refused.insert(
-                    numbers[&(*site, bridge)],
-                    cause.take().unwrap_or_else(|| NotConnected {
+                Event::BridgeDown { bridge, reason } => {
+                    let why = cause.take().unwrap_or_else(|| NotConnected {
                         refused_by: None,
                         reason: reason.clone(),
-                    }),
-                )),
+                    });
+                    self.refused.insert(numbers[&(*site, bridge)], why);
+                }
                 Event::SubscriptionRefused { bridge, .. } => {
                     self.unsubscribed.insert(numbers[&(*site, bridge)]);
                 }
                 Event::BridgeUp { bridge, .. } => {
-                    drop(self.refused.remove(&numbers[&(*site, bridge)]));
+                    self.refused.remove(&numbers[&(*site, bridge)]);
                 }
                 _ => {}
             }
         }
-        // A wrong password hides no other finding either.
-        self.net.trust_bridges();
-        self.net.mend();
-        for (site, event) in &self.net.events {
-            if let Event::Connected { client, conn, .. } = event {
-                self.sessions.insert((*site, client.clone()), self.net.wire(*conn).target.number);
-            }
-        }
-        while let Some((conn, state)) = self.net.held.as_mut().and_then(VecDeque::pop_front) {
-            self.net.swallow(conn, &state);
-        }
+    }
+
+    fn connect_programs(&mut self) {
         for (site, node) in self.system.nodes.iter().enumerate() {
             let conns = node.clients.iter().enumerate().map(|(number, client)| {
                 let (username, port) =
@@ -352,12 +389,12 @@ impl<'a> Walker<'a> {
         }
     }
 
-    /// If a broker has refused the QoS of this message: the highest one with which it may get further.
+    /// The highest QoS with which a message may get further, if a broker has refused its QoS.
     fn lower_qos(&self, walk: &Walk) -> Option<QoS> {
         let refused = walk.hops.iter().filter(|hop| hop.refusal.is_some());
         let limits = refused.filter_map(|hop| {
-            let most = self.system.remote_limits(&self.links[hop.link])?.max_qos;
-            (hop.qos > most && most < walk.qos).then_some(most)
+            let max_qos = self.system.remote_limits(&self.links[hop.link])?.max_qos;
+            (hop.qos > max_qos && max_qos < walk.qos).then_some(max_qos)
         });
         limits.max()
     }
@@ -394,89 +431,116 @@ impl<'a> Walker<'a> {
         self.net.received.clear();
         let message = Message::new(topic.clone(), mark(None), qos, false);
         match client {
-            Some(at) => self.net.send(
-                self.clients[site][at],
-                Packet::Publish(Publish::of(
-                    &message,
-                    (qos > QoS::AtMostOnce).then_some(PacketId::MIN),
-                )),
-            ),
+            Some(index) => {
+                let id = if qos > QoS::AtMostOnce { Some(PacketId::MIN) } else { None };
+                self.net
+                    .send(self.clients[site][index], Packet::Publish(Publish::of(&message, id)));
+            }
             None => self.net.publish(site, message),
         }
         let client = client.map(|at| self.system.nodes[site].clients[at].id.clone());
-        let (hops, readers, denied, loops) = Default::default();
-        let mut walk = Walk { site, client, topic, qos, hops, readers, denied, loops };
+        let mut walk = Walk {
+            site,
+            client,
+            topic,
+            qos,
+            hops: Vec::new(),
+            deliveries: Vec::new(),
+            denials: Vec::new(),
+            loops: Vec::new(),
+        };
         self.observe(&mut walk, None);
-        let (mut copies, mut followed, mut repeats) = (BTreeMap::new(), BTreeSet::new(), false);
+        self.follow_copies(&mut walk);
+        walk
+    }
+
+    /// Lets the held copies cross their bridges one by one, until none is left. A copy that would
+    /// repeat a loop or exceed a limit is acknowledged, but not delivered.
+    fn follow_copies(&mut self, walk: &mut Walk) {
+        let mut used_rules = BTreeMap::new();
+        let mut followed = BTreeSet::new();
+        let mut repeats_rule = false;
         loop {
             let is_large = walk.hops.len() > MANY_HOPS;
-            let next = self.net.held.as_mut().and_then(|held| {
-                if is_large || repeats && walk.loops.is_empty() {
-                    held.pop_back()
-                } else {
-                    held.pop_front()
-                }
-            });
-            let Some((conn, publish)) = next else { return walk };
-            let is_enough =
-                walk.hops.len() > if walk.loops.is_empty() { MAX_HOPS } else { HOPS_OF_A_LOOP };
-            let marked = number_of(&publish.payload).filter(|_| !publish.dup && !is_enough);
-            let hop = marked.and_then(|mark| {
-                let (previous, link) = (mark.checked_sub(1), self.net.wire(conn).target.number);
-                let taken = copies.entry((previous, conn)).or_default();
-                let hop = self.hop(
-                    &walk,
-                    previous,
-                    (link, Net::direction(conn)),
-                    (&publish.topic, publish.qos),
-                    taken,
-                )?;
-                let round = self.round(&walk, &hop);
-                let is_new =
-                    round.is_none() && (!is_large || followed.insert((conn, hop.sent.0.clone())));
-                walk.loops.extend(round);
-                is_new.then_some(hop)
-            });
-            let Some(hop) = hop else {
+            // Only a depth-first search shows soon whether a topic grows forever.
+            let is_depth_first = is_large || repeats_rule && walk.loops.is_empty();
+            let Some(held) = &mut self.net.held else { return };
+            let next = if is_depth_first { held.pop_back() } else { held.pop_front() };
+            let Some((conn, publish)) = next else { return };
+            let Some(hop) = self.hop_of_held(walk, conn, &publish, &mut used_rules) else {
                 self.net.swallow(conn, &publish);
                 continue;
             };
-            // Only in depth does it show soon whether a topic grows for ever.
-            repeats |= walk.hops.len() > HOPS_OF_A_LOOP
-                && std::iter::successors(walk.before(&hop), |own| walk.before(own))
-                    .any(|own| own.is_by_same_rule(&hop));
-            let at = Some(walk.hops.len());
+            if let Some(round) = self.repeated_round(walk, &hop) {
+                walk.loops.push(round);
+                self.net.swallow(conn, &publish);
+                continue;
+            }
+            if is_large && !followed.insert((conn, hop.sent_topic.clone())) {
+                self.net.swallow(conn, &publish);
+                continue;
+            }
+            repeats_rule |= walk.hops.len() > HOPS_OF_A_LOOP && walk.repeats_rule(&hop);
+            let hop_index = Some(walk.hops.len());
             walk.hops.push(hop);
             self.net.events.clear();
-            self.net.send(conn, Packet::Publish(Publish { payload: mark(at).into(), ..publish }));
-            self.observe(&mut walk, at);
+            let marked = Publish { payload: mark(hop_index).into(), ..publish };
+            self.net.send(conn, Packet::Publish(marked));
+            self.observe(walk, hop_index);
         }
     }
 
-    /// A copy as it is sent. `taken` has the rules of the other copies of the same message on this bridge.
+    /// The hop that a held PUBLISH would make; none if it is not a new copy of the test message, or
+    /// if the walk is long enough. `used_rules` is keyed by the previous hop and the connection.
+    fn hop_of_held(
+        &self,
+        walk: &Walk,
+        conn: ConnId,
+        publish: &Publish,
+        used_rules: &mut BTreeMap<(Option<usize>, ConnId), Vec<usize>>,
+    ) -> Option<Hop> {
+        let max_hops = if walk.loops.is_empty() { MAX_HOPS } else { HOPS_OF_A_LOOP };
+        if publish.dup || walk.hops.len() > max_hops {
+            return None;
+        }
+        let previous = parse_mark(&publish.payload)?.checked_sub(1);
+        let copy = CopyOnBridge {
+            link: self.net.wire(conn).target.number,
+            direction: Net::direction(conn),
+            topic: &publish.topic,
+            qos: publish.qos,
+        };
+        self.hop(walk, previous, copy, used_rules.entry((previous, conn)).or_default())
+    }
+
+    /// Makes the hop of a copy. A packet does not name the rule that forwarded it, so this prefers
+    /// a matching rule that is not in `used_rules`, and then one that explains the QoS.
+    /// `used_rules` has the rules of the other copies of the same message on this bridge.
     fn hop(
         &self,
         walk: &Walk,
         previous: Option<usize>,
-        (link, direction): (usize, Direction),
-        (topic, qos): (&Topic, QoS),
-        taken: &mut Vec<usize>,
+        copy: CopyOnBridge<'_>,
+        used_rules: &mut Vec<usize>,
     ) -> Option<Hop> {
-        let sent = previous.map_or((walk.topic.clone(), walk.qos), |at| {
-            (walk.hops[at].topic.clone(), walk.hops[at].qos)
-        });
-        let (rules, local, remote) =
-            (&self.links[link].settings.rules, self.links[link].local_node, self.remotes[link]);
-        let (from, to, name) = if direction == Direction::Out {
-            (local, remote, &sent.0)
+        let CopyOnBridge { link, direction, topic, qos } = copy;
+        let (sent_topic, sent_qos) = match previous {
+            Some(index) => (walk.hops[index].topic.clone(), walk.hops[index].qos),
+            None => (walk.topic.clone(), walk.qos),
+        };
+        let rules = &self.links[link].settings.rules;
+        let local = self.links[link].local_node;
+        let remote = self.remotes[link];
+        let (from, to, matched_topic) = if direction == Direction::Out {
+            (local, remote, &sent_topic)
         } else {
             (remote, local, topic)
         };
-        let rule = rules
-            .matching(direction, name)
-            .into_iter()
-            .min_by_key(|at| (taken.contains(at), rules[*at].qos().min(sent.1) != qos))?;
-        taken.push(rule);
+        let rule = rules.matching(direction, matched_topic).into_iter().min_by_key(|rule| {
+            (used_rules.contains(rule), rules[*rule].qos().min(sent_qos) != qos)
+        })?;
+        used_rules.push(rule);
+        // This reason stays only if `observe` finds no event about the copy.
         let refusal = Some("its new name is not a valid topic".to_owned());
         Some(Hop {
             previous,
@@ -485,48 +549,59 @@ impl<'a> Walker<'a> {
             direction,
             from,
             to,
-            sent,
+            sent_topic,
+            sent_qos,
             topic: topic.clone(),
             qos,
             refusal,
         })
     }
 
-    /// The loop that this hop would begin again: with the same topic, or with one that has grown beyond all filters.
-    fn round(&self, walk: &Walk, hop: &Hop) -> Option<Vec<usize>> {
-        let mut way: Vec<_> =
-            std::iter::successors(hop.previous, |at| walk.hops[*at].previous).collect();
-        way.reverse();
+    /// The hops of one round of the loop that `hop` would begin again: with the same topic, or with
+    /// a topic that has grown beyond all filters.
+    fn repeated_round(&self, walk: &Walk, hop: &Hop) -> Option<Vec<usize>> {
+        let mut path: Vec<_> =
+            std::iter::successors(hop.previous, |index| walk.hops[*index].previous).collect();
+        path.reverse();
+        // A pass is a step of the path at which the same rule has forwarded the message.
         let passes: Vec<_> =
-            (0..way.len()).filter(|at| walk.hops[way[*at]].is_by_same_rule(hop)).collect();
-        let topic = |at: &usize| &walk.hops[way[*at]].sent.0;
-        if let Some(start) = passes.iter().find(|at| *topic(at) == hop.sent.0) {
-            return Some(way.split_off(*start));
+            (0..path.len()).filter(|step| walk.hops[path[*step]].is_by_same_rule(hop)).collect();
+        let topic_at = |step: &usize| &walk.hops[path[*step]].sent_topic;
+        if let Some(start) = passes.iter().find(|step| *topic_at(step) == hop.sent_topic) {
+            return Some(path.split_off(*start));
         }
-        let shorter: Vec<_> = passes
-            .iter()
-            .filter(|at| topic(at).as_str().len() < hop.sent.0.as_str().len())
-            .collect();
-        let first = **shorter.first().filter(|_| shorter.len() > self.max_depth.min(20) + 1)?;
-        let end = passes
-            .iter()
-            .find(|at| **at > first && topic(at).as_str().len() > topic(&first).as_str().len());
-        Some(way[first..end.copied().unwrap_or(way.len())].to_vec())
+        let length_at = |step: &usize| topic_at(step).as_str().len();
+        let shorter: Vec<_> =
+            passes.iter().filter(|step| length_at(step) < hop.sent_topic.as_str().len()).collect();
+        if shorter.len() <= self.max_depth.min(20) + 1 {
+            return None;
+        }
+        let first = *shorter[0];
+        let end = passes.iter().find(|step| **step > first && length_at(step) > length_at(&first));
+        Some(path[first..end.copied().unwrap_or(path.len())].to_vec())
     }
 
-    /// Notes what the brokers and the clients say about the copy that has just come.
-    fn observe(&mut self, walk: &mut Walk, at: Option<usize>) {
+    /// Notes what the brokers and the clients report about the copy that has just been sent.
+    /// `hop_index` is none for the original message.
+    fn observe(&mut self, walk: &mut Walk, hop_index: Option<usize>) {
         for (conn, publish) in std::mem::take(&mut self.net.received)
             .into_iter()
-            .filter(|(_, publish)| publish.payload == mark(at))
+            .filter(|(_, publish)| publish.payload == mark(hop_index))
         {
             let Target { number, site, .. } = self.net.wire(conn).target;
-            walk.readers.push((site, number, publish.topic, publish.qos));
+            walk.deliveries.push(Delivery {
+                site,
+                client: number,
+                topic: publish.topic,
+                qos: publish.qos,
+            });
         }
         for (site, event) in std::mem::take(&mut self.net.events) {
-            match (event, at.map(|at| &mut walk.hops[at])) {
+            match (event, hop_index.map(|index| &mut walk.hops[index])) {
                 (Event::Published { packet: Some(_), topic, qos, .. }, Some(hop)) => {
-                    (hop.topic, hop.qos, hop.refusal) = (topic, qos, None);
+                    hop.topic = topic;
+                    hop.qos = qos;
+                    hop.refusal = None;
                 }
                 (Event::Dropped { message: None, reason, .. }, Some(hop)) => {
                     hop.refusal = Some(reason.to_string());
@@ -538,20 +613,14 @@ impl<'a> Walker<'a> {
                 (Event::Dropped { client, topic, qos, reason, .. }, _)
                     if reason != DropReason::Away =>
                 {
-                    match self.sessions.get(&(site, client.clone())) {
-                        Some(link) => {
-                            let hop = self.hop(
-                                walk,
-                                at,
-                                (*link, Direction::In),
-                                (&topic, qos),
-                                &mut Vec::new(),
-                            );
-                            walk.hops.extend(
-                                hop.map(|hop| Hop { refusal: Some(reason.to_string()), ..hop }),
-                            );
-                        }
-                        None => walk.denied.push((site, client, reason)),
+                    let Some(&link) = self.sessions.get(&(site, client.clone())) else {
+                        walk.denials.push(Denial { site, client, reason });
+                        continue;
+                    };
+                    // The client is a bridge, which would have brought the message in.
+                    let copy = CopyOnBridge { link, direction: Direction::In, topic: &topic, qos };
+                    if let Some(hop) = self.hop(walk, hop_index, copy, &mut Vec::new()) {
+                        walk.hops.push(Hop { refusal: Some(reason.to_string()), ..hop });
                     }
                 }
                 _ => {}
@@ -560,16 +629,50 @@ impl<'a> Walker<'a> {
     }
 }
 
-/// It is JSON, which some services demand.
+/// A copy of a message, as it appears on the connection of a bridge.
+#[derive(Clone, Copy)]
+struct CopyOnBridge<'a> {
+    link: usize,
+    direction: Direction,
+    topic: &'a Topic,
+    qos: QoS,
+}
+
+/// The settings of a bridge, with client ids that no other client has. Equal ids are a finding
+/// of their own, which must not hide others.
+fn with_unique_ids(
+    system: &System,
+    link: &Link<'_>,
+    remote_site: usize,
+    used_ids: &mut BTreeSet<(usize, ClientId)>,
+) -> BridgeSettings {
+    let mut bridge = link.bridge_for_routing();
+    bridge.local_clientid = ClientId::new(&format!("bridge {}", link.number));
+    if link.id_has_host_name() {
+        // The unknown host name is assumed to have the prefix that the remote broker demands.
+        let prefix =
+            system.remote_node(link).map_or("", |node| &node.conf.settings.limits.client_id_prefix);
+        bridge.remote_clientid = ClientId::new(&format!("{prefix}{}", bridge.remote_clientid));
+    }
+    if !used_ids.insert((remote_site, bridge.remote_clientid.clone())) {
+        bridge.remote_clientid =
+            ClientId::new(&format!("{} {}", bridge.remote_clientid, link.number));
+    }
+    bridge
+}
+
+/// The payload of a copy: `[0]` for the original, `[1]` for the first hop, and so on. It is
+/// JSON, which some services demand.
 fn mark(hop: Option<usize>) -> String {
     format!("[{}]", hop.map_or(0, |at| at + 1))
 }
 
-fn number_of(mark: &[u8]) -> Option<usize> {
+fn parse_mark(mark: &[u8]) -> Option<usize> {
     std::str::from_utf8(mark).ok()?.strip_prefix('[')?.strip_suffix(']')?.parse().ok()
 }
 
-/// Without bridges. If the files do not say who may do what, everybody may.
+/// The settings with which a broker is simulated, still without its bridges. If the files do
+/// not say who may do what, everybody may do everything.
 fn settings_of(system: &System, node: &Node) -> Settings {
     let options = ["use_identity_as_username", "use_subject_as_username"];
     let mut mistakes = system.mistakes.iter().chain(&node.conf.notes);

@@ -1,4 +1,5 @@
-//! Finds rules without a QoS.
+//! Finds bridge rules that give no QoS, such as `topic a out`, and so forward everything with QoS
+//! 0.
 
 use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::system::Link;
@@ -16,8 +17,9 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
 
 fn find(system: &System, found: &mut Findings) {
     // A service that has only QoS 0 leaves no choice.
-    let has_choice =
-        |link: &Link<'_>| link.service().is_none_or(|(own, _)| own.max_qos() > QoS::AtMostOnce);
+    let has_choice = |link: &Link<'_>| {
+        link.service().is_none_or(|(service, _)| service.max_qos() > QoS::AtMostOnce)
+    };
     for link in system.links().filter(has_choice) {
         for (at, (rule, line)) in link.rules().enumerate().filter(|(_, (_, line))| !line.has_qos) {
             let what = format!(
@@ -28,7 +30,7 @@ fn find(system: &System, found: &mut Findings) {
                 "add a QoS: `{better}`, with which a burst can fill the queue, or 0 if messages may be lost"
             );
             found.add(Severity::Warning, link.at(line.line), what, fix);
-            // The second one is for a program that is known to publish with QoS 2.
+            // QoS 2 is proposed for a program that is known to publish with it.
             for qos in [QoS::AtLeastOnce, QoS::ExactlyOnce] {
                 found.propose([Change::qos(&link, at, qos)]);
             }

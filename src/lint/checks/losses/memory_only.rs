@@ -1,11 +1,15 @@
-//! Finds bridges whose broker saves no sessions to disk.
+//! Finds brokers that lose the messages which are queued for a bridge, because they save them to
+//! disk never or rarely. A simulated kill of the broker shows that. A *way* is the rules of a
+//! bridge that have one direction and one QoS.
 
 use std::collections::BTreeSet;
 
 use crate::broker::Settings;
+use crate::conf::mosquitto::Config;
 use crate::conf::site::Source;
 use crate::experiment::{Cause, Ending, of_broker};
 use crate::lint::fix::proposals;
+use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::QoS;
 
@@ -20,67 +24,77 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
 };
 
 fn find(system: &System, found: &mut Findings) {
-    for conf in system.nodes.iter().map(|node| &node.conf) {
-        let (Settings { persistence, autosave, limits, .. }, options) =
-            (&conf.settings, &conf.lines.options);
-        if *persistence && autosave.on_changes && autosave.interval > 1 && limits.like_mosquitto {
-            let what = format!(
-                "with `autosave_on_changes true`, mosquitto saves after {0} changes, not after {0} seconds: if it \
-                 is killed, it loses all changes since its last save",
-                autosave.interval
-            );
-            let at = conf.at(options.get("autosave_on_changes").copied().unwrap_or(1));
-            found.add(Severity::Note, at, what, "if you meant seconds, remove this line");
+    for node in &system.nodes {
+        check_autosave_unit(&node.conf, found);
+    }
+    let mut checked = BTreeSet::new();
+    for link in system.links() {
+        for way in system.ways(&link) {
+            if way.qos > QoS::AtMostOnce
+                && way.queues()
+                && let Some(node) = link.sender(way.direction)
+                && checked.insert(node)
+            {
+                check_queueing_broker(system, node, &link, found);
+            }
         }
     }
-    let mut seen = BTreeSet::new();
-    for link in system.links() {
-        for way in
-            system.ways(&link).into_iter().filter(|way| way.qos > QoS::AtMostOnce && way.queues())
-        {
-            let Some(node) = link.sender(way.direction).filter(|node| seen.insert(*node)) else {
-                continue;
-            };
-            let conf = &system.nodes[node].conf;
-            if conf.has_unseen_main_file() {
-                continue;
-            }
-            let cause = of_broker(&conf.settings, Ending::Kill).cause;
-            let Some(cause @ (Cause::NoPersistence | Cause::NotSavedYet)) = cause else { continue };
-            let when = if cause == Cause::NoPersistence {
-                "stops, because it does not save them to disk"
-            } else {
-                "is killed or loses its power, because mosquitto saves them only at intervals"
-            };
-            let what = format!(
-                "messages that are queued for bridge {} are lost when this broker {when}",
-                link.settings.name
-            );
-            let plugin = conf.persistence_plugin_line();
-            let line = conf
-                .lines
-                .options
-                .get("persistence")
-                // The main file of Debian's package is not among the user's files.
-                .filter(|_| conf.site().is_none_or(|site| site.source != Source::Package))
-                .or((node == link.local_node).then_some(&link.lines.connection));
-            found.add(
-                Severity::Note,
-                line.or(plugin.as_ref()).map_or(conf.beginning(), |line| conf.at(*line)),
-                what,
-                if plugin.is_some() {
-                    "see the options of the persistence plugin"
-                } else if cause == Cause::NoPersistence {
-                    "write `persistence true`"
-                } else {
-                    "a shorter `autosave_interval` loses less, and costs more writes"
-                },
-            );
-            if cause == Cause::NoPersistence {
-                for changes in proposals::for_broker(system, node, cause) {
-                    found.propose(changes);
-                }
-            }
+}
+
+/// Notes an `autosave_interval` that looks like seconds, but counts changes.
+fn check_autosave_unit(conf: &Config, found: &mut Findings) {
+    let Settings { persistence, autosave, limits, .. } = &conf.settings;
+    if *persistence && autosave.on_changes && autosave.interval > 1 && limits.like_mosquitto {
+        let what = format!(
+            "with `autosave_on_changes true`, mosquitto saves after {0} changes, not after {0} seconds: if it \
+                 is killed, it loses all changes since its last save",
+            autosave.interval
+        );
+        let at = conf.at(conf.lines.options.get("autosave_on_changes").copied().unwrap_or(1));
+        found.add(Severity::Note, at, what, "if you meant seconds, remove this line");
+    }
+}
+
+/// Notes if the broker `node` loses the messages that it queues for a bridge.
+fn check_queueing_broker(system: &System, node: usize, link: &Link<'_>, found: &mut Findings) {
+    let conf = &system.nodes[node].conf;
+    if conf.has_unseen_main_file() {
+        return;
+    }
+    let cause = of_broker(&conf.settings, Ending::Kill).cause;
+    let Some(cause @ (Cause::NoPersistence | Cause::NotSavedYet)) = cause else { return };
+    let when = if cause == Cause::NoPersistence {
+        "stops, because it does not save them to disk"
+    } else {
+        "is killed or loses its power, because mosquitto saves them only at intervals"
+    };
+    let what = format!(
+        "messages that are queued for bridge {} are lost when this broker {when}",
+        link.settings.name
+    );
+    let plugin = conf.persistence_plugin_line();
+    // The main file of Debian's package is not among the user's files.
+    let is_users_file = conf.site().is_none_or(|site| site.source != Source::Package);
+    let line_number = match conf.lines.options.get("persistence") {
+        Some(number) if is_users_file => Some(*number),
+        _ if node == link.local_node => Some(link.lines.connection),
+        _ => plugin,
+    };
+    found.add(
+        Severity::Note,
+        line_number.map_or(conf.beginning(), |number| conf.at(number)),
+        what,
+        if plugin.is_some() {
+            "see the options of the persistence plugin"
+        } else if cause == Cause::NoPersistence {
+            "write `persistence true`"
+        } else {
+            "a shorter `autosave_interval` loses less, and costs more writes"
+        },
+    );
+    if cause == Cause::NoPersistence {
+        for changes in proposals::for_broker(system, node, cause) {
+            found.propose(changes);
         }
     }
 }
@@ -95,8 +109,8 @@ mod tests {
         let check = |text: &str, expected: Option<usize>| {
             let what = expected.map(|line| {
                 format!(
-                    "a.conf:{line} note: messages that are queued for bridge a are lost when this broker \
-                     stops, because it does not save them to disk"
+                    "a.conf:{line} note: messages that are queued for bridge a are lost when \
+                     this broker stops, because it does not save them to disk"
                 )
             });
             expect(&CHECK, text, what);

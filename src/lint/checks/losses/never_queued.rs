@@ -1,4 +1,9 @@
-//! Finds rules of QoS 1 and 2 that lose what is published with QoS 0.
+//! Finds rules of QoS 1 and 2 that lose what is published with QoS 0 while their bridge is
+//! disconnected.
+//!
+//! That is true of most bridges, so there is one note for all of them. If the system has programs,
+//! only the rules that forward their QoS 0 messages count. A *way* is the rules of a bridge that
+//! have one direction and one QoS, with the result of a simulated cut of the connection.
 
 use std::collections::BTreeSet;
 
@@ -18,25 +23,23 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
 fn find(system: &System, found: &mut Findings) {
     let (walks, links) = found.walks(system);
     let has_programs = system.nodes.iter().any(|node| !node.clients.is_empty());
-    let used: BTreeSet<_> = walks
+    let forwarding_qos_0: BTreeSet<_> = walks
         .arrivals()
         .filter(|(walk, _)| walk.qos == QoS::AtMostOnce)
         .map(|(_, hop)| (hop.link, hop.rule))
         .collect();
     let mut lossy = links.iter().filter_map(|link| {
-        let tried = system
+        let lossy_ways = system
             .ways(link)
             .into_iter()
             .filter(|way| link.sender(way.direction).is_some() && way.loses_qos_0 && way.queues());
-        Some((
-            link,
-            tried
-                .flat_map(|own| own.rules)
-                .filter(|at| !has_programs || used.contains(&(link.number, *at)))
-                .min()?,
-        ))
+        let first_rule = lossy_ways
+            .flat_map(|way| way.rules)
+            .filter(|rule| !has_programs || forwarding_qos_0.contains(&(link.number, *rule)))
+            .min()?;
+        Some((link, first_rule))
     });
-    let Some((link, at)) = lossy.next() else { return };
+    let Some((link, rule)) = lossy.next() else { return };
     let more = match lossy.count() {
         0 => String::new(),
         count => format!("; the same applies to {}", crate::text::counted(count, "other bridge")),
@@ -44,7 +47,7 @@ fn find(system: &System, found: &mut Findings) {
     let what = format!(
         "messages that are published with QoS 0 are lost while bridge {} is disconnected, although this rule has {}{more}",
         link.settings.name,
-        link.settings.rules[at].qos()
+        link.settings.rules[rule].qos()
     );
-    found.add(Severity::Note, link.rule_at(at), what, "let the devices publish with QoS 1");
+    found.add(Severity::Note, link.rule_at(rule), what, "let the devices publish with QoS 1");
 }

@@ -1,4 +1,7 @@
 //! Finds bridges whose session ends with the connection.
+//!
+//! [`System::ways`] simulates a cut of the connection, and tells for each direction and QoS of the
+//! rules why messages are lost. The finding stands at the option that the best proposal changes.
 
 use crate::experiment::Cause;
 use crate::lint::fix::Change;
@@ -23,7 +26,8 @@ fn find(system: &System, found: &mut Findings) {
         let mut ways = system.ways(&link);
         ways.retain(|way| way.outcome.cause == Some(Cause::CleanSession));
         let loses = |direction| ways.iter().any(|way| way.direction == direction);
-        let (loses_incoming, loses_outgoing) = (loses(Direction::In), loses(Direction::Out));
+        let loses_incoming = loses(Direction::In);
+        let loses_outgoing = loses(Direction::Out);
         let what = match (loses_incoming, loses_outgoing) {
             (true, true) => "what is published on either side while it is disconnected",
             (true, false) => "what the remote broker publishes while it is disconnected",
@@ -31,8 +35,8 @@ fn find(system: &System, found: &mut Findings) {
             (false, false) => continue,
         };
         let lacks_expiry = proposals::lacks_expiry(&link) && loses_incoming;
-        let all = proposals::for_bridge(&link, &ways, Cause::CleanSession);
-        let Some(Change::Bridge(_, first)) = all[0].first() else { continue };
+        let proposals = proposals::for_bridge(&link, &ways, Cause::CleanSession);
+        let Some(Change::Bridge(_, first)) = proposals[0].first() else { continue };
         let (option, value) = first.line();
         let line = link.lines.line_or_start(option);
         let why = match (lacks_expiry, link.conf.may_know("bridge_session_expiry_interval")) {
@@ -43,7 +47,7 @@ fn find(system: &System, found: &mut Findings) {
         let what =
             format!("bridge {} has no persistent session{why}: {what} is lost", settings.name);
         found.add(Severity::Warning, link.at(line), what, format!("write `{option} {value}`"));
-        for changes in all {
+        for changes in proposals {
             found.propose(changes);
         }
     }
@@ -66,11 +70,9 @@ mod tests {
         };
         check("topic # both 2", None);
         check("topic # both 2\ncleansession false", None);
-        let (either_side, remote_side, local_side) = (
-            "what is published on either side while it is disconnected",
-            "what the remote broker publishes while it is disconnected",
-            "what is published here while it is disconnected",
-        );
+        let either_side = "what is published on either side while it is disconnected";
+        let remote_side = "what the remote broker publishes while it is disconnected";
+        let local_side = "what is published here while it is disconnected";
         check("topic # both 2\ncleansession true", Some((4, either_side)));
         check("cleansession true\ntopic # in 1", Some((3, remote_side)));
         check(

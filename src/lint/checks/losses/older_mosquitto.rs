@@ -1,4 +1,6 @@
-//! Says what mosquitto 2.0 does otherwise than 2.1, for which conf files are read.
+//! Finds lines that mosquitto 2.0 refuses, and settings that trigger its known bugs. Twinboard
+//! reads and simulates config files as mosquitto 2.1 does, but common Linux distributions still
+//! ship 2.0.
 
 use std::ops::RangeInclusive;
 
@@ -24,12 +26,18 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
 };
 
 fn find(system: &System, found: &mut Findings) {
+    find_refused_lines(system, found);
+    find_bugs(system, found);
+}
+
+/// Finds lines with which mosquitto 2.0 does not start.
+fn find_refused_lines(system: &System, found: &mut Findings) {
     let mut add = |at, what: String, fix: &str| {
         found.add(Severity::Note, at, what, fix);
     };
     let of_nodes = confs(system).map(|conf| (conf, &conf.lines.options));
     let of_bridges = links(system).map(|link| (link.conf, &link.lines.options));
-    // The reader has a finding for an image that is too old.
+    // If a container's image tells the version, the parser reports these options.
     for (conf, options) in of_nodes.chain(of_bridges).filter(|(conf, _)| conf.image().is_none()) {
         for (option, line) in options.iter().filter(|(option, _)| is_new_in_2_1(option)) {
             let what = stopping_old_mosquitto(&format!("mosquitto 2.0 does not know `{option}`"));
@@ -53,7 +61,6 @@ fn find(system: &System, found: &mut Findings) {
             );
         }
     }
-    find_faults(system, found);
 }
 
 /// Whether mosquitto can run with this file.
@@ -71,11 +78,11 @@ fn links(system: &System) -> impl Iterator<Item = Link<'_>> {
 }
 
 /// Finds settings with which some versions 2.0.x lose or hold back messages.
-fn find_faults(system: &System, found: &mut Findings) {
+fn find_bugs(system: &System, found: &mut Findings) {
     // `patches` are the patch numbers of the versions with the fault.
     let mut add = |conf: &Config, line, patches: RangeInclusive<u8>, what: String, fix: &str| {
         let severity = match conf.image() {
-            Some(Image::V2_0(own)) if patches.contains(&own) => Severity::Warning,
+            Some(Image::V2_0(patch)) if patches.contains(&patch) => Severity::Warning,
             Some(_) => return,
             None => Severity::Note,
         };
@@ -100,7 +107,9 @@ fn find_faults(system: &System, found: &mut Findings) {
         }
     }
     for link in links(system) {
-        let (conf, bridge, name) = (link.conf, link.settings, &link.settings.name);
+        let conf = link.conf;
+        let bridge = link.settings;
+        let name = &link.settings.name;
         if let Some((_, line)) = link.rules().find(|(rule, _)| rule.qos() == QoS::ExactlyOnce) {
             let what = format!(
                 "after a cut, bridge {name} of mosquitto 2.0.11 delivers only 20 of its queued QoS 2 messages, and \

@@ -1,4 +1,7 @@
 //! Finds rules with a lower QoS than the messages that reach them.
+//!
+//! It looks at each crossing (hop) of a bridge by a test message. A lowered QoS counts only if
+//! somebody has chosen the higher one: a program, or the rule of the previous hop.
 
 use std::collections::BTreeSet;
 
@@ -19,19 +22,18 @@ fn find(system: &System, found: &mut Findings) {
     // One finding for each rule. The messages of programs come first, and are the better examples.
     let mut seen = BTreeSet::new();
     for (walk, hop) in walks.arrivals() {
-        let (link, (topic, qos)) = (&links[hop.link], &hop.sent);
+        let link = &links[hop.link];
+        let topic = &hop.sent_topic;
+        let qos = &hop.sent_qos;
         // The check `default-qos` reports rules without a QoS.
         let is_lowered = hop.qos < *qos
             && hop.qos == link.settings.rules[hop.rule].qos()
             && link.lines.rules[hop.rule].has_qos;
+        if !is_lowered || link.remote_node.is_none() || seen.contains(&(hop.link, hop.rule)) {
+            continue;
+        }
         let before = walk.before(hop).map(|before| links[before.link].rule_at(before.rule));
         let what = match (&walk.client, before) {
-            _ if !is_lowered
-                || link.remote_node.is_none()
-                || seen.contains(&(hop.link, hop.rule)) =>
-            {
-                continue;
-            }
             (Some(client), _) => format!("`{client}` publishes `{topic}`, which arrives"),
             (None, Some((file, number))) => format!("messages from {file}:{number} arrive"),
             (None, None) => continue,
@@ -59,23 +61,25 @@ mod tests {
 
     #[test]
     fn lower_qos() {
-        let check = |clients: &[(&str, &str, &str)],
-                     first: &str,
-                     second: &str,
-                     expected: &[&str]| {
-            let one =
-                format!("listener 1 localhost\nconnection x\naddress localhost:2\ntopic {first}\n");
-            let two = format!(
-                "listener 2 localhost\nconnection y\naddress localhost:3\ntopic {second}\n"
-            );
-            let files =
-                [("a.conf", one.as_str()), ("b.conf", &two), ("c.conf", "listener 3 localhost\n")];
-            assert_eq!(
-                found(&CHECK, &with_clients(&files, clients)),
-                expected,
-                "{first}, {second}"
-            );
-        };
+        let check =
+            |clients: &[(&str, &str, &str)], first: &str, second: &str, expected: &[&str]| {
+                let a_conf = format!(
+                    "listener 1 localhost\nconnection x\naddress localhost:2\ntopic {first}\n"
+                );
+                let b_conf = format!(
+                    "listener 2 localhost\nconnection y\naddress localhost:3\ntopic {second}\n"
+                );
+                let files = [
+                    ("a.conf", a_conf.as_str()),
+                    ("b.conf", &b_conf),
+                    ("c.conf", "listener 3 localhost\n"),
+                ];
+                assert_eq!(
+                    found(&CHECK, &with_clients(&files, clients)),
+                    expected,
+                    "{first}, {second}"
+                );
+            };
         let card = [("a.conf", "card", "sensors/all")];
         check(&card, "sensors/# out 2", "# out 2", &[]);
         check(&[], "# out 1", "# out 2", &[]);

@@ -1,4 +1,5 @@
-//! Finds bridges that do not forward the retain flag.
+//! Finds bridges that do not forward the retain flag, so that the retained messages of their two
+//! brokers drift apart. [`System::ways`] simulates that for each direction and QoS of the rules.
 
 use crate::conf::site::Image;
 use crate::lint::fix::{BridgeOption, Change};
@@ -33,8 +34,8 @@ fn how_to_keep_flag(system: &System, link: &Link<'_>) -> String {
         return "remove `try_private false`".to_owned();
     }
     if link.conf.image() == Some(Image::V1) {
-        return "if the remote broker is mosquitto, remove `try_private false`; others need a bridge with MQTT 5, \
-                which mosquitto 1 does not have"
+        return "if the remote broker is mosquitto, remove `try_private false`; others need a \
+                bridge with MQTT 5, which mosquitto 1 does not have"
             .to_owned();
     }
     let session = if link.conf.may_know("bridge_session_expiry_interval") {

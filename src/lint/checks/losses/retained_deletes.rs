@@ -1,4 +1,5 @@
-//! Finds rules that can lose the deletion of a retained message.
+//! Finds rules that lose the deletion of a retained message while their bridge is disconnected.
+//! [`System::ways`] simulates that for each direction and QoS of the rules.
 
 use std::collections::BTreeSet;
 
@@ -20,21 +21,21 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
 fn find(system: &System, found: &mut Findings) {
     for link in system.links() {
         // The options of a broker outside are not known.
-        let tried = system
+        let qos_0_ways = system
             .ways(&link)
             .into_iter()
             .filter(|way| way.qos == QoS::AtMostOnce && link.sender(way.direction).is_some());
-        let lossy: BTreeSet<_> = tried
-            .filter(|own| own.loses_deletion && !own.queues())
-            .flat_map(|own| own.rules)
+        let lossy: BTreeSet<_> = qos_0_ways
+            .filter(|way| way.loses_deletion && !way.queues())
+            .flat_map(|way| way.rules)
             .collect();
-        let rules: Vec<_> = lossy.iter().map(|at| link.rule_at(*at).1).collect();
+        let lines: Vec<_> = lossy.iter().map(|at| link.rule_at(*at).1).collect();
         let Some(first) = lossy.first() else { continue };
         let what = format!(
             "a retained message that is deleted while bridge {} is disconnected stays on the other \
              side forever: {} have QoS 0 and are not queued for the bridge",
             link.settings.name,
-            match &rules[..] {
+            match &lines[..] {
                 [_] => "this rule's messages".to_owned(),
                 all => format!("those of {}", lines_text(all)),
             }
