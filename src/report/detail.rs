@@ -1,5 +1,6 @@
-//! The parts of a report besides the verdict: the system, the commands and faults with their times,
-//! and the delivery times.
+//! The parts of a run's report besides the verdict: the boards and bridges of the system, the
+//! commands and faults with their times, and the delivery times. The HTML report draws them, and
+//! the JSON report has them under the names of these fields.
 
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ pub struct Detail {
     pub seconds: f64,
     /// The delivery times of each path.
     pub ways: Vec<PathTimes>,
-    /// The numbers that the programs got.
+    /// The numbered test messages that each program has received.
     pub numbers: Vec<NumbersReport>,
     /// All delivery times, the shortest first.
     #[serde(skip)]

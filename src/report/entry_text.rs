@@ -1,4 +1,5 @@
-//! An entry of the trace as a line of text.
+//! Formats an entry of the trace (a packet, an event or a command of a run) as a line of text. The
+//! reports also take their formats for dates and times from here.
 
 use std::time::Duration;
 
@@ -15,14 +16,17 @@ pub fn text(entry: &Entry, offset: UtcOffset) -> String {
 /// `at` as HH:MM:SS.mmm.
 pub fn clock(at: Duration, offset: UtcOffset) -> String {
     let time = OffsetDateTime::UNIX_EPOCH.to_offset(offset) + at;
-    let (hour, minute, second) = (time.hour(), time.minute(), time.second());
+    let hour = time.hour();
+    let minute = time.minute();
+    let second = time.second();
     format!("{hour:02}:{minute:02}:{second:02}.{:03}", time.millisecond())
 }
 
 /// A moment in seconds since 1970 as a day and a time: "2026-01-01 12:00".
 pub fn date_time(seconds: u64, offset: UtcOffset) -> String {
     let time = OffsetDateTime::UNIX_EPOCH.to_offset(offset) + Duration::from_secs(seconds);
-    let (hour, minute) = (time.hour(), time.minute());
+    let hour = time.hour();
+    let minute = time.minute();
     format!("{} {hour:02}:{minute:02}", time.date())
 }
 

@@ -1,5 +1,9 @@
-//! The files that a window exports from its snapshot: a capture, a report and a table of the messages. Each says which
-//! part of the run it covers.
+//! Makes the files that a window exports: a capture for Wireshark, an HTML report, and a CSV table
+//! of the messages.
+//!
+//! They are made from a [`Snapshot`], the window's view of a run. It may have only the latest
+//! entries of the trace, so each file says which part of the run it covers. The functions are
+//! `async` only to pause between slices of their work, so that the window does not freeze.
 
 use std::time::Duration;
 
@@ -14,7 +18,7 @@ use crate::trace::{Entry, Event, remark};
 use crate::world::Snapshot;
 use crate::world::reading::truth;
 
-/// So many entries of the trace are written in one slice.
+/// The number of trace entries between two pauses.
 const SLICE: u64 = 1_000;
 const COLUMNS: [&str; 10] =
     ["time", "from", "to", "topic", "payload", "qos", "retain", "dup", "arrived", "note"];
@@ -69,29 +73,36 @@ async fn pause_at(entry: &Entry) {
     }
 }
 
+/// Whether the boards' displays show the true states of the sensors; none if nothing is
+/// displayed.
+fn displays_expectation(snapshot: &Snapshot) -> Option<ExpectationReport> {
+    let tiles = truth::tiles(snapshot);
+    if tiles.is_empty() {
+        return None;
+    }
+    let why = tiles.iter().find(|tile| tile.is_wrong()).map(|tile| {
+        let sensor = tile.truth.name.title();
+        let truth = tile.truth.words();
+        format!("{} shows {sensor} as {}, but it is {truth}", tile.viewer.name, tile.shown.words())
+    });
+    let what = "the displays show the true states at the end".to_owned();
+    Some(ExpectationReport { what, kept: why.is_none(), why })
+}
+
 /// The HTML report. Its verdict and its counts are those of the whole run.
 pub(crate) async fn report(snapshot: &Snapshot) -> String {
-    let (system, verdict) = (&snapshot.system, snapshot.full_verdict());
+    let system = &snapshot.system;
+    let verdict = snapshot.full_verdict();
     let mut history = RunHistory::default();
     for entry in snapshot.entries.iter() {
         history.record(entry);
         pause_at(entry).await;
     }
-    let tiles = truth::tiles(snapshot);
-    let why = tiles.iter().find(|tile| tile.is_wrong()).map(|tile| {
-        let (sensor, truth) = (tile.truth.name.title(), tile.truth.words());
-        format!("{} shows {sensor} as {}, but it is {truth}", tile.viewer.name, tile.shown.words())
-    });
-    let what = "the displays show the true states at the end".to_owned();
-    let expectation = (!tiles.is_empty()).then(|| ExpectationReport {
-        what,
-        kept: why.is_none(),
-        why: why.clone(),
-    });
+    let expectation = displays_expectation(snapshot);
     let detail = Detail::new(&system.title, Topology::of(system), &history);
     let report = Report {
         scenario: format!("{}: {}", system.name, coverage(snapshot)),
-        passed: verdict.is_kept() && why.is_none(),
+        passed: verdict.is_kept() && expectation.as_ref().is_none_or(|displays| displays.kept),
         seconds: snapshot
             .now
             .saturating_sub(snapshot.entries.iter().next().map_or(snapshot.now, |first| first.at))
@@ -105,7 +116,8 @@ pub(crate) async fn report(snapshot: &Snapshot) -> String {
     html::page(&report, snapshot.epoch.offset())
 }
 
-/// One row for each PUBLISH on a cable, as CSV. [RFC 4180] The note of the first row says what the file covers.
+/// One row for each PUBLISH in the trace, as CSV. The note of the first row says what the file
+/// covers. [RFC 4180]
 pub(crate) async fn messages(snapshot: &Snapshot) -> String {
     let offset = snapshot.epoch.offset();
     let time = |at: Duration| match snapshot.run_status {
@@ -128,17 +140,16 @@ pub(crate) async fn messages(snapshot: &Snapshot) -> String {
         let Event::Packet(packet) = &entry.event else { continue };
         let Some((publish, topic)) = packet.message().zip(packet.topic()) else { continue };
         let mut notes = vec![remark(packet)];
-        let payload = std::str::from_utf8(&publish.payload)
-            .ok()
-            .filter(|own| !own.contains('\0'))
-            .map_or_else(
-                || {
-                    notes.push("payload in hexadecimal".to_owned());
-                    crate::text::hex(&publish.payload)
-                },
-                str::to_owned,
-            );
-        notes.extend(snapshot.lab.journeys.is_will(entry).then(|| "will message".to_owned()));
+        let payload = match std::str::from_utf8(&publish.payload) {
+            Ok(payload) if !payload.contains('\0') => payload.to_owned(),
+            _ => {
+                notes.push("payload in hexadecimal".to_owned());
+                crate::text::hex(&publish.payload)
+            }
+        };
+        if snapshot.lab.journeys.is_will(entry) {
+            notes.push("will message".to_owned());
+        }
         notes.retain(|note| !note.is_empty());
         let texts = [packet.sender().name(), packet.receiver().name(), topic.as_str(), &payload]
             .map(cell)
@@ -156,15 +167,16 @@ pub(crate) async fn messages(snapshot: &Snapshot) -> String {
     text
 }
 
-/// A quoted cell. A spreadsheet would run a formula, or change a number or a date, so all that may be one gets a `'` in
-/// front.
+/// A quoted cell. A spreadsheet would run a formula, and change a number or a date, so text
+/// that may look like these gets a `'` in front.
 fn cell(text: &str) -> String {
     let trimmed = text.trim();
     let is_text = trimmed
         .starts_with(|first: char| first.is_alphabetic() || "{[\"/_".contains(first))
         && !["true", "false"].iter().any(|word| trimmed.eq_ignore_ascii_case(word));
     let mut safe = String::from(if is_text || text.is_empty() { "" } else { "'" });
-    // A spreadsheet that splits at another letter than the comma does not see the quotes, and begins a cell after each of these.
+    // A spreadsheet that splits at another letter than the comma does not see the quotes, and
+    // begins a cell after each of these.
     for (index, part) in text.split_inclusive([';', '\t', '\r', '\n']).enumerate() {
         let start = part.trim_start_matches(|letter: char| letter.is_whitespace() || letter == '"');
         if index > 0 && start.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']) {

@@ -1,4 +1,8 @@
-//! The linter's findings, as text and as JSON.
+//! Formats the linter's findings for a terminal.
+//!
+//! One mistake often stands in many lines. So like findings become one [`Entry`], which ends with,
+//! for example, "(3 times: also in lines 7 and 9)". The caller decides with a [`Likeness`] which
+//! findings belong together.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +11,8 @@ use crate::text::{brief, counted, joined, listed, visible};
 
 /// More findings of one check are only counted, unless they are mistakes in lines.
 const MAX_OF_A_KIND: usize = 10;
-/// Of the other findings of an entry, so many places are named, or so many lines if all are in one file.
+/// An entry names at most this many other places, or [`MAX_LINES`] lines if all are in one
+/// file.
 const MAX_PLACES: usize = 8;
 const MAX_LINES: usize = 40;
 
@@ -20,7 +25,7 @@ pub fn text(findings: &[Finding], files: usize) -> String {
 /// A finding as it is shown, for itself and for the like ones in other places.
 pub(crate) struct Entry<'a> {
     pub finding: &'a Finding,
-    /// Counts them, and names their places; empty if there are none.
+    /// The text that counts the like findings and names their places; empty if there are none.
     pub also: String,
     pub fix: String,
 }
@@ -44,11 +49,11 @@ pub(crate) enum Likeness<'a> {
 pub(crate) struct Family {
     /// What they are counted as: "listeners".
     pub noun: &'static str,
-    /// For the case that their fixes differ.
+    /// The advice that is shown if their fixes differ.
     pub fix: &'static str,
 }
 
-/// Two lines for each finding.
+/// Formats the result of [`entries`], with two lines for each entry.
 pub(crate) fn list((entries, rest): (Vec<Entry<'_>>, String)) -> String {
     let lines = entries
         .iter()
@@ -56,10 +61,11 @@ pub(crate) fn list((entries, rest): (Vec<Entry<'_>>, String)) -> String {
     lines.chain([rest]).collect()
 }
 
-/// The findings that are shown, and the lines that count the others.
-pub(crate) fn entries<'a>(
+/// Groups the like findings of each check and severity, in the order of each group's first
+/// finding.
+fn groups<'a>(
     findings: impl IntoIterator<Item = (&'a Finding, Likeness<'a>)>,
-) -> (Vec<Entry<'a>>, String) {
+) -> Vec<(Likeness<'a>, Vec<&'a Finding>)> {
     let mut groups = Vec::<(Likeness<'_>, Vec<&Finding>)>::new();
     let mut indexes = BTreeMap::new();
     for (finding, likeness) in findings {
@@ -76,12 +82,21 @@ pub(crate) fn entries<'a>(
             None => groups.push((likeness, vec![finding])),
         }
     }
+    groups
+}
+
+/// The findings that are shown, and the lines that count the others.
+pub(crate) fn entries<'a>(
+    findings: impl IntoIterator<Item = (&'a Finding, Likeness<'a>)>,
+) -> (Vec<Entry<'a>>, String) {
     let mut entries = Vec::new();
-    let mut seen = BTreeMap::<_, usize>::new();
-    for (likeness, group) in groups {
+    let mut counts_by_id = BTreeMap::<_, usize>::new();
+    for (likeness, group) in groups(findings) {
         let finding = group[0];
-        let count = seen.entry(finding.id).or_default();
-        *count += usize::from(!finding.is_about_a_line());
+        let count = counts_by_id.entry(finding.id).or_default();
+        if !finding.is_about_a_line() {
+            *count += 1;
+        }
         if *count > MAX_OF_A_KIND {
             continue;
         }
@@ -102,7 +117,7 @@ pub(crate) fn entries<'a>(
         entries.push(Entry { finding, also: also(&group, noun), fix });
     }
     let mut text = String::new();
-    for (id, count) in seen.into_iter().filter(|(_, count)| *count > MAX_OF_A_KIND) {
+    for (id, count) in counts_by_id.into_iter().filter(|(_, count)| *count > MAX_OF_A_KIND) {
         text +=
             &format!("… and {} more of `{id}`; `--format json` lists all\n", count - MAX_OF_A_KIND);
     }
@@ -110,32 +125,37 @@ pub(crate) fn entries<'a>(
 }
 
 /// Counts the findings of an entry, and names the places of all but the first.
-fn also(equal: &[&Finding], noun: &str) -> String {
-    let (first, count) = (equal[0], equal.len());
-    let mut seen = BTreeSet::from([(&first.file, first.line)]);
-    let others: Vec<_> = equal.iter().filter(|own| seen.insert((&own.file, own.line))).collect();
-    let lines = others.iter().map(|own| own.line.filter(|_| own.file == first.file));
-    match lines.collect::<Option<Vec<_>>>() {
-        _ if count == 1 => String::new(),
-        Some(lines) if lines.is_empty() => format!(" ({count} {noun})"),
-        Some(lines) => {
-            let list = match lines.len() {
-                1 => format!("line {}", lines[0]),
-                2..=MAX_LINES => format!("lines {}", joined(lines, "and")),
-                _ => format!("lines {}", listed(lines, MAX_LINES)),
-            };
-            format!(" ({count} {noun}: also in {list})")
-        }
-        None => {
-            let places = others.iter().map(|own| {
-                visible(own.line.map_or(own.file.clone(), |line| format!("{}:{line}", own.file)))
-            });
-            format!(" ({count} {noun}: also in {})", listed(places, MAX_PLACES))
-        }
+fn also(group: &[&Finding], noun: &str) -> String {
+    let count = group.len();
+    if count == 1 {
+        return String::new();
     }
+    let first = group[0];
+    let mut seen = BTreeSet::from([(&first.file, first.line)]);
+    let others: Vec<_> =
+        group.iter().filter(|other| seen.insert((&other.file, other.line))).collect();
+    if others.is_empty() {
+        return format!(" ({count} {noun})");
+    }
+    let places = if others.iter().all(|other| other.file == first.file && other.line.is_some()) {
+        let lines: Vec<_> = others.iter().filter_map(|other| other.line).collect();
+        match lines.len() {
+            1 => format!("line {}", lines[0]),
+            2..=MAX_LINES => format!("lines {}", joined(lines, "and")),
+            _ => format!("lines {}", listed(lines, MAX_LINES)),
+        }
+    } else {
+        let places = others.iter().map(|other| match other.line {
+            Some(line) => visible(format!("{}:{line}", other.file)),
+            None => visible(&other.file),
+        });
+        listed(places, MAX_PLACES)
+    };
+    format!(" ({count} {noun}: also in {places})")
 }
 
-/// The last line. `more` continues its first part.
+/// The last line, such as "1 error, 2 warnings in 3 files". `more` is put behind the number of
+/// files.
 pub(crate) fn summary(findings: &[Finding], files: usize, more: &str) -> String {
     let files = counted(
         files.max(findings.iter().map(|finding| &finding.file).collect::<BTreeSet<_>>().len()),
@@ -144,7 +164,7 @@ pub(crate) fn summary(findings: &[Finding], files: usize, more: &str) -> String 
     match findings.first() {
         None if more.is_empty() => format!("nothing found in {files}\n"),
         None => format!("no mistake found in {files}{more}\n"),
-        // The other findings say all that a reader needs.
+        // Only an error refers to `--explain`: the other findings say all that a reader needs.
         Some(Finding { id, severity: Severity::Error, .. }) => format!(
             "{} in {files}{more}; `twinboard check --explain {id}` explains that finding\n",
             counts(findings)
@@ -160,12 +180,14 @@ pub fn line(finding: &Finding) -> String {
 
 /// Findings of each severity: `1 error, 2 warnings`.
 fn counts(findings: &[Finding]) -> String {
-    let kinds = [Severity::Error, Severity::Warning, Severity::Note];
-    let counts = kinds.iter().filter_map(|kind| {
-        let number = findings.iter().filter(|finding| finding.severity == *kind).count();
-        (number > 0).then(|| counted(number, &kind.to_string()))
-    });
-    counts.collect::<Vec<_>>().join(", ")
+    let mut counts = Vec::new();
+    for severity in [Severity::Error, Severity::Warning, Severity::Note] {
+        let count = findings.iter().filter(|finding| finding.severity == severity).count();
+        if count > 0 {
+            counts.push(counted(count, &severity.to_string()));
+        }
+    }
+    counts.join(", ")
 }
 
 #[cfg(test)]

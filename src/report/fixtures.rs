@@ -1,5 +1,6 @@
-//! Traces for tests: one with packets of both MQTT versions and all faults of a cable, one with
-//! every kind of event.
+//! Sample traces and reports for the tests of the report formats. One trace has packets of both
+//! MQTT versions, some of which the cable between client and broker drops, delays, repeats or cuts.
+//! Another has every kind of event.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -112,22 +113,23 @@ pub(crate) fn publish(topic: &str, number: u16, payload: &[u8]) -> Publish {
     }
 }
 
-/// A bridge `up` with one rule from board 2 to board 1, and two clients: `inbox` at board 1 subscribes
-/// to what the bridge brings, and `paper` is at board 2.
+/// A bridge `up` with one rule from board 2 to board 1, and two clients: `inbox` at board 1
+/// subscribes to what the bridge brings, and `paper` is at board 2.
 pub(crate) fn bridged(rule: BridgeRule) -> (Sim, [NodeNumber; 2], [ClientNumber; 2]) {
     let mut sim = Sim::new();
     let settings = Settings { persistence: true, trace: true, ..Settings::default() };
-    let one = sim.add_broker(1883, settings.clone());
+    let broker1 = sim.add_broker(1883, settings.clone());
     let mut bridge = BridgeSettings::new("up", "here");
     bridge.addresses = vec![Address { host: "localhost".to_owned(), port: 1883 }];
     let topics = format!("{}#", rule.remote_prefix());
     bridge.rules = vec![rule].into();
-    let two = sim.add_broker(1884, Settings { bridges: vec![bridge], ..settings });
+    let broker2 = sim.add_broker(1884, Settings { bridges: vec![bridge], ..settings });
     sim.watch();
-    let inbox = Client::new(one, "inbox", false).with_subscription(&topics, QoS::ExactlyOnce);
-    let clients = [inbox, Client::new(two, "paper", false)].map(|client| sim.add_client(client));
+    let inbox = Client::new(broker1, "inbox", false).with_subscription(&topics, QoS::ExactlyOnce);
+    let clients =
+        [inbox, Client::new(broker2, "paper", false)].map(|client| sim.add_client(client));
     sim.run_for(Duration::from_secs(5));
-    (sim, [one, two], clients)
+    (sim, [broker1, broker2], clients)
 }
 
 /// A report with one step and one expectation, without breaches.
@@ -141,7 +143,7 @@ pub(crate) fn report(kept: bool) -> Report {
         expectations: vec![ExpectationReport {
             what: "all agree".to_owned(),
             kept,
-            why: (!kept).then(|| "one does not".to_owned()),
+            why: if kept { None } else { Some("one does not".to_owned()) },
         }],
         verdict: VerdictReport::from(&Verdict::default()),
         detail: None,
@@ -223,7 +225,8 @@ fn conversation(trace: &mut TraceWriter, connection: u64, level: ProtocolLevel) 
 /// Every kind of event, and texts that are hard to escape.
 pub(crate) fn every_event() -> Vec<Arc<Entry>> {
     let mut trace = TraceWriter::new();
-    let (board, cable) = (HostName::new("board1"), CableName::new("bridge"));
+    let board = HostName::new("board1");
+    let cable = CableName::new("bridge");
     let program = NodeName::new("card1_monitor");
     let client = ClientId::new("it \"says\"\n\u{1f600}");
     let brokers = [

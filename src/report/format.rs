@@ -1,4 +1,5 @@
-//! A file format for the entries of a trace.
+//! The interface of a file format for traces, the records of all packets and events of a run.
+//! `jsonl` and `pcapng` implement it, and `recorder` writes either of them while the run goes on.
 
 use std::io::{self, Write};
 

@@ -18,6 +18,7 @@ pub use crate::trace::action_text::MarkEffect;
 /// Collects what a report shows of a run. See the module.
 #[derive(Debug, Clone, Default)]
 pub struct RunHistory {
+    /// Follows each message from its publisher to its subscribers.
     pub ledger: Ledger,
     /// The times of the first and the last entry.
     pub(super) between: Option<(Duration, Duration)>,
@@ -25,11 +26,12 @@ pub struct RunHistory {
     numbers: NumbersByProgram,
 }
 
-/// The numbers that a program got, for a chart.
+/// The numbered test messages that a program has received, for a chart.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct NumbersReport {
     pub program: String,
-    /// Seconds since the start of the run, and the number. Of many numbers, this is a sample from the whole run.
+    /// Seconds since the start of the run, and the number. Of many numbers, this is a sample from
+    /// the whole run.
     pub points: Vec<(f64, u64)>,
     /// The longest time without a number, if it is a second or more: its beginning and its end.
     pub gap: Option<(f64, f64)>,
@@ -100,7 +102,8 @@ impl RunHistory {
                 let Some(arrived) = packets.find(|entry| entry.event.is_arrived_publish()) else {
                     continue;
                 };
-                let (from, by) = (origin.broker.to_string(), message.broker.to_string());
+                let from = origin.broker.to_string();
+                let by = message.broker.to_string();
                 let times =
                     times_by_path.entry((from, delivery.to.client.to_string(), by)).or_default();
                 times.push(arrived.at.saturating_sub(published_at));
@@ -111,7 +114,7 @@ impl RunHistory {
         let paths = times_by_path.into_iter().map(|((from, to, by), mut times)| {
             times.sort_unstable();
             let [median_ms, p99_ms, longest_ms] =
-                [50, 99, 100].map(|of_100| ms(percentile(&times, of_100)));
+                [50, 99, 100].map(|percent| ms(percentile(&times, percent)));
             PathTimes { from, by, to, count: times.len(), median_ms, p99_ms, longest_ms }
         });
         (paths.collect(), all)
@@ -135,8 +138,8 @@ impl RunHistory {
 }
 
 /// The nearest-rank percentile. `times` must be sorted, the shortest first.
-pub fn percentile(times: &[Duration], of_100: usize) -> Duration {
-    let rank = (times.len() * of_100).div_ceil(100).max(1);
+pub fn percentile(times: &[Duration], percent: usize) -> Duration {
+    let rank = (times.len() * percent).div_ceil(100).max(1);
     times.get(rank - 1).copied().unwrap_or_default()
 }
 

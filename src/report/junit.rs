@@ -1,5 +1,7 @@
-//! A report as JUnit XML for Jenkins, GitLab and other CI servers: a test case for each step, each
-//! expectation and each promise that holds for every scenario.
+//! Writes the report of a run as JUnit XML for Jenkins, GitLab and other CI servers.
+//!
+//! There is a test case for each step of the scenario's script, for each of its expectations, and
+//! for each *promise*: a guarantee that holds in every scenario. A violation of one is a *breach*.
 
 use std::time::Duration;
 
@@ -61,8 +63,9 @@ pub(super) fn failure(message: &str) -> TestCaseStatus {
     status
 }
 
-/// Makes one line of a text, and replaces characters that XML 1.0 does not allow. `quick_junit` would remove them, and
-/// also tabs and what looks like a command to a terminal. [XML 1.0, section 2.2]
+/// Makes one line of a text, and replaces characters that XML 1.0 does not allow. `quick_junit`
+/// would remove them, and also tabs and what looks like a command to a terminal. [XML 1.0, section
+/// 2.2]
 pub(super) fn clean(text: &str) -> String {
     let allowed = |letter| match letter {
         '\t' => ' ',
@@ -149,7 +152,8 @@ mod tests {
 
     fn report() -> Report {
         let mut report = fixtures::report(true);
-        (report.scenario, report.seconds) = ("test".to_owned(), 2.0);
+        report.scenario = "test".to_owned();
+        report.seconds = 2.0;
         report.steps = [(1, 0.5, None), (2, 1.75, Some("late\nby far"))]
             .map(|(number, at, failed)| fixtures::step(number, "wait until \"quiet\"", at, failed))
             .to_vec();

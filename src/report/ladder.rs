@@ -1,10 +1,13 @@
-//! A ladder as text for a terminal.
+//! Draws a ladder (a sequence diagram of packets) as text for a terminal.
 //!
 //! ```text
 //!    ms         pub                                board1
 //!   0.0          |-- PUBLISH 1 a QoS 2 x ------------>|
 //!   0.2          |<-x PUBREC 1 a ---------------------|  dropped (drop)
 //! ```
+//!
+//! [`text_within`] draws a ladder that is in memory. [`Measures`] and [`RowPainter`] draw a trace
+//! file of any size, and [`LiveLadder`] draws a run while it goes on.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +18,7 @@ use crate::verdict::ladder::{Columns, Ladder, Row, RowContent};
 
 /// The least number of characters between two columns.
 const MIN_GAP: usize = 16;
-/// The largest, if the width of the terminal is not known.
+/// The most characters between two columns, if the width of the terminal is not known.
 const MAX_GAP: usize = 54;
 /// Characters in a line of a [`LiveLadder`], if the width of the terminal is not known.
 const DEFAULT_WIDTH: usize = 140;
@@ -37,7 +40,8 @@ pub fn text_within(ladder: &Ladder, width: Option<usize>) -> String {
         RowContent::Line { .. } => None,
     });
     let longest_remark = arrows.clone().map(|(.., remark)| remark.chars().count()).max();
-    let arrows = arrows.map(|(from, to, text, _)| (from, to, text.chars().count()));
+    let arrows =
+        arrows.map(|(from, to, text, _)| ArrowSize { from, to, length: text.chars().count() });
     let places = places(&ladder.columns, arrows, longest_remark.unwrap_or(0), width);
     let mut text = header(&ladder.columns, &places);
     for row in &ladder.rows {
@@ -46,7 +50,7 @@ pub fn text_within(ladder: &Ladder, width: Option<usize>) -> String {
     text
 }
 
-/// The same with equal gaps, so that the columns do not move when rows change.
+/// The ladder as text with equal gaps, so that the columns do not move when rows change.
 pub fn text_evenly(ladder: &Ladder, width: usize) -> String {
     let places = equal_places(&ladder.columns, width);
     let rows = ladder.rows.iter().map(|row| line(&places, row));
@@ -69,11 +73,17 @@ fn line(places: &[usize], row: &Row) -> String {
     visible(format!("{ms:10.1}  {cells}  {remark}").trim_end()) + "\n"
 }
 
-/// The place of each column, in characters after the time. `arrows` has the indexes of their columns and the
-/// length of their texts.
+/// The indexes of an arrow's columns, and the length of its text.
+struct ArrowSize {
+    from: usize,
+    to: usize,
+    length: usize,
+}
+
+/// The place of each column, in characters after the time.
 fn places(
     columns: &[Endpoint],
-    arrows: impl Iterator<Item = (usize, usize, usize)>,
+    arrows: impl Iterator<Item = ArrowSize>,
     longest_remark: usize,
     width: Option<usize>,
 ) -> Vec<usize> {
@@ -82,7 +92,8 @@ fn places(
         .map(|pair| name_width(&pair[0]).midpoint(name_width(&pair[1])) + 3)
         .map(|names| names.max(MIN_GAP))
         .collect();
-    for (from, to, length) in arrows {
+    for ArrowSize { from, to, length } in arrows {
+        // Only an arrow between neighbouring columns widens their gap.
         if let [gap] = &mut gaps[from.min(to)..from.max(to)] {
             *gap = (length + 10).max(*gap);
         }
@@ -111,8 +122,8 @@ fn fit(gaps: &mut [usize], width: usize, longest_remark: usize) {
     }
 }
 
-/// What must be known of all entries of a ladder before its first row can be drawn. So a trace of any size can be
-/// drawn: it is read twice, and not kept.
+/// What must be known of all entries of a ladder before its first row can be drawn. So a trace of
+/// any size can be drawn: it is read twice, and not kept.
 #[derive(Debug, Default)]
 pub struct Measures {
     columns: Columns,
@@ -147,8 +158,9 @@ impl Measures {
         let columns = self.columns.list();
         let index = |endpoint| columns.iter().position(|column| column == endpoint);
         let arrows = self.longest_texts.iter();
-        let arrows =
-            arrows.filter_map(|((from, to), length)| Some((index(from)?, index(to)?, *length)));
+        let arrows = arrows.filter_map(|((from, to), &length)| {
+            Some(ArrowSize { from: index(from)?, to: index(to)?, length })
+        });
         let places = places(&columns, arrows, self.longest_remark, width);
         RowPainter { columns, places, ..RowPainter::default() }
     }
@@ -186,7 +198,8 @@ impl LiveLadder {
 
     /// The text that the next entry adds; empty if it has no row.
     pub fn add_entry(&mut self, entry: &Entry) -> String {
-        let (painter, mut text) = (&mut self.painter, String::new());
+        let painter = &mut self.painter;
+        let mut text = String::new();
         if self.columns.add_entry(entry) {
             painter.columns = self.columns.list();
             painter.places = equal_places(&painter.columns, self.width);
@@ -205,7 +218,8 @@ impl LiveLadder {
 fn equal_places(columns: &[Endpoint], width: usize) -> Vec<usize> {
     let room = width.saturating_sub(TIME + MARGIN + 3 + REMARK);
     let gap = room / columns.len().saturating_sub(1).max(1);
-    let (mut at, mut places) = (MARGIN, Vec::new());
+    let mut at = MARGIN;
+    let mut places = Vec::new();
     for endpoint in columns {
         if !places.is_empty() {
             at += gap.clamp(MIN_GAP, MAX_GAP).max(endpoint.name().chars().count() + 2);
@@ -248,7 +262,8 @@ fn column_lines(places: &[usize]) -> Vec<char> {
 
 fn arrow(places: &[usize], from: usize, to: usize, text: &str, outcome: PacketOutcome) -> String {
     let mut cells = column_lines(places);
-    let (left, right) = (places[from].min(places[to]), places[from].max(places[to]));
+    let left = places[from].min(places[to]);
+    let right = places[from].max(places[to]);
     let room = right - left - 1;
     for cell in &mut cells[left + 1..right] {
         *cell = '-';

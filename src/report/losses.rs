@@ -1,4 +1,8 @@
-//! The table of what each failure loses, for a terminal.
+//! Formats the table "What a failure loses" for a terminal.
+//!
+//! `lint/losses.rs` has simulated each failure, such as a killed broker or a cut bridge. A row
+//! shows what became of the retained, the queued and the in-flight messages. Its cause and fix
+//! follow below it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +14,7 @@ use crate::text::{joined, listed, table, visible};
 
 /// In a longer table, rows with the same failure and outcome become one.
 const MAX_ROWS: usize = 16;
-/// Such a row names so many brokers or bridges, and counts all.
+/// A merged row names at most this many brokers or bridges, and counts all.
 const MAX_NAMES: usize = 2;
 
 /// A sentence for each amount that a crash can lose.
@@ -37,51 +41,59 @@ pub(crate) fn text(
     if groups.is_empty() {
         return String::new();
     }
-    let mut bridges: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    // Bridges of different brokers can have the same name. Then the broker is named, too.
+    let mut owners: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for row in &losses.rows {
-        bridges.entry((row.failure.noun(), row.failure.part())).or_default().insert(&row.broker);
+        owners.entry((row.failure.noun(), row.failure.part())).or_default().insert(&row.broker);
     }
-    let name = |row: &&Row| match &bridges[&(row.failure.noun(), row.failure.part())] {
+    let name = |row: &&Row| match &owners[&(row.failure.noun(), row.failure.part())] {
         brokers if brokers.len() > 1 => format!("`{}` of `{}`", row.failure.part(), row.broker),
         _ => format!("`{}`", row.failure.part()),
     };
     let mut rows = vec![["failure", "retained", "queued", "in flight"].map(str::to_owned).to_vec()];
     for group in &groups {
-        let Row { failure, rules, outcome, .. } = group[0];
-        let rules = rules.as_ref().map(|rules| format!(" (rules: {rules})")).unwrap_or_default();
-        let (noun, names) = (failure.noun(), group.iter().map(name));
-        let subject = if group.len() > MAX_NAMES {
-            format!(
-                "one of {} {noun}s ({}, …)",
-                group.len(),
-                names.take(MAX_NAMES).collect::<Vec<_>>().join(", ")
-            )
-        } else {
-            format!("{noun} {}", joined(names, "or"))
-        };
-        let title = format!("{subject} {}{rules}", failure.predicate());
-        rows.push([visible(title)].into_iter().chain(cells(*outcome)).collect());
+        let title = title(group, group.iter().map(name));
+        rows.push([visible(title)].into_iter().chain(cells(group[0].outcome)).collect());
     }
     let mut lines = table(&rows).into_iter();
     let mut text = format!("What a failure loses, simulated as {}:\n", simulated_as(losses.system));
-    text.extend(lines.next().map(|header| format!("  {header}\n")));
-    let mut before = Vec::new();
+    if let Some(header) = lines.next() {
+        text += &format!("  {header}\n");
+    }
+    let mut previous_advice = Vec::new();
     for (line, group) in lines.zip(&groups) {
         text += &format!("  {line}\n");
         let each = if group.len() > 1 { format!(" at {}", name(&group[0])) } else { String::new() };
-        let advice = advice(group[0]).into_iter().flat_map(|Advice { cause, remedy, .. }| {
-            [cause].into_iter().chain(remedy.map(|remedy| format!("fix{each}: {remedy}")))
-        });
-        let advice: Vec<_> = advice.collect();
-        for words in advice.iter().filter(|words| !before.contains(*words)) {
+        let mut advice_lines = Vec::new();
+        for Advice { cause, remedy, .. } in advice(group[0]) {
+            advice_lines.push(cause);
+            if let Some(remedy) = remedy {
+                advice_lines.push(format!("fix{each}: {remedy}"));
+            }
+        }
+        for words in advice_lines.iter().filter(|words| !previous_advice.contains(*words)) {
             text += &format!("      {}\n", visible(words));
         }
-        before = advice;
+        previous_advice = advice_lines;
     }
     text
 }
 
-/// The rows that are shown as one.
+/// The first cell of a group's row: what fails, and how. `names` are its brokers or bridges.
+fn title(group: &[&Row], names: impl Iterator<Item = String>) -> String {
+    let Row { failure, rules, .. } = group[0];
+    let rules = rules.as_ref().map(|rules| format!(" (rules: {rules})")).unwrap_or_default();
+    let noun = failure.noun();
+    let subject = if group.len() > MAX_NAMES {
+        let first_names = names.take(MAX_NAMES).collect::<Vec<_>>().join(", ");
+        format!("one of {} {noun}s ({first_names}, …)", group.len())
+    } else {
+        format!("{noun} {}", joined(names, "or"))
+    };
+    format!("{subject} {}{rules}", failure.predicate())
+}
+
+/// Groups the rows that are shown as one. In a short table, each row is a group by itself.
 fn groups<'a>(rows: &[&'a Row]) -> Vec<Vec<&'a Row>> {
     let mut groups: Vec<Vec<&Row>> = Vec::new();
     for row in rows {

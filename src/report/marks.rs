@@ -1,5 +1,10 @@
-//! Makes the marks of a report's timeline. A lane has one bar at a time, so the marks must say where it begins and ends:
-//! a cable can have several faults, and a program shares its lane with its cable.
+//! Turns the events of a run into the marks of the report's timeline.
+//!
+//! The timeline has a *lane* for each board, program or cable (a connection on which faults can be
+//! set), and a *bar* in it while that is disturbed. A mark begins a bar, ends it, or is a mere
+//! moment. A lane shows one bar at a time, although a cable can have several faults, and a program
+//! shares its lane with its cable. So if a cut ends while a delay is still set, a bar for the delay
+//! begins.
 
 use std::collections::BTreeMap;
 
@@ -92,7 +97,9 @@ impl Marks {
             MarkEffect::Heals
         };
         self.add(at_seconds, &lane, what, turn);
-        if let (MarkEffect::Heals, Some(Bar::Fault(fault))) = (turn, after) {
+        if turn == MarkEffect::Heals
+            && let Some(Bar::Fault(fault)) = after
+        {
             self.add(at_seconds, &lane, format!("still set: {fault}"), MarkEffect::Breaks);
         }
     }

@@ -1,4 +1,8 @@
-//! The results of all trials on all engines: a table, and a ladder for each failure.
+//! Formats the comparison of brokers: a table with a row for each *trial* (a scripted failure), and
+//! a column for each *engine* (a kind of broker, such as mosquitto).
+//!
+//! A cell says "kept" if the broker kept MQTT's guarantees. Below the table, each failed trial has
+//! a *ladder*: the sequence diagram of its first violation.
 
 use serde::Serialize;
 

@@ -1,4 +1,5 @@
-//! The journey of a message through all brokers, as a tree of text with all its packets.
+//! Prints the journey of a message through all brokers as a tree with all its packets, for `trace
+//! --paths`.
 //!
 //! ```text
 //! message 3: count = 3 (QoS 2) at board1, 12:00:00.120
@@ -18,7 +19,9 @@
 //!           …
 //! ```
 //!
-//! A delivery that no broker has reported, and that the ledger has found by matching packets, is marked as inferred.
+//! The [`Ledger`] has reconstructed each [`Journey`] from the trace. In it, a [`Visit`] is the
+//! message at one broker, and a [`Hop`] is its way to one receiver. A delivery that no broker has
+//! reported, and that the ledger has found by matching packets, is marked as inferred.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -52,13 +55,16 @@ pub fn texts<'a>(
     offset: UtcOffset,
     wanted: impl Fn(&Topic) -> bool + 'a,
 ) -> impl Iterator<Item = String> + 'a {
-    let (reports, journeys) = (queue_reports(ledger), ledger.journeys());
+    let reports = queue_reports(ledger);
+    let journeys = ledger.journeys();
     let forgotten = (ledger.counts().published + ledger.counts().bridged)
         .saturating_sub(ledger.messages().count() as u64);
-    let note = (forgotten > 0).then(|| {
-        format!("{forgotten} older messages are left out: there are too many to remember.\n")
-    });
-    let keys: Vec<_> = journeys.since(0).map(|own| own.key).collect();
+    let note = if forgotten > 0 {
+        Some(format!("{forgotten} older messages are left out: there are too many to remember.\n"))
+    } else {
+        None
+    };
+    let keys: Vec<_> = journeys.since(0).map(|journey| journey.key).collect();
     let all = keys.into_iter().filter_map(move |key| journeys.get(key));
     all.flat_map(move |journey| trees(&journey, &reports, offset, &wanted)).chain(note)
 }
@@ -79,7 +85,8 @@ fn queue_reports(ledger: &Ledger) -> QueueReports {
     first
 }
 
-/// One tree for each message that has not come from another one. A will message, for example, becomes one only behind a bridge.
+/// One tree for each message of the journey that has not come from another message. A will
+/// message, for example, is a message of the ledger only after it has crossed a bridge.
 fn trees(
     journey: &Journey,
     reports: &QueueReports,
@@ -98,6 +105,7 @@ fn trees(
     trees.collect()
 }
 
+/// The text of one tree, while it is written.
 struct Tree<'a> {
     journey: &'a Journey,
     reports: &'a QueueReports,
@@ -108,7 +116,8 @@ struct Tree<'a> {
 impl Tree<'_> {
     fn root(&mut self, visit: usize, message: &Message, offset: UtcOffset) {
         let Message { key, topic, payload, qos, broker, publisher, .. } = message;
-        let (number, payload) = (key.0, payload_preview(payload));
+        let number = key.0;
+        let payload = payload_preview(payload);
         let retained = if message.retain { ", retained" } else { "" };
         let came = clock(self.start, offset);
         self.line(
@@ -163,6 +172,8 @@ impl Tree<'_> {
         }
     }
 
+    /// Writes a hop and all that follows it. `branch` indents its first line, and `below` the
+    /// others.
     fn hop(&mut self, message: &Message, index: usize, branch: &str, below: &str) {
         let hop = &self.journey.hops[index];
         let (to, bridge) = match &hop.to {
@@ -181,14 +192,15 @@ impl Tree<'_> {
         let retained = if hop.is_retained { ", as the retained message" } else { "" };
         let how = if hop.is_inferred { " [inferred from the packets]" } else { "" };
         self.line(branch, format_args!("{words}: {}{retained}{how}", label(&hop.state)));
-        if let Some(waited) =
-            self.waited(message, hop).filter(|_| !hop.state.is_loss() && !hop.is_retained)
+        if !hop.state.is_loss()
+            && !hop.is_retained
+            && let Some(waited) = self.waited(message, hop)
         {
             self.line(below, format_args!("      {waited}"));
         }
         self.packets(&hop.entries, below);
         for (next, Visit { message, .. }) in
-            self.journey.visits.iter().enumerate().filter(|(_, own)| own.hop == Some(index))
+            self.journey.visits.iter().enumerate().filter(|(_, visit)| visit.hop == Some(index))
         {
             let Some(message) = message.as_deref() else { continue };
             let Message { key, broker, topic, qos, publisher, .. } = message;
@@ -215,8 +227,10 @@ impl Tree<'_> {
             }
             (Some((_, why)), None) => Some(format!("still queued: {why}")),
             // Without such an event, only a message that still waits is known to wait.
-            (None, _) => (hop.state == HopState::Queued)
-                .then(|| "still queued: it is not connected".to_owned()),
+            (None, _) if hop.state == HopState::Queued => {
+                Some("still queued: it is not connected".to_owned())
+            }
+            (None, _) => None,
         }
     }
 

@@ -1,4 +1,9 @@
 //! Reports of runs, traces and findings, for terminals, JSON, JUnit, browsers and Wireshark.
+//!
+//! This file has the [`Report`] of one run of a scenario, and its text for a terminal. A report has
+//! the *steps* of the scenario's script, its *expectations* about the end of the run, and the
+//! *verdict*: whether the promises of MQTT's QoS and sessions were kept. The submodules have the
+//! other formats and reports.
 
 pub mod detail;
 pub mod entry_text;
@@ -112,7 +117,8 @@ impl Report {
             Ruling::Broken => "FAILED",
             Ruling::Incomplete => "INCOMPLETE",
         };
-        let (name, seconds) = (visible(&self.scenario), self.seconds);
+        let name = visible(&self.scenario);
+        let seconds = self.seconds;
         text += &format!(
             "{verdict}: {name}, {steps}, {kept} of {all} expectations kept, {seconds:.1} s\n"
         );

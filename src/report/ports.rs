@@ -1,9 +1,11 @@
-//! Who can reach each port, as a table for a terminal.
+//! Formats the part "Who can connect" of `twinboard check`: from where each port of a broker can be
+//! reached, and which login it demands. `conf/reach.rs` has worked that out.
+
+use std::collections::BTreeMap;
 
 use crate::conf::reach::COLUMNS;
 use crate::lint::Node;
 use crate::text::{joined, listed, table, visible};
-use std::collections::BTreeMap;
 
 /// A row for each port of these brokers; empty if there is none.
 pub(crate) fn text<'a>(brokers: impl Iterator<Item = &'a Node> + Clone) -> String {
@@ -20,23 +22,20 @@ pub(crate) fn text<'a>(brokers: impl Iterator<Item = &'a Node> + Clone) -> Strin
     if rows.len() > 1 { format!("Who can connect:\n{lines}") } else { String::new() }
 }
 
-/// The same for one broker, in one sentence; none if its ports are not known.
+/// Who can connect to one broker, in one sentence; none if its ports are not known.
 pub(crate) fn sentence(broker: &Node) -> Option<String> {
-    let known = broker.conf.known_reach();
-    if known.is_empty() {
+    let reaches = broker.conf.known_reach();
+    if reaches.is_empty() {
         return None;
     }
-    let ports = known.into_iter().map(|reach| {
-        let places = [
-            (reach.from_network, "the network"),
-            (reach.from_machine && reach.from_containers, "this machine and other containers"),
-            (reach.from_machine, "this machine"),
-            (reach.from_containers, "other containers"),
-        ];
-        let place = places
-            .into_iter()
-            .find(|(can, _)| *can)
-            .map_or("its own container", |(_, place)| place);
+    let ports = reaches.into_iter().map(|reach| {
+        let place = match (reach.from_machine, reach.from_containers) {
+            _ if reach.from_network => "the network",
+            (true, true) => "this machine and other containers",
+            (true, false) => "this machine",
+            (false, true) => "other containers",
+            (false, false) => "its own container",
+        };
         let [port, .., login, _] = reach.cells();
         format!("{place} on port {port} ({login})")
     });
@@ -44,6 +43,7 @@ pub(crate) fn sentence(broker: &Node) -> Option<String> {
     Some(format!("Who can connect: {}.", clauses.concat().join("; ")))
 }
 
+/// A clause for each further restriction on clients, with the ports that have it.
 fn listed_restrictions<'a>(brokers: impl Iterator<Item = &'a Node>) -> Vec<String> {
     const MAX_PORTS: usize = 4;
     let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! Writes a trace to a file during the run, on its own thread.
+//! Writes the trace (all packets and events of a run) to a file during the run, on its own thread.
 //!
 //! ```text
 //! world --- entry ---> Recorder::record --- bounded ---> thread "trace file" ---> file
@@ -55,18 +55,31 @@ pub struct Recorder {
     path: PathBuf,
     sender: Sender<Arc<Entry>>,
     waiting_bytes: Arc<AtomicUsize>,
-    /// The number of entries that were lost since the last one that was queued, and the last lost
-    /// entry.
-    gap: Option<(u64, Arc<Entry>)>,
+    gap: Option<Gap>,
     lost: u64,
     /// Whether `record` waits for the file.
     blocking: bool,
     thread: JoinHandle<Result<(), (u64, io::Error)>>,
 }
 
+/// The entries that were lost since the last one that was queued.
+#[derive(Debug)]
+struct Gap {
+    count: u64,
+    last: Arc<Entry>,
+}
+
+impl Gap {
+    /// The entry that takes the place of the lost ones.
+    fn entry(&self) -> Arc<Entry> {
+        let event = Event::Missed { packets: self.count };
+        Arc::new(Entry { number: self.last.number, at: self.last.at, event })
+    }
+}
+
 impl Recorder {
-    /// Creates the file, or overwrites it. If it is `blocking`, `record` waits while the file is slow: only for
-    /// simulated time, which stands still meanwhile.
+    /// Creates the file, or overwrites it. If it is `blocking`, `record` waits while the file is
+    /// slow: only for simulated time, which stands still meanwhile.
     ///
     /// # Errors
     /// When the file cannot be created, or the thread cannot be started.
@@ -98,19 +111,19 @@ impl Recorder {
             }
             return;
         }
-        if let Some((count, last)) = self.gap.take() {
-            let missed = missed_entry(count, &last);
-            if !self.send(&missed) {
-                self.gap = Some((count, last));
-            }
+        if let Some(gap) = &self.gap
+            && self.send(&gap.entry())
+        {
+            self.gap = None;
         }
         if self.gap.is_some() || !self.send(entry) {
             self.lost += 1;
-            let count = self.gap.take().map_or(0, |(count, _)| count);
-            self.gap = Some((count + 1, Arc::clone(entry)));
+            let count = self.gap.take().map_or(0, |gap| gap.count);
+            self.gap = Some(Gap { count: count + 1, last: Arc::clone(entry) });
         }
     }
 
+    /// Queues an entry without waiting. Returns false if the queue is full.
     fn send(&self, entry: &Arc<Entry>) -> bool {
         let size = entry.event.size();
         if self.waiting_bytes.load(Ordering::Relaxed) > WAITING_BYTES {
@@ -133,10 +146,9 @@ impl Recorder {
     /// # Errors
     /// When writing failed, or entries were lost.
     pub fn finish(mut self) -> Result<(), RecordError> {
-        if let Some((count, last)) = self.gap.take() {
-            let missed = missed_entry(count, &last);
+        if let Some(gap) = self.gap.take() {
             // This may wait. If the thread has ended, its error says more.
-            if self.sender.send(missed).is_err() {
+            if self.sender.send(gap.entry()).is_err() {
                 tracing::debug!("the trace's file was closed before");
             }
         }
@@ -151,12 +163,7 @@ impl Recorder {
     }
 }
 
-/// Takes the place of the entries that were lost up to `last`.
-fn missed_entry(count: u64, last: &Entry) -> Arc<Entry> {
-    let event = Event::Missed { packets: count };
-    Arc::new(Entry { number: last.number, at: last.at, event })
-}
-
+/// The work of the thread. An error comes with the number of the last entry that was written.
 fn write(
     entries: &Receiver<Arc<Entry>>,
     waiting_bytes: &AtomicUsize,

@@ -1,4 +1,9 @@
-//! The reports of `twinboard test`. Each shows the ruling of [`Results`].
+//! Formats the results of `twinboard test` for a terminal, as a [`Report`], as HTML and as JUnit
+//! XML.
+//!
+//! That command tests the user's own MQTT client. Each *trial* puts the client through one
+//! situation, such as a restart of the broker, and gets a [`Grade`]. All formats take the overall
+//! result from [`Results::ruling`], so they agree.
 
 use std::time::Duration;
 
@@ -16,14 +21,19 @@ pub(crate) fn lines(results: &Results) -> Vec<String> {
     let width = Trial::ALL.iter().map(|trial| trial.to_string().len()).max().unwrap_or_default();
     let mut lines: Vec<_> = results.introduction.iter().map(brief).collect();
     for outcome in &results.outcomes {
-        let (grade, trial) = (outcome.grade.to_string(), outcome.trial.to_string());
+        let grade = outcome.grade.to_string();
+        let trial = outcome.trial.to_string();
         lines.push(format!("  {grade:4}  {trial:width$}  {}", brief(&outcome.text)));
         if !outcome.is_listed() {
-            lines.extend(outcome.error.iter().map(|error| format!("        it printed: {error}")));
+            if let Some(error) = &outcome.error {
+                lines.push(format!("        it printed: {error}"));
+            }
             lines.extend(outcome.fixes.iter().map(|fix| format!("        fix: {fix}")));
         }
     }
-    lines.extend(results.failure.iter().map(|why| format!("{why}.")));
+    if let Some(why) = &results.failure {
+        lines.push(format!("{why}."));
+    }
     lines.into_iter().map(visible).collect()
 }
 
@@ -60,28 +70,30 @@ fn described(outcome: &Outcome) -> String {
     [outcome.text.clone()].into_iter().chain(error).chain(fixes).collect()
 }
 
-/// Turns the report of the run into that of the test: each decided trial is an expectation. The broker is not on
-/// trial, so no breach of it counts.
+/// Turns the report of the run into that of the test: each decided trial is an expectation. The
+/// broker is not under test, so its violations count as expected.
 pub(crate) fn report(run: Report, results: &Results) -> Report {
     let expectation =
         |what, why: Option<String>| ExpectationReport { what, kept: why.is_none(), why };
-    let with =
-        |grades: [Grade; 3]| results.outcomes.iter().filter(move |own| grades.contains(&own.grade));
+    let graded = |grades: [Grade; 3]| {
+        results.outcomes.iter().filter(move |outcome| grades.contains(&outcome.grade))
+    };
     let start = results.failure.iter().map(|why| {
         expectation("the client connects and keeps running".to_owned(), Some(why.clone()))
     });
-    let decided = with([Grade::Ok, Grade::Warning, Grade::Failed]).map(|own| {
-        expectation(own.trial.to_string(), (own.grade == Grade::Failed).then(|| described(own)))
+    let decided = graded([Grade::Ok, Grade::Warning, Grade::Failed]).map(|outcome| {
+        let why = if outcome.grade == Grade::Failed { Some(described(outcome)) } else { None };
+        expectation(outcome.trial.to_string(), why)
     });
     let kinds: Vec<_> = run.verdict.breaches.iter().map(|breach| breach.kind).collect();
     let mut verdict = run.verdict.expecting(&kinds);
     let mistakes = results.other_causes().into_iter();
-    let others = with([Grade::Warning, Grade::Undecided, Grade::Skipped])
-        .map(|own| format!("{}: {}", own.trial, described(own)));
-    let notes = mistakes.map(|own| cause_note(own.to_string())).chain(others);
+    let others = graded([Grade::Warning, Grade::Undecided, Grade::Skipped])
+        .map(|outcome| format!("{}: {}", outcome.trial, described(outcome)));
+    let notes = mistakes.map(|mistake| cause_note(mistake.to_string())).chain(others);
     verdict.notes = notes.chain(results.not_checked()).chain([results.summary()]).collect();
-    let (passed, expectations) =
-        (results.ruling() == TestRuling::Passed, start.chain(decided).collect());
+    let passed = results.ruling() == TestRuling::Passed;
+    let expectations = start.chain(decided).collect();
     Report { passed, expectations, verdict, findings: Vec::new(), ..run }
 }
 
@@ -99,9 +111,12 @@ pub(crate) fn junit(report: &Report, results: &Results, chosen: &[Trial]) -> Str
         results.ruling(),
         TestRuling::Error | TestRuling::Interrupted | TestRuling::Incomplete
     );
-    let mut error = is_cut_short.then(|| {
-        with_message(TestCaseStatus::non_success(NonSuccessKind::Error), &results.summary())
-    });
+    // If the test was cut short, the first undecided case is an error. Others are skipped.
+    let mut error = if is_cut_short {
+        Some(with_message(TestCaseStatus::non_success(NonSuccessKind::Error), &results.summary()))
+    } else {
+        None
+    };
     let mut undecided =
         |why: &str| error.take().unwrap_or_else(|| with_message(TestCaseStatus::skipped(), why));
     let connects = match &results.failure {
@@ -111,9 +126,9 @@ pub(crate) fn junit(report: &Report, results: &Results, chosen: &[Trial]) -> Str
     };
     let mut cases = vec![case("the program connects", Duration::ZERO, connects)];
     for trial in chosen {
-        let outcome = results.outcomes.iter().find(|own| own.trial == *trial);
+        let outcome = results.outcomes.iter().find(|outcome| outcome.trial == *trial);
         let text = outcome.map_or_else(|| "it was not played".to_owned(), described);
-        let status = match outcome.map(|own| own.grade) {
+        let status = match outcome.map(|outcome| outcome.grade) {
             Some(Grade::Ok | Grade::Warning) => TestCaseStatus::success(),
             Some(Grade::Failed) => failure(&text),
             Some(Grade::Skipped) => with_message(TestCaseStatus::skipped(), &text),

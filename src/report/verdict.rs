@@ -1,4 +1,8 @@
-//! A verdict as text and as JSON.
+//! Formats the verdict of a run as text and as JSON.
+//!
+//! The verdict says whether the *promises* of MQTT were kept, for example that no acknowledged
+//! message is lost. A violation is a *breach*, and is shown with a *ladder*: the sequence diagram
+//! of its packets. A scenario that demonstrates a failure can expect breaches of some kinds.
 
 use serde::Serialize;
 
@@ -72,7 +76,7 @@ impl VerdictReport {
         if !kept && self.counts.missed > 0 {
             return None;
         }
-        let why = (!kept).then(|| "no such violation occurred".to_owned());
+        let why = if kept { None } else { Some("no such violation occurred".to_owned()) };
         Some(ExpectationReport { what: expected.to_string(), kept, why })
     }
 
@@ -81,13 +85,15 @@ impl VerdictReport {
         use BreachKind::{Doubled, Forgot, Lost, Reordered};
         let Counts { lost, doubled, reordered, forgot, .. } = self.counts;
         let counted = [(lost, Lost), (doubled, Doubled), (reordered, Reordered), (forgot, Forgot)];
-        let more = counted.into_iter().filter_map(|(count, kind)| {
+        let mut clauses = Vec::new();
+        for (count, kind) in counted {
             let described = self.breaches.iter().filter(|breach| breach.kind == kind).count();
             let more = count.saturating_sub(u64::try_from(described).unwrap_or(u64::MAX));
-            (more > 0).then(|| format!("{more} more of the kind `{}`", kind.name()))
-        });
-        let more: Vec<_> = more.collect();
-        (!more.is_empty()).then(|| format!("… and {}", more.join(", ")))
+            if more > 0 {
+                clauses.push(format!("{more} more of the kind `{}`", kind.name()));
+            }
+        }
+        if clauses.is_empty() { None } else { Some(format!("… and {}", clauses.join(", "))) }
     }
 
     /// For a terminal: a summary, each breach with its ladder, and the notes. `width` is the number
@@ -111,7 +117,8 @@ impl VerdictReport {
         }
         text += &format!("  {line}\n");
         for breach in &self.breaches {
-            let (kind, expected) = (breach.kind.name(), as_expected(breach.expected));
+            let kind = breach.kind.name();
+            let expected = as_expected(breach.expected);
             text += &format!("\n  {kind}{expected}: {}\n", visible(&breach.what));
             let width = width.map(|width| width.saturating_sub(2));
             for line in ladder::text_within(&breach.ladder, width).lines() {
@@ -130,14 +137,14 @@ impl VerdictReport {
         text
     }
 
-    /// `2 lost, 1 duplicated`.
+    /// The breaches, counted by kind: `2 lost, 1 duplicated`.
     fn summary(&self) -> String {
         let Counts { lost, doubled, reordered, forgot, looped, .. } = self.counts;
         // Some breaches are found at the end, and are in no count of messages.
-        let of_kind = |kind, counted: u64, [one, many]: [&'static str; 2]| {
+        let of_kind = |kind, counted: u64, [singular, plural]: [&'static str; 2]| {
             let listed = self.breaches.iter().filter(|breach| breach.kind == kind).count();
             let count = counted.max(u64::try_from(listed).unwrap_or(u64::MAX));
-            (count, if count == 1 { one } else { many })
+            (count, if count == 1 { singular } else { plural })
         };
         counts_text(&[
             of_kind(BreachKind::Lost, lost, ["lost"; 2]),

@@ -1,4 +1,5 @@
-//! A histogram of delivery times, with a logarithmic scale: [`PARTS`] bars for each power of ten.
+//! Draws the two charts of the HTML report as SVG: a histogram of the delivery times on a
+//! logarithmic scale, and a plot of when a subscriber received each numbered test message.
 
 use std::time::Duration;
 
@@ -9,27 +10,27 @@ const WIDTH: f64 = 620.0;
 const HEIGHT: f64 = 150.0;
 const LEFT: f64 = 20.0;
 /// Bars for each power of ten.
-const PARTS: i32 = 4;
+const BARS_PER_DECADE: i32 = 4;
 
 /// Draws the histogram. `times` must be sorted, the shortest first.
 pub(crate) fn svg(times: &[Duration]) -> String {
-    let part = |time: Duration| parts(time).floor();
+    let bar_of = |time: Duration| scale_position(time).floor();
     let (Some(first), Some(last)) = (times.first(), times.last()) else { return String::new() };
     // The axis begins and ends at a power of ten.
-    let whole = f64::from(PARTS);
-    let low = (part(*first) / whole).floor() * whole;
-    let high = ((part(*last) + 1.0) / whole).ceil() * whole;
+    let decade = f64::from(BARS_PER_DECADE);
+    let low = (bar_of(*first) / decade).floor() * decade;
+    let high = ((bar_of(*last) + 1.0) / decade).ceil() * decade;
     let mut counts: Vec<u32> = Vec::new();
     for time in times {
-        let at = index(part(*time) - low);
+        let at = index(bar_of(*time) - low);
         counts.resize(counts.len().max(at + 1), 0);
         counts[at] += 1;
     }
     let scale = (WIDTH - 2.0 * LEFT) / (high - low);
-    let most = f64::from(counts.iter().copied().max().unwrap_or(1));
+    let max_count = f64::from(counts.iter().copied().max().unwrap_or(1));
     let mut svg = Svg::new(WIDTH, HEIGHT + 44.0, "the distribution of the delivery times");
     for (at, count) in (0_u32..).zip(&counts) {
-        let height = f64::from(*count) / most * (HEIGHT - 30.0);
+        let height = f64::from(*count) / max_count * (HEIGHT - 30.0);
         let x = LEFT + f64::from(at) * scale;
         if *count > 0 {
             let size = (scale - 2.0, height.max(1.5));
@@ -42,15 +43,15 @@ pub(crate) fn svg(times: &[Duration]) -> String {
     while at <= high {
         let x = LEFT + (at - low) * scale;
         svg.line("rail", (x, HEIGHT), (x, HEIGHT + 5.0));
-        let power_of_ten = time(10_f64.powf(at / whole)).replace(".0 ", " ");
+        let power_of_ten = time(10_f64.powf(at / decade)).replace(".0 ", " ");
         svg.text("quiet", "middle", (x, HEIGHT + 19.0), &power_of_ten);
-        at += whole;
+        at += decade;
     }
-    for (of_100, name, y) in [(50, "median", 12.0), (99, "99 %", 26.0)] {
-        let found = percentile(times, of_100);
-        let x = LEFT + (parts(found) - low) * scale;
+    for (percent, name, y) in [(50, "median", 12.0), (99, "99 %", 26.0)] {
+        let percentile_time = percentile(times, percent);
+        let x = LEFT + (scale_position(percentile_time) - low) * scale;
         svg.line("mid", (x, y + 3.0), (x, HEIGHT));
-        let words = format!("{name} {}", time(ms(found)));
+        let words = format!("{name} {}", time(ms(percentile_time)));
         let (anchor, x) = if x > WIDTH * 0.7 { ("end", x - 4.0) } else { ("start", x + 4.0) };
         svg.text("", anchor, (x, y + 2.0), &words);
     }
@@ -59,7 +60,7 @@ pub(crate) fn svg(times: &[Duration]) -> String {
 
 /// Draws which number came when, and marks the longest time without any.
 pub(crate) fn numbers(numbers: &NumbersReport) -> String {
-    let most = numbers.points.iter().map(|(_, n)| *n).max().unwrap_or(1).max(1);
+    let highest = numbers.points.iter().map(|(_, n)| *n).max().unwrap_or(1).max(1);
     let end = numbers.points.last().map_or(1.0, |(at, _)| at.max(1.0));
     let x = |at: f64| LEFT + at / end * (WIDTH - 2.0 * LEFT);
     let mut svg = Svg::new(WIDTH, HEIGHT + 24.0, "when each number was received");
@@ -71,8 +72,8 @@ pub(crate) fn numbers(numbers: &NumbersReport) -> String {
     }
     for (at, n) in &numbers.points {
         #[expect(clippy::cast_precision_loss, reason = "a place in a picture")]
-        let part = *n as f64 / most as f64;
-        svg.rect("bar", (x(*at) - 1.0, HEIGHT - 2.0 - part * (HEIGHT - 20.0)), (2.0, 2.0), "");
+        let fraction = *n as f64 / highest as f64;
+        svg.rect("bar", (x(*at) - 1.0, HEIGHT - 2.0 - fraction * (HEIGHT - 20.0)), (2.0, 2.0), "");
     }
     svg.line("rail", (LEFT, HEIGHT), (WIDTH - LEFT, HEIGHT));
     svg.text("quiet", "start", (LEFT, HEIGHT + 18.0), "0 s");
@@ -80,14 +81,14 @@ pub(crate) fn numbers(numbers: &NumbersReport) -> String {
     svg.finish()
 }
 
-/// The place on the scale: 0 is one millisecond, [`PARTS`] is ten.
-fn parts(time: Duration) -> f64 {
-    ms(time).max(0.001).log10() * f64::from(PARTS)
+/// The position of a time on the scale, in bars: 0 is 1 ms, and [`BARS_PER_DECADE`] is 10 ms.
+fn scale_position(time: Duration) -> f64 {
+    ms(time).max(0.001).log10() * f64::from(BARS_PER_DECADE)
 }
 
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "small and positive")]
-fn index(parts: f64) -> usize {
-    parts.max(0.0) as usize
+fn index(position: f64) -> usize {
+    position.max(0.0) as usize
 }
 
 /// Milliseconds with a fitting unit: `12 µs`, `1.0 ms`, `123 s`.

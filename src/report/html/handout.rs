@@ -1,4 +1,5 @@
-//! A lesson on paper: its texts and questions, with room for the answers. The explanations are not there.
+//! Makes a printable worksheet of a lesson, as HTML: its texts and questions, with room for the
+//! students' answers. The explanations are left out, because they give the answers away.
 
 use super::svg::{escape, escape_lines};
 use crate::conf::scenario::lesson::{Answer, Lesson};
@@ -39,7 +40,7 @@ pub fn page(lesson: &Lesson) -> String {
     text
 }
 
-/// Paragraphs and lists.
+/// Turns the Markdown of a lesson into HTML, with a `<p>` for each paragraph and list item.
 fn html(text: &str) -> String {
     let blocks = markdown::blocks(text).into_iter().map(|Block { mark, spans }| {
         let mark = mark.map_or(String::new(), |mark| format!("{mark} "));

@@ -1,21 +1,24 @@
-//! Draws a ladder as SVG: a column for each endpoint, an arrow for each packet. Arrows of lost
-//! packets end with a cross.
+//! Draws a ladder (a sequence diagram) as SVG: a column for each client or broker, and an arrow for
+//! each packet. Arrows of lost packets end with a cross. The HTML report shows one for each
+//! violation.
 
 use super::svg::{Svg, to_f64, truncate, width};
 use crate::trace::PacketOutcome;
 use crate::verdict::ladder::{Ladder, Row, RowContent};
 
-const ROW: f64 = 30.0;
+const ROW_HEIGHT: f64 = 30.0;
 const TOP: f64 = 34.0;
 /// Room for the times.
 const LEFT: f64 = 78.0;
-const GAPS: (f64, f64) = (120.0, 400.0);
+/// The limits of the distance between two columns.
+const MIN_GAP: f64 = 120.0;
+const MAX_GAP: f64 = 400.0;
 
 pub(crate) fn svg(ladder: &Ladder) -> String {
     let places = places(ladder);
     let last = places.last().copied().unwrap_or(LEFT);
     let right = ladder.rows.iter().map(|row| right_edge(&places, row)).fold(last + 60.0, f64::max);
-    let height = TOP + ROW * to_f64(ladder.rows.len()) + 16.0;
+    let height = TOP + ROW_HEIGHT * to_f64(ladder.rows.len()) + 16.0;
     let mut svg = Svg::new(right, height, "the packets, in the order they were sent");
     for (endpoint, x) in ladder.columns.iter().zip(&places) {
         svg.text("strong", "middle", (*x, 16.0), endpoint.name());
@@ -23,10 +26,10 @@ pub(crate) fn svg(ladder: &Ladder) -> String {
     }
     let mut y = TOP;
     for row in &ladder.rows {
-        y += ROW;
+        y += ROW_HEIGHT;
         let ms = row.after.as_secs_f64() * 1_000.0;
         svg.text("quiet", "end", (LEFT - 26.0, y + 4.0), &format!("{ms:.1}"));
-        draw(&mut svg, &places, row, y);
+        draw_row(&mut svg, &places, row, y);
     }
     svg.text("quiet", "end", (LEFT - 26.0, 16.0), "ms");
     svg.finish()
@@ -46,7 +49,7 @@ fn places(ladder: &Ladder) -> Vec<f64> {
                 gap = gap.max(width(text) + 30.0);
             }
         }
-        places.push(places[at - 1] + gap.clamp(GAPS.0, GAPS.1));
+        places.push(places[at - 1] + gap.clamp(MIN_GAP, MAX_GAP));
     }
     places
 }
@@ -58,19 +61,22 @@ fn right_edge(places: &[f64], row: &Row) -> f64 {
         RowContent::Arrow { remark, .. } => {
             places.last().copied().unwrap_or_default() + 24.0 + width(remark)
         }
-        RowContent::Line { at, text, .. } => begin(places, *at) + width(text) + 24.0,
+        RowContent::Line { at, text, .. } => event_left(places, *at) + width(text) + 24.0,
     }
 }
 
-fn begin(places: &[f64], at: Option<usize>) -> f64 {
+/// The x position where the text of an event begins: beside its column `at`, or else the first
+/// one.
+fn event_left(places: &[f64], at: Option<usize>) -> f64 {
     at.and_then(|at| places.get(at))
         .map_or_else(|| places.first().copied().unwrap_or(LEFT) + 12.0, |x| x + 12.0)
 }
 
-fn draw(svg: &mut Svg, places: &[f64], row: &Row, y: f64) {
+fn draw_row(svg: &mut Svg, places: &[f64], row: &Row, y: f64) {
     match &row.what {
         RowContent::Arrow { from, to, text, passage, remark } => {
-            let (x1, x2) = (places[*from], places[*to]);
+            let x1 = places[*from];
+            let x2 = places[*to];
             let step = if x2 > x1 { 1.0 } else { -1.0 };
             let room = (x2 - x1).abs() - 20.0;
             let left = x1.min(x2);
@@ -90,7 +96,7 @@ fn draw(svg: &mut Svg, places: &[f64], row: &Row, y: f64) {
             }
         }
         RowContent::Line { at, text, is_fault } => {
-            let x = begin(places, *at);
+            let x = event_left(places, *at);
             let class = if *is_fault { "fault" } else { "box" };
             svg.rect(class, (x - 4.0, y - 12.0), (width(text) + 12.0, 20.0), "");
             let class = if *is_fault { "bad" } else { "quiet" };

@@ -1,5 +1,8 @@
-//! A report as one HTML file without scripts, fonts or links to other files. Pictures are inline
-//! SVG. It has a light and a dark style, and one for printing.
+//! Writes the report of a run as one HTML file without scripts, fonts or links to other files.
+//! Pictures are inline SVG. It has a light and a dark style, and one for printing.
+//!
+//! The methods of `Page` append its sections. A *breach* is a violation of a guarantee of MQTT, and
+//! its *ladder* is the sequence diagram of the packets that show it.
 
 mod chart;
 pub mod handout;
@@ -27,7 +30,7 @@ pub fn page(report: &Report, offset: UtcOffset) -> String {
     page_with(report, if report.passed { "passed" } else { "failed" }, offset)
 }
 
-/// The same with the words for the result.
+/// The [`page`], with `verdict` in place of the word "passed" or "failed".
 pub(super) fn page_with(report: &Report, verdict: &str, offset: UtcOffset) -> String {
     let mut page = Page::default();
     let title =
@@ -41,6 +44,7 @@ pub(super) fn page_with(report: &Report, verdict: &str, offset: UtcOffset) -> St
         title = escape(title)
     );
     page.head(report, title, verdict, offset);
+    page.counts(&report.verdict);
     page.breaches(&report.verdict);
     page.expectations(report);
     if let Some(detail) = &report.detail {
@@ -89,7 +93,11 @@ impl Page {
             escape(&when.unwrap_or_default()),
             report.seconds
         );
-        let counts = &report.verdict.counts;
+    }
+
+    /// A tile for each count of messages.
+    fn counts(&mut self, verdict: &VerdictReport) {
+        let counts = &verdict.counts;
         let always = [
             (counts.published, "published", ""),
             (counts.bridged, "bridged", ""),
@@ -146,10 +154,13 @@ impl Page {
             self.verdict_row(ruling, &expectation.what, expectation.why.as_deref());
         }
         let verdict = &report.verdict;
-        let (count, expected) = (verdict.breaches.len(), as_expected(verdict.as_expected));
+        let count = verdict.breaches.len();
+        let expected = as_expected(verdict.as_expected);
         let why = match verdict.ruling {
-            Ruling::Kept => (verdict.counts.published + verdict.counts.delivered == 0)
-                .then(|| "nothing was tried".to_owned()),
+            Ruling::Kept if verdict.counts.published + verdict.counts.delivered == 0 => {
+                Some("nothing was tried".to_owned())
+            }
+            Ruling::Kept => None,
             Ruling::Broken => Some(format!("{count} described above{expected}")),
             Ruling::Incomplete => Some("not every packet was seen".to_owned()),
         };
@@ -198,7 +209,7 @@ impl Page {
         }
     }
 
-    /// A chart for each program that got numbers, if there was a time without any.
+    /// A chart for each program whose numbered test messages have paused for a while.
     fn numbers(&mut self, detail: &Detail) {
         for numbers in detail.numbers.iter().filter(|numbers| numbers.gap.is_some()) {
             self.section(&format!("The numbers that {} received", numbers.program));

@@ -1,4 +1,5 @@
-//! Writes the few SVG shapes that the pictures of a report need.
+//! Writes the few SVG shapes that the pictures of the HTML report need, and escapes text for them
+//! and for the page. Points are `(x, y)`. The `class` of a shape selects its look in `style.css`.
 
 use crate::text::{fitted, visible};
 
@@ -28,7 +29,8 @@ impl Svg {
     }
 
     pub(crate) fn line(&mut self, class: &str, from: (f64, f64), to: (f64, f64)) {
-        let ((x1, y1), (x2, y2)) = (from, to);
+        let (x1, y1) = from;
+        let (x2, y2) = to;
         self.body += &format!(
             "<line class=\"{class}\" x1=\"{x1:.1}\" y1=\"{y1:.1}\" x2=\"{x2:.1}\" y2=\"{y2:.1}\"/>\n"
         );
@@ -36,7 +38,8 @@ impl Svg {
 
     /// A rectangle with round corners. `tip` is shown under the mouse pointer.
     pub(crate) fn rect(&mut self, class: &str, at: (f64, f64), size: (f64, f64), tip: &str) {
-        let ((x, y), (width, height)) = (at, size);
+        let (x, y) = at;
+        let (width, height) = size;
         self.body += &format!(
             "<rect class=\"{class}\" x=\"{x:.1}\" y=\"{y:.1}\" width=\"{width:.1}\" \
              height=\"{height:.1}\" rx=\"4\">{}</rect>\n",
@@ -95,12 +98,14 @@ pub(crate) fn truncate(text: &str, room: f64) -> String {
     fitted(text, (1..=text.len()).take_while(fits).count())
 }
 
-/// Escapes one line of text for elements and for quoted attributes of XML and HTML. A line break in it is shown as `\n`.
+/// Escapes one line of text for elements and for quoted attributes of XML and HTML. A line break in
+/// it is shown as `\n`.
 pub(crate) fn escape(text: &str) -> String {
     escape_lines(&visible(text))
 }
 
-/// The same for a text whose line breaks stay. Characters that XML 1.0 does not allow become U+FFFD. [XML 1.0, section 2.2]
+/// Like [`escape`], but line breaks stay. Characters that XML 1.0 does not allow become U+FFFD.
+/// [XML 1.0, section 2.2]
 pub(super) fn escape_lines(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for letter in text.chars() {

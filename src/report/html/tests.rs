@@ -35,10 +35,11 @@ fn report() -> Report {
     };
     let mut report = fixtures::report(false);
     report.steps = vec![fixtures::step(1, "cut & mend", 0.5, Some("too \"late\""))];
-    let (what, part) =
-        ("board1 acknowledged <script>alert(1)</script>", &entries[entries.len() - 9..]);
+    let what = "board1 acknowledged <script>alert(1)</script>";
+    let part = &entries[entries.len() - 9..];
     report.verdict.breaches.push(fixtures::breach(BreachKind::Lost, what, part));
-    (report.verdict.kept, report.verdict.as_expected) = (false, false);
+    report.verdict.kept = false;
+    report.verdict.as_expected = false;
     Report { detail: Some(Detail::new("A <test>", topology, &history)), ..report }
 }
 

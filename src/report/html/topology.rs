@@ -1,89 +1,107 @@
-//! The system as a picture: boards side by side with their programs in them, bridges below as arcs
-//! from who dials to who is dialled, with their rules.
+//! Draws the system for the HTML report, as SVG. The boards (machines) are boxes side by side, with
+//! a chip for each program. Below them, each bridge is an arrow from the board that connects to the
+//! board that accepts the connection, with the bridge's rules.
 
 use super::svg::{Svg, to_f64, width};
-use crate::report::detail::{BoardReport, Topology};
+use crate::report::detail::{BoardReport, BridgeReport, Topology};
 
 const GAP: f64 = 70.0;
-const CHIP: f64 = 26.0;
-const LINE: f64 = 17.0;
+const CHIP_HEIGHT: f64 = 26.0;
+const LINE_HEIGHT: f64 = 17.0;
 const TOP: f64 = 10.0;
 
 pub(crate) fn svg(topology: &Topology) -> String {
     let mut boards: Vec<BoardReport> = topology.boards.clone();
-    // Who is dialled and is no board stands beside them.
+    // A remote broker outside the system gets a box beside the boards.
     for bridge in &topology.bridges {
         if boards.iter().all(|board| board.name != bridge.to) {
-            let (name, title) = (bridge.to.clone(), bridge.to.clone());
-            let (engine, programs) = (String::new(), Vec::new());
-            boards.push(BoardReport { name, title, engine, programs });
+            boards.push(BoardReport {
+                name: bridge.to.clone(),
+                title: bridge.to.clone(),
+                engine: String::new(),
+                programs: Vec::new(),
+            });
         }
     }
-    let sizes: Vec<f64> = boards.iter().map(board_width).collect();
-    let most = boards.iter().map(|it| it.programs.len()).max().unwrap_or(0);
-    let height = 48.0 + CHIP * to_f64(most) + 8.0;
+    let box_widths: Vec<f64> = boards.iter().map(board_width).collect();
+    let max_programs = boards.iter().map(|board| board.programs.len()).max().unwrap_or(0);
+    let height = 48.0 + CHIP_HEIGHT * to_f64(max_programs) + 8.0;
     let bottom = TOP + height;
-    let rules: f64 = topology.bridges.iter().map(|it| 44.0 + LINE * to_f64(it.rules.len())).sum();
+    let bridges_height: f64 =
+        topology.bridges.iter().map(|bridge| 44.0 + LINE_HEIGHT * to_f64(bridge.rules.len())).sum();
     let mut lefts = Vec::new();
     let mut right = 10.0;
-    for size in &sizes {
+    for box_width in &box_widths {
         lefts.push(right);
-        right += size + GAP;
+        right += box_width + GAP;
     }
-    let words = topology.bridges.iter().map(|bridge| {
+    let label_widths = topology.bridges.iter().map(|bridge| {
         let rules = bridge.rules.iter().map(|rule| width(rule)).fold(0.0, f64::max);
         rules.max(width(&bridge.name) + 160.0)
     });
-    let right = words.fold(right - GAP + 10.0, |right, words| right.max(words + 60.0));
-    let mut svg = Svg::new(right, bottom + rules + 20.0, "boards, programs and bridges");
-    for ((board, left), size) in boards.iter().zip(&lefts).zip(&sizes) {
-        draw_board(&mut svg, board, *left, (*size, height));
+    let right = label_widths.fold(right - GAP + 10.0, |right, label| right.max(label + 60.0));
+    let mut svg = Svg::new(right, bottom + bridges_height + 20.0, "boards, programs and bridges");
+    for ((board, left), box_width) in boards.iter().zip(&lefts).zip(&box_widths) {
+        draw_board(&mut svg, board, *left, *box_width, height);
     }
     let mut y = bottom + 24.0;
     for (at, bridge) in topology.bridges.iter().enumerate() {
-        let place = |name: &str| {
-            let at = boards.iter().position(|it| it.name == name).unwrap_or_default();
-            lefts[at] + sizes[at] / 2.0
+        let center_of = |name: &str| {
+            let at = boards.iter().position(|board| board.name == name).unwrap_or_default();
+            lefts[at] + box_widths[at] / 2.0
         };
         // Two bridges of one board do not leave it at one point.
         let shift = 14.0 * to_f64(at % 5);
-        let (from, to) = (place(&bridge.from) + shift, place(&bridge.to) + shift);
-        let step = if to > from { 1.0 } else { -1.0 };
-        svg.path("line", &format!("M{from:.1} {bottom:.1}V{y:.1}H{to:.1}V{:.1}", bottom + 8.0));
-        svg.path("head", &triangle((to, bottom)));
-        let left = from.min(to) + 8.0;
-        let words = if step > 0.0 { "dials →" } else { "← dials" };
-        svg.text("strong", "start", (left, y + 16.0), &bridge.name);
-        let after = left + width(&bridge.name) + 12.0;
-        svg.text("quiet", "start", (after, y + 16.0), words);
-        let mut line = y + 16.0;
-        for rule in &bridge.rules {
-            line += LINE;
-            svg.text("", "start", (left, line), rule);
-        }
-        y = line + 28.0;
+        let from = center_of(&bridge.from) + shift;
+        let to = center_of(&bridge.to) + shift;
+        y = draw_bridge(&mut svg, bridge, from, to, bottom, y);
     }
     svg.finish()
+}
+
+/// Draws a bridge between the x positions `from` and `to`. Its line leaves the `bottom` of the
+/// boxes, and runs across at `y`. Returns the `y` for the next bridge.
+fn draw_bridge(
+    svg: &mut Svg,
+    bridge: &BridgeReport,
+    from: f64,
+    to: f64,
+    bottom: f64,
+    y: f64,
+) -> f64 {
+    svg.path("line", &format!("M{from:.1} {bottom:.1}V{y:.1}H{to:.1}V{:.1}", bottom + 8.0));
+    svg.path("head", &triangle((to, bottom)));
+    let left = from.min(to) + 8.0;
+    let words = if to > from { "dials →" } else { "← dials" };
+    svg.text("strong", "start", (left, y + 16.0), &bridge.name);
+    let after = left + width(&bridge.name) + 12.0;
+    svg.text("quiet", "start", (after, y + 16.0), words);
+    let mut line = y + 16.0;
+    for rule in &bridge.rules {
+        line += LINE_HEIGHT;
+        svg.text("", "start", (left, line), rule);
+    }
+    line + 28.0
 }
 
 fn triangle((x, y): (f64, f64)) -> String {
     format!("M{x:.1} {y:.1}L{:.1} {:.1}L{:.1} {:.1}Z", x - 4.5, y + 9.0, x + 4.5, y + 9.0)
 }
 
-fn draw_board(svg: &mut Svg, board: &BoardReport, left: f64, (size, height): (f64, f64)) {
-    svg.rect("box", (left, TOP), (size, height), &board.name);
+fn draw_board(svg: &mut Svg, board: &BoardReport, left: f64, box_width: f64, height: f64) {
+    svg.rect("box", (left, TOP), (box_width, height), &board.name);
     svg.text("strong", "start", (left + 12.0, TOP + 20.0), &board.title);
     svg.text("quiet", "start", (left + 12.0, TOP + 37.0), &subtitle(board));
     let mut y = TOP + 46.0;
     for (name, kind) in &board.programs {
-        svg.rect("chip", (left + 10.0, y), (size - 20.0, CHIP - 5.0), kind);
+        svg.rect("chip", (left + 10.0, y), (box_width - 20.0, CHIP_HEIGHT - 5.0), kind);
         svg.text("", "start", (left + 18.0, y + 15.0), name);
-        svg.text("quiet", "end", (left + size - 18.0, y + 15.0), kind);
-        y += CHIP;
+        svg.text("quiet", "end", (left + box_width - 18.0, y + 15.0), kind);
+        y += CHIP_HEIGHT;
     }
 }
 
-/// The name and what its broker is, where that is not what the title says.
+/// The board's name, unless that is also its title, and the kind of its broker.
 fn subtitle(board: &BoardReport) -> String {
     let name = if board.title == board.name { "" } else { board.name.as_str() };
     let dot = if name.is_empty() || board.engine.is_empty() { "" } else { ", " };

@@ -1,5 +1,6 @@
-//! A trace as JSON lines: a header, then one entry in each line. Reading gives back the same
-//! entries; packets are decoded again from their bytes.
+//! Saves a trace, the record of all packets and events of a run, as JSON lines: a header, then one
+//! entry in each line. Reading gives back the same entries; packets are decoded again from their
+//! bytes.
 //!
 //! ```text
 //! {"format":"twinboard trace","version":3,"scenario":"counting",…}
@@ -8,8 +9,8 @@
 //! ```
 //!
 //! Times count from 1970. The `text` of a packet is for people and for tools such as `jq`, and is
-//! not read back. The ledger needs nothing else, so the verdict from a file equals the verdict of the
-//! run.
+//! not read back. The ledger needs nothing else, so the verdict from a file equals the verdict of
+//! the run.
 
 mod reader;
 
@@ -59,7 +60,7 @@ pub struct Header {
 }
 
 impl Header {
-    /// For a trace of this scenario.
+    /// The header for a trace of this scenario.
     pub fn new(scenario: &str, utc_offset_s: i32) -> Self {
         Self {
             format: FORMAT.to_owned(),

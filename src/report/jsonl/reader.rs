@@ -1,4 +1,5 @@
-//! Reads a trace in JSON lines.
+//! Reads a trace file (`--trace`) entry by entry, so that it need not fit into memory. It accepts
+//! what an editor may add, such as a byte order mark or empty lines. Each error names its line.
 
 use std::io::{BufRead, Read};
 
@@ -7,7 +8,7 @@ use thiserror::Error;
 use super::Header;
 use crate::trace::Entry;
 
-/// The longest first line. A large file that is no trace is refused after this many bytes.
+/// The longest first line. A large file that is not a trace is refused after this many bytes.
 const MAX_HEADER_BYTES: u64 = 10_000_000;
 /// The latest time of an entry. Much later ones cannot be shown as dates.
 const MAX_SECONDS: u64 = 1_000 * 366 * 24 * 3_600;
@@ -44,7 +45,7 @@ pub struct Reader<R> {
     header: Header,
     line: usize,
     text: Vec<u8>,
-    broken: bool,
+    has_failed: bool,
 }
 
 impl<R: BufRead> Reader<R> {
@@ -54,7 +55,7 @@ impl<R: BufRead> Reader<R> {
     /// When the first line is not a header of a known version.
     pub fn new(from: R) -> Result<Self, ReadError> {
         let header = Header::new("", 0);
-        let mut reader = Self { from, header, line: 0, text: Vec::new(), broken: false };
+        let mut reader = Self { from, header, line: 0, text: Vec::new(), has_failed: false };
         let header = match reader.next_line(MAX_HEADER_BYTES) {
             Ok(false) => Err("the file is empty; write a trace with --trace".to_owned()),
             Ok(true) if matches!(reader.text[..], [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) => {
@@ -113,11 +114,11 @@ impl<R: BufRead> Iterator for Reader<R> {
     type Item = Result<Entry, ReadError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.broken {
+        if self.has_failed {
             return None;
         }
         let next = self.entry().transpose();
-        self.broken = matches!(next, Some(Err(_)));
+        self.has_failed = matches!(next, Some(Err(_)));
         next
     }
 }

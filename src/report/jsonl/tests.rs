@@ -84,7 +84,8 @@ fn bridged() -> Sim {
 #[test]
 fn a_trace_that_was_read_gives_the_same_verdict() {
     let sim = bridged();
-    let (trace, ledger) = (sim.trace(), sim.ledger().expect("it was watched"));
+    let trace = sim.trace();
+    let ledger = sim.ledger().expect("it was watched");
     let broker_events = trace.iter().filter(|entry| matches!(entry.event, Event::Broker { .. }));
     assert!(broker_events.count() > 5, "the brokers report events");
     check_round_trip(trace);
@@ -94,10 +95,15 @@ fn a_trace_that_was_read_gives_the_same_verdict() {
     for entry in &entries {
         again.record(entry);
     }
-    let (there, here) = (judge(&again, true), judge(ledger, true));
-    assert!(here.counts.bridged == 3 && here.counts.delivered == 6, "{:?}", here.counts);
-    assert_eq!(there.counts, here.counts);
-    assert_eq!(there.notes, here.notes);
+    let from_file = judge(&again, true);
+    let from_run = judge(ledger, true);
+    assert!(
+        from_run.counts.bridged == 3 && from_run.counts.delivered == 6,
+        "{:?}",
+        from_run.counts
+    );
+    assert_eq!(from_file.counts, from_run.counts);
+    assert_eq!(from_file.notes, from_run.notes);
     assert_eq!(again.bridges()[0].rules, ledger.bridges()[0].rules);
     assert_eq!(again.bridges()[0].local, Endpoint::Board(crate::system::HostName::new("board2")));
 }

@@ -1,25 +1,41 @@
-//! The blocks of a `.pcapng` file. [draft-ietf-opsawg-pcapng-03, sections 3 and 4]
+//! Encodes the four kinds of blocks that a `.pcapng` file for Wireshark needs here.
+//! [draft-ietf-opsawg-pcapng-03, sections 3 and 4]
 
 use bytes::BufMut;
 
-const COMMENT: u16 = 1;
+// The types of blocks.
+const SECTION_HEADER: u32 = 0x0a0d_0d0a;
+const INTERFACE_DESCRIPTION: u32 = 1;
+const NAME_RESOLUTION: u32 = 4;
+const ENHANCED_PACKET: u32 = 6;
 
-/// A block that is being written. Its numbers are little-endian, and each part ends at a multiple of four bytes.
+// The codes of options and records.
+const COMMENT: u16 = 1;
+const IF_NAME: u16 = 2;
+const IF_DESCRIPTION: u16 = 3;
+const IF_TSRESOL: u16 = 9;
+const RECORD_IPV4: u16 = 1;
+
+const BYTE_ORDER_MAGIC: u32 = 0x1a2b_3c4d;
+const LINKTYPE_RAW: u8 = 101;
+
+/// A block that is being written. Its numbers are little-endian, and each part ends at a multiple
+/// of four bytes.
 pub(crate) struct Block(Vec<u8>);
 
 impl Block {
     fn new(kind: u32) -> Self {
         let mut bytes = Vec::new();
         bytes.put_u32_le(kind);
-        // For the length.
+        // `write` fills in the length.
         bytes.put_u32_le(0);
         Self(bytes)
     }
 
     /// The beginning of a file.
     pub(crate) fn section() -> Self {
-        let mut block = Self::new(0x0a0d_0d0a);
-        block.0.put_u32_le(0x1a2b_3c4d);
+        let mut block = Self::new(SECTION_HEADER);
+        block.0.put_u32_le(BYTE_ORDER_MAGIC);
         // Version 1.0.
         block.0.put_slice(&[1, 0, 0, 0]);
         // The length of the section is not known.
@@ -27,23 +43,27 @@ impl Block {
         block
     }
 
-    /// Packets begin with an IP header, have no limit of length, and times in nanoseconds.
+    /// An interface whose packets begin with an IP header, have no limit of length, and have times
+    /// in nanoseconds.
     pub(crate) fn interface(name: &str, about: &str) -> Self {
-        let mut block = Self::new(1);
-        block.0.put_slice(&[101, 0, 0, 0, 0, 0, 0, 0]);
-        block.option(2, name.as_bytes()).option(3, about.as_bytes()).option(9, &[9])
+        let mut block = Self::new(INTERFACE_DESCRIPTION);
+        block.0.put_slice(&[LINKTYPE_RAW, 0, 0, 0, 0, 0, 0, 0]);
+        block
+            .option(IF_NAME, name.as_bytes())
+            .option(IF_DESCRIPTION, about.as_bytes())
+            .option(IF_TSRESOL, &[9])
     }
 
     /// The name of an address.
     pub(crate) fn name(address: [u8; 4], name: &str) -> Self {
-        Self::new(4).option(1, &[&address, name.as_bytes(), &[0]].concat())
+        Self::new(NAME_RESOLUTION).option(RECORD_IPV4, &[&address, name.as_bytes(), &[0]].concat())
     }
 
     pub(crate) fn packet(interface: u32, nanoseconds: u64, packet: &[u8]) -> Self {
-        let mut block = Self::new(6);
+        let mut block = Self::new(ENHANCED_PACKET);
         block.0.put_u32_le(interface);
-        let [high, low] = [nanoseconds >> 32, nanoseconds & u64::from(u32::MAX)];
-        block.0.put_u64_le(low << 32 | high);
+        // The upper half of the time comes first.
+        block.0.put_u64_le(nanoseconds.rotate_left(32));
         let length = u32::try_from(packet.len()).expect("an IPv4 packet is short");
         block.0.put_u32_le(length);
         block.0.put_u32_le(length);

@@ -1,4 +1,6 @@
-//! A trace as a `.pcapng` file that Wireshark opens and decodes as MQTT.
+//! Writes the trace of a run as a `.pcapng` file that Wireshark opens and decodes as MQTT. The
+//! packets were seen at *cables*: the links between clients and brokers, on which faults can be
+//! set.
 //!
 //! ```text
 //! Section Header
@@ -13,8 +15,9 @@
 //! faults and commands came before a packet. Filter by `frame.comment` to find them. Addresses,
 //! ports and all other data below MQTT are invented. [draft-ietf-opsawg-pcapng-03]
 //!
-//! The few blocks and headers are written here, and not by the crates `pcap-file` and `etherparse`. The tests read the
-//! file with those two, so writer and reader are independent, and the program's first build does not wait for them.
+//! The few blocks and headers are written here, and not by the crates `pcap-file` and `etherparse`.
+//! The tests read the file with those two, so writer and reader are independent, and the program's
+//! first build does not wait for them.
 
 mod block;
 mod stream;
@@ -43,11 +46,11 @@ const TEXT_BYTES: usize = 65_530;
 /// The option for the program that wrote the file.
 const APPLICATION: u16 = 4;
 /// At most this many events are kept for the comments of the next packet.
-const REMARKS: usize = 50;
+const MAX_REMARKS: usize = 50;
 
 #[derive(Default)]
 pub struct PcapNg {
-    /// Has the blocks that are not in the file yet.
+    /// The blocks that are not in the file yet.
     blocks: Vec<u8>,
     addresses: BTreeMap<Endpoint, Ipv4Addr>,
     interfaces: BTreeMap<CableName, u32>,
@@ -62,7 +65,7 @@ impl PcapNg {
         let program = concat!("twinboard ", env!("CARGO_PKG_VERSION"));
         let mut blocks = Vec::new();
         Block::section()
-            .comment(cut(scenario))
+            .comment(truncated(scenario))
             .option(APPLICATION, program.as_bytes())
             .write(&mut blocks);
         Self { blocks, ..Self::default() }
@@ -73,7 +76,9 @@ impl PcapNg {
         if !self.streams.contains_key(&connection.number) {
             self.begin_stream(at, connection);
         }
-        self.remarks.extend(remark(at, packet));
+        if let Some(remark) = remark(at, packet) {
+            self.remarks.push(remark);
+        }
         if packet.packet().is_none() {
             self.remarks.push(format!(
                 "{}; bytes that may hold a password are overwritten",
@@ -132,7 +137,7 @@ impl PcapNg {
         let nanoseconds = u64::try_from(at.as_nanos()).unwrap_or(u64::MAX);
         let block = Block::packet(stream.interface, nanoseconds, &data);
         let remarks = self.remarks.drain(..);
-        remarks.fold(block, |block, text| block.comment(cut(&text))).write(&mut self.blocks);
+        remarks.fold(block, |block, text| block.comment(truncated(&text))).write(&mut self.blocks);
     }
 
     /// The address of an endpoint. A new endpoint gets the next free address, and its name is
@@ -145,7 +150,7 @@ impl PcapNg {
         let ip_addr = Ipv4Addr::from_bits(0x0a00_0001_u32.wrapping_add(count));
         self.addresses.insert(endpoint.clone(), ip_addr);
         // The name ends with a zero byte, so it must not contain one.
-        let name = cut(endpoint.name()).replace('\0', "");
+        let name = truncated(endpoint.name()).replace('\0', "");
         Block::name(ip_addr.octets(), &name).write(&mut self.blocks);
         ip_addr
     }
@@ -157,8 +162,8 @@ impl PcapNg {
         let number = u32::try_from(self.interfaces.len()).unwrap_or(u32::MAX);
         self.interfaces.insert(connection.cable.clone(), number);
         let about = format!("the cable of {} to {}", connection.cable, connection.target);
-        let name = cut(connection.cable.as_str());
-        Block::interface(name, cut(&about)).write(&mut self.blocks);
+        let name = truncated(connection.cable.as_str());
+        Block::interface(name, truncated(&about)).write(&mut self.blocks);
         number
     }
 
@@ -187,7 +192,7 @@ impl Format for PcapNg {
             | Event::Fresh
             | Event::Missed { .. }
             | Event::Note(_) => {
-                if self.remarks.len() < REMARKS && !entry.event.is_fact() {
+                if self.remarks.len() < MAX_REMARKS && !entry.event.is_fact() {
                     self.remarks
                         .push(format!("before this: {}", entry_text::event_text(&entry.event)));
                 }
@@ -203,7 +208,7 @@ impl Format for PcapNg {
     }
 }
 
-fn cut(text: &str) -> &str {
+fn truncated(text: &str) -> &str {
     &text[..text.floor_char_boundary(TEXT_BYTES)]
 }
 

@@ -1,4 +1,5 @@
-//! Invents the TCP stream of a connection: addresses, ports and sequence numbers.
+//! Invents the TCP stream of a connection: ports, sequence numbers and checksums. A trace has only
+//! MQTT packets, but Wireshark needs valid IPv4 and TCP headers around them.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
@@ -50,32 +51,35 @@ impl Stream {
     /// The next segment in one direction, as an IPv4 packet. It acknowledges everything that the
     /// other end has sent.
     pub(crate) fn send(&mut self, direction: Direction, flags: Flags, payload: &[u8]) -> Vec<u8> {
-        let (own, other) = match direction {
+        let (sender, receiver) = match direction {
             Direction::Out => (0, 1),
             Direction::In => (1, 0),
         };
-        let (from, to) = (self.ends[own], self.ends[other]);
+        let from = self.ends[sender];
+        let to = self.ends[receiver];
         let is_syn = matches!(flags, Flags::Syn | Flags::SynAck);
-        // The length of the header, in its upper half in words of four bytes.
-        let (options, length): (&[u8], u8) =
+        // The upper four bits of `data_offset` are the header's length, in words of four bytes.
+        let (options, data_offset): (&[u8], u8) =
             if is_syn { (&SYN_OPTIONS, 0x70) } else { (&[], 0x50) };
         let mut tcp = Vec::with_capacity(payload.len() + 64);
         tcp.put_u16(from.port());
         tcp.put_u16(to.port());
-        tcp.put_u32(self.next[own]);
-        tcp.put_u32(self.next[other]);
-        tcp.put_slice(&[length, flags as u8, 0xff, 0xff, 0, 0, 0, 0]);
+        tcp.put_u32(self.next[sender]);
+        tcp.put_u32(self.next[receiver]);
+        // The flags are followed by the largest window, the checksum and the urgent pointer.
+        tcp.put_slice(&[data_offset, flags as u8, 0xff, 0xff, 0, 0, 0, 0]);
         tcp.put_slice(options);
         tcp.put_slice(payload);
         // SYN and FIN take one sequence number each. [RFC 9293, section 3.4]
         let length = u32::try_from(payload.len()).unwrap_or(u32::MAX);
         let length = length.wrapping_add(u32::from(is_syn || flags == Flags::Fin));
-        self.next[own] = self.next[own].wrapping_add(length);
+        self.next[sender] = self.next[sender].wrapping_add(length);
         ipv4(*from.ip(), *to.ip(), tcp)
     }
 }
 
-/// An IPv4 packet with this TCP segment, and the checksums of both. [RFC 791, section 3.1; RFC 9293, section 3.1]
+/// An IPv4 packet with this TCP segment, and the checksums of both. [RFC 791, section 3.1; RFC
+/// 9293, section 3.1]
 fn ipv4(from: Ipv4Addr, to: Ipv4Addr, mut tcp: Vec<u8>) -> Vec<u8> {
     let tcp_length =
         u16::try_from(tcp.len()).expect("the payload is short enough for an IPv4 packet");

@@ -69,7 +69,8 @@ fn streams_have_no_gaps() {
         else {
             panic!("not TCP");
         };
-        let (from, to) = ((ip.source, tcp.source_port), (ip.destination, tcp.destination_port));
+        let from = (ip.source, tcp.source_port);
+        let to = (ip.destination, tcp.destination_port);
         if tcp.ack {
             let received = sent.get(&(to, from)).map_or(0, |sent| sent.next);
             assert_eq!(tcp.acknowledgment_number, received, "acknowledged");
