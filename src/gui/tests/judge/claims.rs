@@ -41,18 +41,19 @@ pub(super) struct Claims {
 }
 
 impl Claims {
+    /// Returns how many hops were compared with the truth.
     pub(super) fn check(
         &mut self,
         snapshot: Arc<Snapshot>,
         truth: &Truth,
-    ) -> Result<(), Falsehood> {
+    ) -> Result<usize, Falsehood> {
         let cx = ViewContext::new(snapshot);
         check_breaches(&cx.verdict, truth)?;
         check_header(&cx, truth)?;
         // The packets that a frozen node has not read are still in flight.
         if cx.hosts.iter().flat_map(|host| &host.nodes).any(|node| *node.run() == RunState::Frozen)
         {
-            return Ok(());
+            return Ok(0);
         }
         // The states that the journeys give to each message for each session.
         let mut said = BTreeMap::<_, Vec<_>>::new();
@@ -70,7 +71,7 @@ impl Claims {
                 let item = hop.to.session().map(|client| (client.clone(), content.clone()));
                 let details = (visit.broker.name(), hop.to.session(), &content, &hop.state);
                 if let Some(kind) = false_claim(&cx, truth, &journey, visit, hop, item.as_ref()) {
-                    return ensure(false, kind, details);
+                    return Err(Falsehood { kind, details: format!("{details:?}") });
                 }
                 let Some(item) = item else { continue };
                 // The judge takes this from the journey, but only for a message that was published to be retained.
@@ -125,7 +126,8 @@ impl Claims {
             let holds = is_said || may_be_copy || !truth.serving.contains(&held.broker);
             ensure(holds, "in a queue, but not called queued", (held, states))?;
         }
-        check_counts(&cx, truth)
+        check_counts(&cx, truth)?;
+        Ok(said.values().map(Vec::len).sum())
     }
 }
 

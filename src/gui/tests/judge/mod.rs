@@ -41,6 +41,15 @@ use crate::world::sim::World;
 /// With a delay on a busy cable, some packet is always in flight. Nothing is compared then.
 const REST_WITHIN: Duration = Duration::from_millis(500);
 
+/// How much the judge has compared. It skips a snapshot while a packet is in flight, so it could
+/// pass without comparing anything.
+#[derive(Debug, Default)]
+struct Comparisons {
+    snapshots: usize,
+    /// The hops of journeys in these snapshots.
+    hops: usize,
+}
+
 /// A world with its witnesses.
 struct Run {
     world: World,
@@ -49,6 +58,7 @@ struct Run {
     states: SeenStates,
     /// The programs that must get each message that is published after the first wait.
     subscribers: BTreeSet<NodeName>,
+    comparisons: Comparisons,
 }
 
 impl Run {
@@ -62,6 +72,7 @@ impl Run {
             claims: Claims::default(),
             states: SeenStates::default(),
             subscribers: BTreeSet::new(),
+            comparisons: Comparisons::default(),
         }
     }
 
@@ -98,12 +109,14 @@ impl Run {
         let cx = ViewContext::new(Arc::clone(&snapshot));
         cards::check_cards(&cx, &self.world)?;
         self.states.check(&cx)?;
-        self.claims.check(snapshot, &self.truth)
+        self.comparisons.hops += self.claims.check(snapshot, &self.truth)?;
+        self.comparisons.snapshots += 1;
+        Ok(())
     }
 }
 
-/// Returns the first failure, and the trace of that start of the lab.
-fn play(lab: &Lab, schedule: &Schedule) -> Result<(), (Falsehood, EntryLog)> {
+/// The error is the first failure, with the trace of that start of the lab.
+fn play(lab: &Lab, schedule: &Schedule) -> Result<Comparisons, (Falsehood, EntryLog)> {
     let mut run = Run::new(lab, schedule.seed);
     let played = catch_unwind(AssertUnwindSafe(|| {
         play_steps(&mut run, lab, schedule.seed, &schedule.steps)?;
@@ -113,7 +126,10 @@ fn play(lab: &Lab, schedule: &Schedule) -> Result<(), (Falsehood, EntryLog)> {
         let details = panic.downcast_ref::<String>().cloned().unwrap_or_default();
         Err(Falsehood { kind: "a panic", details })
     });
-    result.map_err(|found| (found, run.world.ledger().entries().clone()))
+    match result {
+        Ok(()) => Ok(run.comparisons),
+        Err(found) => Err((found, run.world.ledger().entries().clone())),
+    }
 }
 
 fn play_steps(run: &mut Run, lab: &Lab, seed: u64, steps: &[Step]) -> Result<(), Falsehood> {
@@ -193,10 +209,18 @@ fn judge(system: &str) {
     }
     let mut first_by_kind = BTreeMap::new();
     let mut seeds_by_kind = BTreeMap::<_, Vec<_>>::new();
+    let steps: usize = schedules.iter().map(|schedule| schedule.steps.len()).sum();
+    let mut total = Comparisons::default();
     for schedule in schedules {
-        if let Err((found, trace)) = play(&lab, &schedule) {
-            seeds_by_kind.entry(found.kind).or_default().push(schedule.seed);
-            first_by_kind.entry(found.kind).or_insert((schedule, found, trace));
+        match play(&lab, &schedule) {
+            Ok(comparisons) => {
+                total.snapshots += comparisons.snapshots;
+                total.hops += comparisons.hops;
+            }
+            Err((found, trace)) => {
+                seeds_by_kind.entry(found.kind).or_default().push(schedule.seed);
+                first_by_kind.entry(found.kind).or_insert((schedule, found, trace));
+            }
         }
     }
     let mut report = String::new();
@@ -205,6 +229,9 @@ fn judge(system: &str) {
         report += &format!("\nseeds {seeds}: {}", shrink(&lab, schedule, found, trace));
     }
     assert!(report.is_empty(), "{system}{report}");
+    println!("{system}: {total:?} for {steps} steps");
+    assert!(total.snapshots >= steps * 3 / 4, "too few snapshots were compared");
+    assert!(total.hops >= steps * 3, "too few hops were compared");
 }
 
 #[test]
