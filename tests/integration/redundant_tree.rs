@@ -122,5 +122,6 @@ fn every_message_reaches_every_client_once_through_kills() {
     for reader in &mut readers {
         let more = reader.poll(Duration::from_millis(300)).expect("a connection");
         assert!(matches!(more, ClientEvent::Nothing), "{more:?}");
+        assert_eq!(reader.ping().expect("a connection"), [], "a busy broker had more to send");
     }
 }

@@ -3,6 +3,9 @@
 //! ```text
 //! publisher ---> near ===cable=== far ---> subscriber
 //! ```
+//!
+//! The test is the cable. It passes packets on in turns, and waits for both brokers in between, so
+//! that the failure meets the same packets in each run.
 
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
@@ -12,13 +15,16 @@ use std::time::{Duration, Instant};
 use twinboard::mqtt::QoS;
 use twinboard::random::Random;
 
-use crate::client::{Client, ClientEvent};
+use crate::client::Client;
 use crate::play::next_port;
 use crate::process::Process;
 use crate::system::{one_of, pick};
 
-/// A run that takes longer has no outcome.
-const TIMEOUT: Duration = Duration::from_mins(1);
+/// The longest wait for the bridge.
+const TIMEOUT: Duration = Duration::from_mins(2);
+/// After so many turns without a packet at the cable, the bridge has sent all that it has.
+const QUIET_TURNS: usize = 10;
+const PAUSE: Duration = Duration::from_millis(20);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fault {
@@ -49,7 +55,7 @@ pub struct Burst {
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// How many are lost; at most 1 if that depends on time.
+    /// How many messages are lost; at most 1 unless [`Burst::has_exact_loss`].
     lost: usize,
 }
 
@@ -71,7 +77,7 @@ impl Burst {
             "bridge_receive_maximum 5",
             "round_robin true",
         ]);
-        Self {
+        let mut burst = Self {
             qos: one_of(
                 random,
                 &[QoS::AtMostOnce, QoS::AtLeastOnce, QoS::ExactlyOnce, QoS::ExactlyOnce],
@@ -93,15 +99,35 @@ impl Burst {
             has_two_addresses: pick(random, 4) == 0,
             options,
             bridge,
+        };
+        // Mosquitto's bridge sends QoS 0 messages while it waits for its CONNACK, which
+        // `like_mosquitto` does not imitate. So such a burst goes the other way over the bridge.
+        if burst.qos == QoS::AtMostOnce && burst.is_noticed() {
+            burst.is_pulled = true;
         }
+        burst
     }
 
-    /// None if the run broke off: another process may have taken a port.
-    pub fn play(&self, program: &str) -> Option<Outcome> {
-        std::panic::catch_unwind(|| self.try_play(program)).ok()?.ok()
+    /// Whether the brokers see that the bridge's connection has ended.
+    fn is_noticed(&self) -> bool {
+        !matches!(self.fault, Fault::Silence | Fault::PowerFailure)
     }
 
-    fn try_play(&self, program: &str) -> io::Result<Outcome> {
+    /// Whether both programs must lose the same number of messages, and not only some or none.
+    fn has_exact_loss(&self) -> bool {
+        let near_has = |option| self.options[0].contains(option);
+        let is_killed = matches!(self.fault, Fault::Kill | Fault::PowerFailure);
+        let depends_on_last_save = is_killed && near_has("autosave_on_changes");
+        // A bridge of mosquitto that waits for its CONNACK has messages in flight beside its queue.
+        let has_longer_queue = !self.is_pulled && near_has("max_queued_messages");
+        // It also overruns the remote broker's limit of open handshakes, by a varying number.
+        let overruns_limit = !self.is_pulled
+            && self.qos == QoS::ExactlyOnce
+            && self.options[1].contains("max_inflight_messages");
+        self.before == 0 && !depends_on_last_save && !has_longer_queue && !overruns_limit
+    }
+
+    pub fn play(&self, program: &str) -> io::Result<Outcome> {
         let folder = tempfile::tempdir()?;
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         listener.set_nonblocking(true)?;
@@ -129,20 +155,27 @@ impl Burst {
         let target = if self.is_pulled { near.address() } else { far.address() };
         let (publisher, subscriber) =
             (Client::new("publisher", true), Client::new("subscriber", true));
-        let mut run =
-            Run { listener, target, ends: None, publisher, subscriber, arrived: BTreeSet::new() };
+        let mut run = Run {
+            listener,
+            target,
+            ends: None,
+            unanswered: None,
+            publisher,
+            subscriber,
+            arrived: BTreeSet::new(),
+        };
         run.subscriber.connect(far.address())?;
         run.subscriber.subscribe("t", QoS::AtMostOnce)?;
         run.publisher.connect(near.address())?;
-        run.until_through("first", QoS::AtMostOnce)?;
+        run.drain("first", QoS::AtMostOnce)?;
         for number in 0..self.count {
             if number < self.before {
-                run.forward();
-            } else if number == self.before
-                && !matches!(self.fault, Fault::Silence | Fault::PowerFailure)
-            {
-                run.ends = None;
+                // Each handshake on the bridge advances by the same packets in every run.
                 run.fence()?;
+                run.forward();
+                run.fence()?;
+            } else if number == self.before && self.is_noticed() {
+                run.cut()?;
             }
             run.publisher.publish("t", &number.to_string(), self.qos, false)?;
             run.publisher.finish()?;
@@ -150,18 +183,16 @@ impl Burst {
         run.fence()?;
         if !matches!(self.fault, Fault::Cut | Fault::Silence) {
             near.end(self.fault == Fault::Stop);
+            run.unanswered = None;
             near.start();
             run.publisher.connect(near.address())?;
         }
         run.ends = None;
-        run.until_through("last", self.qos)?;
+        run.drain("last", self.qos)?;
         let lost = (0..self.count)
             .filter(|number| !run.arrived.contains(number.to_string().as_bytes()))
             .count();
-        // A queue is longer after a dial, and the time of a save decides what a kill costs.
-        let is_exact =
-            self.before == 0 && self.fault == Fault::Cut && !self.options[0].contains("max_queued");
-        Ok(Outcome { lost: if is_exact { lost } else { lost.min(1) } })
+        Ok(Outcome { lost: if self.has_exact_loss() { lost } else { lost.min(1) } })
     }
 }
 
@@ -170,60 +201,106 @@ struct Run {
     target: SocketAddr,
     /// The two connections of the cable.
     ends: Option<[TcpStream; 2]>,
+    /// A new connection of the bridge, which the cable has not joined to the remote broker yet.
+    unanswered: Option<TcpStream>,
     publisher: Client,
     subscriber: Client,
     arrived: BTreeSet<Vec<u8>>,
 }
 
 impl Run {
-    /// Waits until the publisher's broker has handled what came so far.
+    /// Waits until both brokers have handled the packets that have reached them. A ping can overtake
+    /// a packet of another connection, or the answer to it, so there are several.
     fn fence(&mut self) -> io::Result<()> {
-        self.publisher.subscribe("fence", QoS::AtMostOnce)
-    }
-
-    /// Publishes a mark until it arrives.
-    fn until_through(&mut self, mark: &str, qos: QoS) -> io::Result<()> {
-        let started = Instant::now();
-        let mut due = started;
-        while !self.arrived.contains(mark.as_bytes()) {
-            if started.elapsed() > TIMEOUT {
-                return Err(io::ErrorKind::TimedOut.into());
-            }
-            if let Ok((dialer, _)) = self.listener.accept() {
-                let ends = [dialer, TcpStream::connect(self.target)?];
-                ends.iter()
-                    .try_for_each(|end| end.set_nonblocking(true).and(end.set_nodelay(true)))?;
-                self.ends = Some(ends);
-            }
-            if self.forward() || self.ends.is_none() {
-                due = Instant::now() + Duration::from_millis(200);
-            } else if Instant::now() > due {
-                self.publisher.publish("t", mark, qos, false)?;
-                self.publisher.finish()?;
-                due = Instant::now() + Duration::from_millis(200);
-            }
-            while let ClientEvent::Arrived(message) =
-                self.subscriber.poll(Duration::from_millis(2))?
-            {
+        for _ in 0..3 {
+            self.publisher.ping()?;
+            for message in self.subscriber.ping()? {
                 self.arrived.insert(message.payload.to_vec());
             }
         }
         Ok(())
     }
 
-    /// Passes on what waits at the cable. Returns whether there was anything.
-    fn forward(&mut self) -> bool {
-        let (mut buffer, mut is_busy) = ([0; 8192], false);
-        for from in [0, 1] {
-            let Some(ends) = &mut self.ends else { break };
-            match ends[from].read(&mut buffer) {
-                Ok(count @ 1..) if ends[1 - from].write_all(&buffer[..count]).is_ok() => {
-                    is_busy = true;
-                }
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                _ => self.ends = None,
+    /// Cuts the cable, and waits for the bridge's next attempt. Mosquitto queues more for a bridge
+    /// that waits for its CONNACK, so that attempt must not come in the middle of the burst.
+    fn cut(&mut self) -> io::Result<()> {
+        self.ends = None;
+        self.unanswered = Some(self.accept()?);
+        self.fence()
+    }
+
+    /// Lets the bridge connect and send all that it has. Then `mark` follows, until it arrives.
+    fn drain(&mut self, mark: &str, qos: QoS) -> io::Result<()> {
+        let started = Instant::now();
+        let mut quiet_turns = 0;
+        while started.elapsed() < TIMEOUT {
+            if self.ends.is_none() {
+                self.join()?;
+            }
+            self.fence()?;
+            if self.forward() {
+                quiet_turns = 0;
+            } else if quiet_turns < QUIET_TURNS {
+                quiet_turns += 1;
+                std::thread::sleep(PAUSE);
+            } else if self.arrived.contains(mark.as_bytes()) {
+                return Ok(());
+            } else {
+                self.publisher.publish("t", mark, qos, false)?;
+                self.publisher.finish()?;
+                quiet_turns = 0;
             }
         }
-        is_busy
+        Err(io::ErrorKind::TimedOut.into())
+    }
+
+    /// Waits for the bridge's next connection, and for the CONNECT on it.
+    fn accept(&self) -> io::Result<TcpStream> {
+        let started = Instant::now();
+        while started.elapsed() < TIMEOUT {
+            if let Ok((bridge, _)) = self.listener.accept() {
+                bridge.set_nonblocking(false)?;
+                bridge.set_read_timeout(Some(TIMEOUT))?;
+                if let Ok(1) = bridge.peek(&mut [0]) {
+                    return Ok(bridge);
+                }
+            }
+            std::thread::sleep(PAUSE);
+        }
+        Err(io::ErrorKind::TimedOut.into())
+    }
+
+    /// Joins the bridge to its remote broker.
+    fn join(&mut self) -> io::Result<()> {
+        let bridge = match self.unanswered.take() {
+            Some(bridge) => bridge,
+            None => self.accept()?,
+        };
+        let ends = [bridge, TcpStream::connect(self.target)?];
+        for end in &ends {
+            end.set_nonblocking(true)?;
+            end.set_nodelay(true)?;
+        }
+        self.ends = Some(ends);
+        Ok(())
+    }
+
+    /// Passes on what waits at the cable. Returns whether there was anything.
+    fn forward(&mut self) -> bool {
+        let Some(ends) = &mut self.ends else { return false };
+        // Both ends are read first, so that no answer to these packets can pass in the same turn.
+        let mut waiting = [Vec::new(), Vec::new()];
+        let mut is_open = true;
+        for (end, bytes) in ends.iter_mut().zip(&mut waiting) {
+            let read = end.read_to_end(bytes);
+            is_open &= read.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock);
+        }
+        for (end, bytes) in ends.iter_mut().rev().zip(&waiting) {
+            is_open = is_open && end.write_all(bytes).is_ok();
+        }
+        if !is_open {
+            self.ends = None;
+        }
+        waiting.iter().any(|bytes| !bytes.is_empty())
     }
 }

@@ -101,14 +101,8 @@ impl Case {
                 .collect();
             let closed: Vec<_> = ports.iter().map(|_| crate::play::next_port()).collect();
             let brokers = (0..ports.len()).map(|at| {
-                let (port, closed, lines, location) = (ports[at], closed[at], &texts[at], folder.display());
-                // Brokers that have persistence already need their own files. The others get them from `--fix`.
-                let file = if lines.contains("persistence true") { format!("persistence_file {at}\n") } else { String::new() };
-                let text = format!(
-                    "per_listener_settings true\nuser root\nset_tcp_nodelay true\npersistence_location {location}/\n{file}\
-                     listener {closed} 127.0.0.1\npassword_file {location}/users\n\
-                     listener {port} 127.0.0.1\nallow_anonymous true\n{lines}\n"
-                );
+                let port = ports[at];
+                let text = whole_conf(at, folder, port, closed[at], &texts[at]);
                 Process::with_file(mosquitto, folder, &names[at], port, &text)
             });
             std::fs::write(folder.join("users"), USER).expect("a file");
@@ -218,6 +212,19 @@ type Arrival = (usize, String, usize);
 
 /// The user `u` with the password `p`.
 const USER: &str = "u:$7$101$651vDr/beFTWbwZD$fcOiyt/v/VKTXnpcqEapFcNbpuib+DJOBeM+fo62UMKmymkdLtoNFJpQ93ui73rSpCQEjThsAViiOa2V0p/p8A==\n";
+
+/// The config file of a broker. Its listener at `closed` needs a password.
+fn whole_conf(broker: usize, folder: &Path, port: u16, closed: u16, lines: &str) -> String {
+    let location = folder.display();
+    let mut text = "per_listener_settings true\nuser root\nset_tcp_nodelay true\n".to_owned();
+    text += &format!("persistence_location {location}/\n");
+    // Brokers that have persistence already need their own files. The others get them from `--fix`.
+    if lines.contains("persistence true") {
+        text += &format!("persistence_file {broker}\n");
+    }
+    text += &format!("listener {closed} 127.0.0.1\npassword_file {location}/users\n");
+    text + &format!("listener {port} 127.0.0.1\nallow_anonymous true\n{lines}\n")
+}
 
 /// At the end, the step of each retained message, by its broker and topic.
 fn retained(seen: &Seen) -> BTreeMap<(&str, &str), usize> {

@@ -1,6 +1,8 @@
 //! Random systems are played with a real mosquitto 2.1 and with Twinboard's broker in mosquitto's place, and their
 //! users must see the same. `TWINBOARD_MOSQUITTO` is the path of that mosquitto; `tests/mosquitto.sh` fetches it.
 //! `TWINBOARD_SYSTEMS` is how many systems are played, and `TWINBOARD_SEED` the seed of the first.
+//!
+//! Each comparison is made once, so that a fault that shows in only some runs also fails the tests.
 
 mod bursts;
 #[expect(dead_code, reason = "other tests use the rest")]
@@ -18,7 +20,7 @@ mod system;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use self::play::{Seen, Unfinished, play};
+use self::play::{Seen, play};
 use self::system::System;
 use twinboard::random::Random;
 
@@ -42,10 +44,8 @@ fn number(name: &str) -> Option<u64> {
 
 /// What differs; none if nothing does.
 fn difference(system: &System, mosquitto: &str) -> Option<String> {
-    let (theirs, ours) = (play(system, mosquitto), play(system, &twinboard()));
-    if theirs == Unfinished::BrokeOff.seen() {
-        return Some("    the run with mosquitto broke off\n".to_owned());
-    }
+    let theirs = play(system, mosquitto);
+    let ours = play(system, &twinboard());
     let mut keys: Vec<_> = theirs.keys().chain(ours.keys()).collect();
     keys.sort();
     keys.dedup();
@@ -59,18 +59,13 @@ fn difference(system: &System, mosquitto: &str) -> Option<String> {
     Some(all.collect::<String>()).filter(|text| !text.is_empty())
 }
 
-/// What differs in each of some runs: by chance, two runs of one program may differ, too.
-fn always_differs(system: &System, mosquitto: &str, runs: usize) -> Option<String> {
-    (0..runs).map(|_| difference(system, mosquitto)).collect::<Option<Vec<_>>>()?.pop()
-}
-
 /// A system that still differs, without the parts that do not matter, and how it differs.
 fn reduce(mut system: System, mosquitto: &str) -> (System, String) {
     let mut found = String::new();
     for _ in 0..MAX_ROUNDS {
         let parts = system.parts();
         let differs = in_parallel(&parts, |part| {
-            always_differs(&system.without(std::slice::from_ref(part)), mosquitto, 1).is_some()
+            difference(&system.without(std::slice::from_ref(part)), mosquitto).is_some()
         });
         let removable: Vec<_> = parts
             .into_iter()
@@ -82,7 +77,7 @@ fn reduce(mut system: System, mosquitto: &str) -> (System, String) {
         let counts = std::iter::successors(Some(removable.len()), |count| Some(count / 2));
         let counts: Vec<_> = counts.take_while(|count| *count > 0).collect();
         let less = |count: &usize| system.without(&removable[..*count]);
-        let differences = in_parallel(&counts, |count| always_differs(&less(count), mosquitto, 2));
+        let differences = in_parallel(&counts, |count| difference(&less(count), mosquitto));
         let Some((count, why)) =
             counts.iter().zip(differences).find_map(|(count, why)| Some((count, why?)))
         else {
@@ -130,7 +125,7 @@ fn users_see_the_same_as_with_mosquitto() {
     let systems = seeds.len();
     let random = |seed: u64| System::random(&mut Random(seed));
     let differences = in_parallel(&seeds, |seed| {
-        let why = always_differs(&random(*seed), &mosquitto, 3)?;
+        let why = difference(&random(*seed), &mosquitto)?;
         eprintln!("TWINBOARD_SEED={seed} differs:\n{why}");
         Some(why)
     });
@@ -153,9 +148,7 @@ fn messages_go_where_check_says() {
     let wrong = in_parallel(&seeds, |seed| {
         let system = routes::quiet_system(*seed);
         let predicted = routes::predicted(&system);
-        let why = (0..3)
-            .map(|_| routes::difference(&system, predicted.as_ref(), &play(&system, &mosquitto)));
-        let why = why.collect::<Option<Vec<_>>>()?.pop()?;
+        let why = routes::difference(&system, predicted.as_ref(), &play(&system, &mosquitto))?;
         eprintln!("TWINBOARD_SEED={seed}\n{system}{why}");
         Some(())
     });
@@ -163,20 +156,16 @@ fn messages_go_where_check_says() {
     assert_eq!(wrong, 0, "`check` is wrong about so many of {systems} systems");
 }
 
-/// What is lost depends on time here. So a system differs only if no run of one program ends like any run of the other.
 #[test]
 #[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
 fn bursts_lose_what_they_lose_with_mosquitto() {
     let (mosquitto, seeds) = trials();
     let differing = in_parallel(&seeds, |seed| {
         let burst = bursts::Burst::random(&mut Random(*seed));
-        let (mut theirs, mut ours) = (Vec::new(), Vec::new());
-        for _ in 0..MAX_ROUNDS {
-            theirs.extend(burst.play(&mosquitto));
-            ours.extend(burst.play(&twinboard()));
-            if ours.iter().any(|outcome| theirs.contains(outcome)) {
-                return None;
-            }
+        let theirs = burst.play(&mosquitto).expect("a run with mosquitto");
+        let ours = burst.play(&twinboard()).expect("a run with Twinboard's broker");
+        if ours == theirs {
+            return None;
         }
         Some(format!("TWINBOARD_SEED={seed} {burst:?}\n    {ours:?}\n    mosquitto: {theirs:?}\n"))
     });
@@ -184,7 +173,6 @@ fn bursts_lose_what_they_lose_with_mosquitto() {
     assert!(differing.is_empty(), "{differing}");
 }
 
-/// Mosquitto's runs differ by chance, so a rule counts as broken if each of three pairs of runs breaks one.
 #[test]
 #[ignore = "needs mosquitto, and mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
 fn nothing_is_worse_after_check_fix() {
@@ -192,16 +180,12 @@ fn nothing_is_worse_after_check_fix() {
     let results = in_parallel(&seeds, |seed| {
         let case = fixes::Case::random(&mut Random(*seed));
         let mosquitto = if seed % 2 == 0 { &newest } else { "mosquitto" };
-        let mut why = String::new();
-        for _ in 0..3 {
-            let [before, after] = [false, true].map(|is_fixed| case.play(mosquitto, is_fixed));
-            let worse = case.what_is_worse(&before, &after);
-            if worse.is_empty() {
-                return Ok(before.files != after.files && case.is_better(&before, &after));
-            }
-            why = format!("TWINBOARD_SEED={seed}\n{}{:#?}\n{worse:#?}\n", case.system, after.files);
+        let [before, after] = [false, true].map(|is_fixed| case.play(mosquitto, is_fixed));
+        let worse = case.what_is_worse(&before, &after);
+        if worse.is_empty() {
+            return Ok(before.files != after.files && case.is_better(&before, &after));
         }
-        Err(why)
+        Err(format!("TWINBOARD_SEED={seed}\n{}{:#?}\n{worse:#?}\n", case.system, after.files))
     });
     let worse: String = results.iter().filter_map(|result| result.clone().err()).collect();
     assert!(worse.is_empty(), "{worse}");

@@ -1,4 +1,9 @@
-//! Plays the script of a system with real processes of one program, and writes down what its users see.
+//! Plays the script of a system with real processes of one program, and writes down what its users
+//! see.
+//!
+//! A step begins only when the one before has had all its effects. A pause cannot tell that on a
+//! busy machine, so the player pings all brokers in rounds. A broker that answers has also handled
+//! the packets that reached it before, so each round moves every open handshake on by one packet.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::AssertUnwindSafe;
@@ -15,31 +20,24 @@ use crate::client::{Client, ClientEvent};
 use crate::process::{Process, free_port};
 use crate::system::{ClientPlan, Step, System};
 
-/// When nothing has come for this time, all is quiet.
-const QUIET: Duration = Duration::from_millis(150);
-/// Then a message goes round in a loop, with both programs.
-const ENDLESS: Duration = Duration::from_secs(15);
-/// The longest wait for bridges to connect.
-const TIMEOUT: Duration = Duration::from_secs(6);
-
-/// The longest wait for the end of a handshake. A broker may drop a message without an answer.
-const HANDSHAKE: Duration = Duration::from_secs(3);
+/// The system is at rest after so many rounds of pings in which no client has received anything.
+/// That is enough for a few QoS 2 handshakes in a row on each bridge.
+const QUIET_ROUNDS: usize = 30;
+const PAUSE_BETWEEN_ROUNDS: Duration = Duration::from_millis(5);
+/// If one step brings more messages, they go round in a loop.
+const MAX_MESSAGES: usize = 2_000;
+/// The longest wait for bridges to connect. They try once a second.
+const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// For each client and topic, what arrived, in its order. At the end, the retained messages of each broker.
 pub type Seen = BTreeMap<String, Vec<String>>;
 
-/// Why a script was not played to its end.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Unfinished {
-    Loops,
-    /// For example, another process has taken a port. Such a run says nothing about its program.
-    BrokeOff,
-}
+/// Ends a run in which messages go round in a loop, as the payload of a panic.
+struct Loop;
 
-impl Unfinished {
-    pub fn seen(self) -> Seen {
-        Seen::from([("run".to_owned(), vec![format!("{self:?}")])])
-    }
+/// What users see of a system with a loop.
+pub fn endless() -> Seen {
+    Seen::from([("run".to_owned(), vec!["loops".to_owned()])])
 }
 
 struct Run<'a> {
@@ -54,13 +52,11 @@ struct Run<'a> {
     away: Vec<Option<Client>>,
     /// For each broker, a client that sees the states of its bridges, by their topics.
     watchers: Vec<(Client, BTreeMap<String, String>)>,
-    /// The client that has published in the last step, and how many of its handshakes were open before.
-    publisher: Option<(usize, usize)>,
     seen: Seen,
     _folder: TempDir,
 }
 
-/// Plays the whole script, or says that it could not: see [`Unfinished`]. `program` is the path of mosquitto, or of Twinboard.
+/// Plays the script. `program` is the path of mosquitto, or of Twinboard.
 pub fn play(system: &System, program: &str) -> Seen {
     // As root, mosquitto would change to a user who may not write to this folder.
     let like = if program == crate::twinboard() { "like_mosquitto true\n" } else { "" };
@@ -73,13 +69,16 @@ pub fn play(system: &System, program: &str) -> Seen {
     })
 }
 
-/// The same with the brokers that `prepare` makes of a folder, their ports, and the lines of the system with these ports.
+/// Plays the script with the brokers that `prepare` makes of a folder, their ports and their configs.
 pub fn play_with(
     system: &System,
     prepare: impl FnOnce(&Path, &[u16], &[String]) -> Vec<Process>,
 ) -> Seen {
-    let played = std::panic::catch_unwind(AssertUnwindSafe(|| play_all(system, prepare)));
-    played.unwrap_or_else(|why| why.downcast_ref().copied().unwrap_or(Unfinished::BrokeOff).seen())
+    match std::panic::catch_unwind(AssertUnwindSafe(|| play_all(system, prepare))) {
+        Ok(seen) => seen,
+        Err(payload) if payload.is::<Loop>() => endless(),
+        Err(_) => panic!("the run of this system broke off:\n{system}"),
+    }
 }
 
 fn play_all(
@@ -103,7 +102,6 @@ fn play_all(
         clients: Vec::new(),
         away: Vec::new(),
         watchers: Vec::new(),
-        publisher: None,
         seen: Seen::new(),
         _folder: folder,
     };
@@ -182,8 +180,6 @@ impl Run<'_> {
         match step {
             Step::Publish { client, topic, qos, retain, empty } => {
                 let payload = if empty { String::new() } else { number.to_string() };
-                self.publisher =
-                    self.clients[client].as_ref().map(|own| (client, own.unfinished()));
                 if let Some(client) = &mut self.clients[client]
                     && client.publish(topic, &payload, qos, retain).is_err()
                 {
@@ -289,59 +285,66 @@ impl Run<'_> {
         self.seen.entry(key).or_default().push(what);
     }
 
-    /// Waits until the bridges are connected that can be, and nothing comes any more.
+    /// Waits until the bridges are connected that can be, and the system is at rest.
     fn settle(&mut self) {
         let started = Instant::now();
-        let mut last = Instant::now();
-        let publisher = self.publisher.take();
-        loop {
-            if started.elapsed() > ENDLESS {
-                std::panic::resume_unwind(Box::new(Unfinished::Loops));
+        let mut messages = 0;
+        let mut quiet_rounds = 0;
+        while quiet_rounds < QUIET_ROUNDS {
+            std::thread::sleep(PAUSE_BETWEEN_ROUNDS);
+            let received = self.ping_brokers() + self.read_clients();
+            messages += received;
+            if messages > MAX_MESSAGES {
+                std::panic::resume_unwind(Box::new(Loop));
             }
-            // A busy broker may answer later than `QUIET`. The next step must not overtake this one.
-            let is_open = |(client, before): (usize, usize)| {
-                self.clients[client].as_ref().is_some_and(|own| own.unfinished() > before)
-            };
-            if started.elapsed() < HANDSHAKE && publisher.is_some_and(is_open) {
-                last = Instant::now();
+            let waiting = self.waiting_bridges();
+            if received == 0 && waiting.is_empty() {
+                quiet_rounds += 1;
+            } else {
+                quiet_rounds = 0;
             }
-            let mut arrived = Vec::new();
-            for (number, client) in self.clients.iter_mut().enumerate() {
-                let Some(client) = client else { continue };
-                let own_will =
-                    |publish: &Publish| publish.payload == format!("w{number}").as_bytes();
-                while let Some(publish) = next(client, &mut last) {
-                    // A client that is cut off may still get its own will, or not.
-                    if !own_will(&publish) {
-                        arrived.push((format!("c{number} {}", publish.topic), text(&publish)));
-                    }
+            if started.elapsed() > TIMEOUT {
+                for bridge in waiting {
+                    self.see("bridges that do not connect".to_owned(), bridge);
                 }
             }
-            for (key, what) in arrived {
-                self.see(key, what);
-            }
-            for (broker, (watcher, states)) in self.watchers.iter_mut().enumerate() {
-                while self.is_up[broker]
-                    && let Some(publish) = next(watcher, &mut last)
-                {
-                    let payload = String::from_utf8_lossy(&publish.payload).into_owned();
-                    states.insert(publish.topic.to_string(), payload);
-                }
-            }
-            if last.elapsed() > QUIET {
-                let waiting = self.waiting_bridges();
-                if waiting.is_empty() {
-                    return;
-                }
-                if started.elapsed() > TIMEOUT {
-                    for bridge in waiting {
-                        self.see("bridges that do not connect".to_owned(), bridge);
-                    }
-                    return;
-                }
-            }
-            std::thread::sleep(Duration::from_millis(5));
         }
+    }
+
+    /// Waits for an answer of each running broker. Returns how many bridges have a new state.
+    fn ping_brokers(&mut self) -> usize {
+        let mut changes = 0;
+        for (broker, (watcher, states)) in self.watchers.iter_mut().enumerate() {
+            if !self.is_up[broker] || self.frozen.contains(&broker) {
+                continue;
+            }
+            for notification in watcher.ping().expect("the broker answers") {
+                let state = String::from_utf8_lossy(&notification.payload).into_owned();
+                if states.insert(notification.topic.to_string(), state.clone()) != Some(state) {
+                    changes += 1;
+                }
+            }
+        }
+        changes
+    }
+
+    /// Notes the messages that have reached the clients, and returns their number.
+    fn read_clients(&mut self) -> usize {
+        let mut count = 0;
+        for (number, client) in self.clients.iter_mut().enumerate() {
+            let Some(client) = client else { continue };
+            while count <= MAX_MESSAGES
+                && let Some(publish) = next_message(client)
+            {
+                count += 1;
+                // A client that is cut off may still get its own will, or not.
+                if publish.payload != format!("w{number}").as_bytes() {
+                    let key = format!("c{number} {}", publish.topic);
+                    self.seen.entry(key).or_default().push(text(&publish));
+                }
+            }
+        }
+        count
     }
 
     /// The bridges that are not connected and should be. One that never was does not count.
@@ -371,30 +374,24 @@ impl Run<'_> {
             let mut client = Client::new("late", true);
             client.connect(broker.address()).expect("a connection");
             client.subscribe("#", QoS::ExactlyOnce).expect("a subscription");
-            let mut last = Instant::now();
-            let key = format!("retained at b{number}");
-            while last.elapsed() < QUIET {
-                if let Some(publish) = next(&mut client, &mut last) {
-                    let what = format!("{} {}", publish.topic, text(&publish));
-                    self.seen.entry(key.clone()).or_default().push(what);
-                } else {
-                    std::thread::sleep(Duration::from_millis(5));
+            let mut retained = Vec::new();
+            for _ in 0..QUIET_ROUNDS {
+                for publish in client.ping().expect("the broker answers") {
+                    retained.push(format!("{} {}", publish.topic, text(&publish)));
                 }
             }
-            self.seen.entry(key).or_default().sort();
+            retained.sort();
+            self.seen.insert(format!("retained at b{number}"), retained);
         }
     }
 }
 
-/// The next message that waits at a client. `last` is when something came.
-fn next(client: &mut Client, last: &mut Instant) -> Option<Publish> {
+/// The next message that has already reached a client.
+fn next_message(client: &mut Client) -> Option<Publish> {
     loop {
         match client.poll(Duration::from_micros(1)) {
-            Ok(ClientEvent::Arrived(publish)) => {
-                *last = Instant::now();
-                return Some(publish);
-            }
-            Ok(ClientEvent::Acknowledged(_) | ClientEvent::Refused) => *last = Instant::now(),
+            Ok(ClientEvent::Arrived(publish)) => return Some(publish),
+            Ok(ClientEvent::Acknowledged(_) | ClientEvent::Refused) => {}
             Ok(ClientEvent::Nothing) | Err(_) => return None,
         }
     }

@@ -7,7 +7,7 @@ use twinboard::lint::{self, Node, Route};
 use twinboard::mqtt::{QoS, Topic};
 use twinboard::random::Random;
 
-use crate::play::{Seen, Unfinished};
+use crate::play::{Seen, endless};
 use crate::system::{ClientPlan, Step, System, TOPICS};
 
 /// A random system without limits, in which a client at each broker publishes all topics and reads them.
@@ -93,7 +93,7 @@ pub fn predicted(system: &System) -> Option<Seen> {
 pub fn difference(system: &System, predicted: Option<&Seen>, found: &Seen) -> Option<String> {
     let Some(predicted) = predicted else {
         // The messages that go round keep the script from ending.
-        return (*found != Unfinished::Loops.seen()).then(|| "    no message loops\n".to_owned());
+        return (*found != endless()).then(|| "    no message loops\n".to_owned());
     };
     let mut text = String::new();
     let mut has_double = false;

@@ -155,6 +155,20 @@ impl Client {
         }
     }
 
+    /// Sends PINGREQ, and waits for the answer. Returns the messages that have arrived before it.
+    pub fn ping(&mut self) -> io::Result<Vec<Publish>> {
+        self.send(&Packet::PingReq)?;
+        loop {
+            let packet = self.read(TIMEOUT)?.ok_or(ErrorKind::TimedOut)?;
+            if packet == Packet::PingResp {
+                return Ok(self.early.drain(..).collect());
+            }
+            if let ClientEvent::Arrived(publish) = self.handle(packet)? {
+                self.early.push_back(publish);
+            }
+        }
+    }
+
     /// Publishes without waiting for an answer. After an error, the next connection sends the
     /// message.
     pub fn publish(
