@@ -1,4 +1,5 @@
-//! For the tests of the windows: a harness, snapshots and their clock, a dropped file, and a storage in memory.
+//! The tests of the windows share these fixtures: an egui harness, ready-made snapshots of a
+//! running system, a dropped file, and a storage in memory.
 
 use std::collections::BTreeMap;
 use std::path::Path;

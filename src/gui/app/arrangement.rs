@@ -1,5 +1,6 @@
-//! Computes where the windows open. The programs' windows ("monitors") stand side by side above the Lab, or, on the screen
-//! of a laptop, one below the other beside it. This file knows sizes, and opens no window.
+//! Computes where the windows open. The programs' windows ("monitors") stand side by side above the
+//! Lab, which is the main window. On the screen of a laptop, they stand one below the other beside
+//! it. This file only computes; `geometries` moves the windows.
 //!
 //! ```text
 //! +--------+--------+---------+      +----------------+--------+
@@ -24,7 +25,7 @@ use crate::system::NodeName;
 use crate::world::Snapshot;
 use crate::world::snapshot::ProgramView;
 
-/// The monitor on which the windows open.
+/// The screen on which the windows open.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Screen {
     /// The whole size, in points without zoom.
@@ -81,6 +82,8 @@ const MIN_HEIGHT_FOR_ROW: f32 = 1000.0;
 const LAB_MAX: Vec2 = vec2(1918.0, 800.0);
 /// A window above the Lab gets at most so many times the width that its program asks for.
 const MAX_STRETCH: f32 = 1.5;
+/// The largest part of the work area's height that the windows above the Lab take.
+const MAX_ROW_PART: f32 = 0.46;
 
 /// The size of a program's window when it is opened for the first time.
 pub(crate) fn default_size(program: &ProgramView) -> Vec2 {
@@ -95,14 +98,14 @@ pub(crate) fn min_size(program: &ProgramView) -> Vec2 {
 }
 
 /// The size of the Lab if it is the only window in a work area of this size.
-pub(crate) fn alone_size(area: Option<Vec2>) -> Vec2 {
+pub(crate) fn one_window_size(area: Option<Vec2>) -> Vec2 {
     let wanted = vec2(1900.0, 1060.0);
     area.map_or(vec2(1340.0, wanted.y), |area| wanted.min(area - vec2(2.0 * GAP, TITLE_BAR + GAP)))
 }
 
-/// The Lab as the only window.
-pub(crate) fn alone(screen: Option<Screen>) -> Geometry {
-    let size = alone_size(screen.map(|screen| screen.area.size()));
+/// The position and size of the Lab if it is the only window.
+pub(crate) fn one_window(screen: Option<Screen>) -> Geometry {
+    let size = one_window_size(screen.map(|screen| screen.area.size()));
     let area = screen.filter(|screen| screen.can_place).map(|screen| screen.area);
     Geometry {
         pos: area.map(|area| pos2((area.center().x - size.x / 2.0).floor(), area.top())),
@@ -115,7 +118,7 @@ pub(crate) fn arrange(snapshot: &Snapshot, screen: Option<Screen>) -> Arrangemen
     let programs = snapshot.programs().map(|(_, program)| program);
     let programs: Vec<_> = programs.filter(|program| program.setup.has_window_content()).collect();
     if !snapshot.system.windows || programs.is_empty() {
-        return Arrangement { monitors: BTreeMap::new(), lab: alone(screen) };
+        return Arrangement { monitors: BTreeMap::new(), lab: one_window(screen) };
     }
     let Some(Screen { area, can_place, .. }) = screen else {
         let geometry = |size| Geometry { pos: None, size };
@@ -161,7 +164,7 @@ fn above(programs: &[&ProgramView], area: Rect) -> Arrangement {
     let sizes = || programs.iter().map(|program| default_size(program));
     let scale = ((width + GAP) / sizes().map(|size| size.x).sum::<f32>()).min(MAX_STRETCH);
     let tallest = sizes().map(|size| size.y).fold(0.0, f32::max);
-    let height = tallest.min((area.height() * 0.46).floor() - TITLE_BAR - GAP);
+    let height = tallest.min((area.height() * MAX_ROW_PART).floor() - TITLE_BAR - GAP);
     let corner = area.min + vec2(((area.width() - 2.0 - width) / 2.0).floor(), 0.0);
     let mut pos = corner;
     let monitors = programs.iter().zip(sizes()).map(|(program, size)| {
@@ -230,7 +233,7 @@ mod tests {
                         assert!(!one.intersect(*other).is_positive(), "{area}: {one} {other}");
                     }
                 }
-                assert!(area.contains_rect(alone(screen).outer_rect()), "{area}");
+                assert!(area.contains_rect(one_window(screen).outer_rect()), "{area}");
             }
         }
     }

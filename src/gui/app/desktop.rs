@@ -1,4 +1,6 @@
-//! The windows on a desktop: how they open, and what wakes them.
+//! Opens the windows on a desktop with eframe, and runs them until they close. The *world*, which
+//! runs the brokers and programs, is on another thread: it sends snapshots, and then calls a
+//! [`Waker`] so that the windows repaint. `web_page` is the counterpart for a browser.
 
 use std::cell::Cell;
 use std::path::PathBuf;
@@ -61,7 +63,8 @@ impl Waker {
     }
 }
 
-/// As [`run`](crate::gui::run), with the channel that the world reads.
+/// Opens the main window (the Lab) and those of the programs, and blocks until they close. Returns
+/// the scenario that the user wants to open next, or `None` if the user quits.
 pub(crate) fn open(
     options: Options,
     snapshots: Receiver<Arc<Snapshot>>,

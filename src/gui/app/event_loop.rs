@@ -146,9 +146,9 @@ impl Handler<'_> {
     fn note_request(&mut self, viewport: ViewportId, due: Instant) {
         let Some(ctx) = self.ctx.get() else { return };
         let new = RequestedFrame { due, passes: ctx.cumulative_pass_nr_for(viewport) };
-        let known = self.requested.entry(viewport).or_insert(new);
-        if known.passes < new.passes || due < known.due {
-            *known = new;
+        let pending = self.requested.entry(viewport).or_insert(new);
+        if pending.passes < new.passes || due < pending.due {
+            *pending = new;
         }
     }
 

@@ -1,5 +1,8 @@
-//! The newest snapshot, which every window reads by itself. So no window depends on the frames of another one: a
-//! desktop gives no frames to a window that is out of sight.
+//! Hands the snapshots of the running system (the *world*) to the windows, and decides how soon
+//! they repaint: at once after a command, and less often during steady traffic.
+//!
+//! Every window reads the newest snapshot by itself, and not through the main window (the Lab),
+//! because a desktop gives no frames to a window that is out of sight.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};

@@ -1,5 +1,6 @@
-//! Positions and sizes of the windows: the first ones, the last known ones, and those saved for the
-//! next start. It knows windows by the names of their programs.
+//! Remembers the positions and sizes of the windows, saves them for the next start, and moves the
+//! windows when the user switches between one window and several. The Lab is the main window; the
+//! others are known by the names of their programs. The default places come from `arrangement`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,6 +39,7 @@ pub(crate) struct Geometries {
     lab_target: Option<Geometry>,
 }
 
+/// The circumstances in which the last start saved its geometries.
 #[derive(Debug)]
 struct Saved {
     screen_size: Option<Vec2>,
@@ -144,10 +146,10 @@ impl Geometries {
         saved.map(|saved| saved.is_one_window)
     }
 
-    /// Gives the Lab its first place. `is_alone` tells whether it is the only window.
-    pub(crate) fn place_lab(&mut self, ctx: &Context, snapshot: &Snapshot, is_alone: bool) {
+    /// Gives the Lab its first place.
+    pub(crate) fn place_lab(&mut self, ctx: &Context, snapshot: &Snapshot, is_one_window: bool) {
         let arrangement = arrangement::arrange(snapshot, self.screen);
-        if !is_alone && !arrangement.monitors.is_empty() {
+        if !is_one_window && !arrangement.monitors.is_empty() {
             return self.move_lab(ctx, arrangement.lab);
         }
         self.fill_screen(ctx);
@@ -157,7 +159,7 @@ impl Geometries {
     pub(crate) fn enlarge_lab(&mut self, ctx: &Context) {
         self.on_all_closed();
         self.beside_others = geometry_of(ctx, ViewportId::ROOT);
-        let size = arrangement::alone(self.screen).size;
+        let size = arrangement::one_window(self.screen).size;
         if self.beside_others.is_some_and(|lab| lab.size.x < size.x || lab.size.y < size.y) {
             self.fill_screen(ctx);
         }
@@ -228,13 +230,13 @@ impl Geometries {
     }
 
     fn fill_screen(&mut self, ctx: &Context) {
-        let alone = arrangement::alone(self.screen);
+        let geometry = arrangement::one_window(self.screen);
         if self.screen.is_none_or(|screen| screen.can_place) {
-            return self.move_lab(ctx, alone);
+            return self.move_lab(ctx, geometry);
         }
         // Only the desktop knows where its panels are. The size is for those that do not maximize windows.
         self.lab_target = None;
-        ctx.send_viewport_cmd_to(ViewportId::ROOT, ViewportCommand::InnerSize(alone.size));
+        ctx.send_viewport_cmd_to(ViewportId::ROOT, ViewportCommand::InnerSize(geometry.size));
         ctx.send_viewport_cmd_to(ViewportId::ROOT, ViewportCommand::Maximized(true));
     }
 }

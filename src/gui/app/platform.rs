@@ -1,4 +1,6 @@
-//! What differs between Linux, macOS and Windows: how the windows are run, and where they may be.
+//! Hides from `desktop` what differs between Linux, macOS and Windows: how the event loop is
+//! started, which part of the screen is free, and whether windows can be placed. Most of it is for
+//! Linux, where X11 and Wayland treat the main window (the Lab) differently.
 
 use std::cell::Cell;
 
@@ -58,7 +60,7 @@ impl Platform {
     pub(crate) fn size_lab(&self, lab: &mut ViewportBuilder) {
         if let DisplayServer::Wayland(monitor) = self.server {
             let area = monitor.map(|monitor| monitor.size);
-            lab.inner_size = Some(super::arrangement::alone_size(area));
+            lab.inner_size = Some(super::arrangement::one_window_size(area));
             // eframe knows only whole scales there, so at 125 % it takes the monitor for a much smaller one.
             lab.clamp_size_to_monitor_size = Some(monitor.is_none());
         }
@@ -92,7 +94,7 @@ impl Platform {
             DisplayServer::X11 { can_place } => self.screen_of_window(ctx, frame, can_place),
             DisplayServer::XWayland { .. } => self.screen_of_window(ctx, frame, true),
             DisplayServer::Wayland(monitor) => {
-                let size = monitor.map_or(vec2(1366.0, 768.0), |known| known.size);
+                let size = monitor.map_or(vec2(1366.0, 768.0), |monitor| monitor.size);
                 let area = Rect::from_min_size(egui::Pos2::ZERO, size / ctx.zoom_factor());
                 Some(Screen { size, area, can_place: false })
             }

@@ -1,4 +1,5 @@
-//! Whether there is a display, and the error if there is none. This file opens no window.
+//! Checks, before a window opens, that there is a display and that its libraries are installed. The
+//! errors tell the user what to install, or how to run without windows.
 
 use thiserror::Error;
 

@@ -1,4 +1,6 @@
-//! Windows that open before a system starts, or in place of it: a question, and an error.
+//! Opens a small window before a system starts: to ask what the user's config files leave unclear,
+//! such as the broker to which a bridge leads, or to say why the system cannot start. Each function
+//! blocks until its window closes.
 
 use std::sync::{Arc, OnceLock};
 

@@ -1,5 +1,6 @@
-//! The application without native windows, for tests. They use it by accessible roles and names, with pointer and
-//! keyboard. Behind it are snapshots that the test makes, or a system in simulated time.
+//! [`TestApp`] runs the whole application without native windows. Tests operate it as a user does,
+//! with pointer and keyboard, and find its elements by their accessible names. It shows either
+//! snapshots that the test makes, or a system in simulated time. "The Lab" is the main window.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

@@ -1,5 +1,6 @@
-//! The lab as one page: a run in simulated time, played by the thread that shows it. So it needs no
-//! other thread, no sockets and no files, and a browser can show it.
+//! The web version of the application. Each frame first advances a simulated run of the system, and
+//! then shows it. So the page needs no other thread, no sockets and no files. The run and the
+//! *drafts* (systems with unsaved edits) are kept in the browser's storage, and survive a reload.
 //!
 //! ```text
 //! App --- Command ---> Controller --- Snapshot ---> App
@@ -289,8 +290,8 @@ impl Page {
         }
     }
 
-    /// Shows a new link in the page's address. Any other command makes an old one wrong, and the browser's
-    /// storage has the run then.
+    /// Puts the link to the run into the page's address after a request to share it. Any other
+    /// request makes that link outdated, and so removes it; the browser's storage has the run then.
     fn show_link(&self, snapshot: &Snapshot, request: &Request) {
         let is_share = *request == Command::RunControl(RunControl::Share).into();
         let run = if is_share { snapshot.run_status.as_ref() } else { None };

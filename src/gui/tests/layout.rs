@@ -1,5 +1,7 @@
-//! Walks through every tab, dialog and lesson on a phone, a laptop and a large screen, and looks for faults of the layout.
-//! Without `TWINBOARD_FULL`, it uses only the laptop.
+//! Walks through every tab, dialog and lesson on a phone, a laptop and a large screen, and looks
+//! for faults of the layout. Without `TWINBOARD_FULL`, it uses only the laptop.
+//!
+//! `layout_faults` finds the faults in each frame, such as overlapping texts or tiny buttons.
 
 use std::collections::BTreeMap;
 
@@ -369,7 +371,10 @@ fn all_windows_of_the_built_in_systems_after_faults() {
             for (state, snapshot) in states(name) {
                 let place = format!("{name}, {state}");
                 if !arrangement::can_separate(&snapshot, screen) {
-                    walk.look(&TestApp::sized(&snapshot, arrangement::alone(screen).size), &place);
+                    walk.look(
+                        &TestApp::sized(&snapshot, arrangement::one_window(screen).size),
+                        &place,
+                    );
                     continue;
                 }
                 let arranged = arrangement::arrange(&snapshot, screen);
