@@ -1,4 +1,6 @@
-//! What a learner has answered. It is stored, and knows no window.
+//! Records what a learner has answered in a lesson. The record is saved between starts, decides
+//! whether the learner may go on, and can be copied as a list for the teacher. Each part of a
+//! lesson has at most one task: a question, or a *goal* to reach by changing the system.
 
 use std::collections::BTreeMap;
 
@@ -6,22 +8,25 @@ use serde::{Deserialize, Serialize};
 
 use crate::conf::scenario::lesson::{Lesson, Part};
 
+/// A learner's progress in one lesson.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Answers {
-    /// 0 is the introduction, then come the parts, and then all answers.
+    /// The page that is open: 0 is the introduction, then come the parts, and then all answers.
     pub page: usize,
     /// The tries by page and question, so a question that its author changes has no answer.
     tries: BTreeMap<(usize, String), Tries>,
 }
 
+/// The attempts at one task.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Tries {
+    /// The answers to a question, oldest first. For a goal, this has only the last result in words.
     pub given: Vec<String>,
     /// Whether the last answer is right.
     pub is_right: bool,
     /// Whether the learner has asked for the right answer since the last try.
     pub is_shown: bool,
-    /// Whether the learner has ever asked for it.
+    /// Whether the learner has ever asked for the right answer.
     pub was_shown: bool,
 }
 

@@ -1,4 +1,5 @@
-//! A lesson beside the map. It owns the learner's answers, and decides which run the map shows.
+//! Shows a lesson beside the map in the main window (the Lab). It owns the learner's answers, and
+//! decides which run the map shows.
 //!
 //! A page of a lesson has a task: a question to answer, or a goal to reach by changing the system. The task is then
 //! simulated, and the result, a [`Story`], is played on the map.
@@ -48,6 +49,8 @@ const ROOM_FOR_TITLE: f32 = 250.0;
 
 const CHANGED_BY_HAND: &str = "You have changed the system on the map. This task is about the system as it was, so \
                                the lesson undoes your changes when it plays.";
+/// For how many frames a new result is scrolled into view.
+const SCROLL_FRAMES: u8 = 3;
 
 /// A lesson, and how far the learner has come.
 #[derive(Debug)]
@@ -100,7 +103,7 @@ enum Purpose {
     Answer,
     /// The learner tries to reach a goal.
     Try,
-    /// The other possibility, with its title.
+    /// *What if…?* repeats the task with a change, which has this title.
     Otherwise(String),
 }
 
@@ -145,7 +148,8 @@ impl LessonPage {
         self.page.playback.is_some()
     }
 
-    /// What the map shows of the story. At its end, its result stays marked.
+    /// The scenes that the map shows, each with how far its packet has come, from 0 to 1. After the
+    /// story, the scenes of its result stay marked, and have `None`.
     pub(crate) fn scenes(&self, snapshot: &Snapshot) -> Vec<(Scene, Option<f32>)> {
         if let Some(playback) = &self.page.playback {
             let Some((scene, done)) = playback.scene() else { return Vec::new() };
@@ -293,7 +297,7 @@ impl LessonPage {
         }
     }
 
-    /// Puts a run behind the map, and tells its story.
+    /// Lets the map show the system of a run, and begins to play the run's story.
     fn play(&mut self, Run { story, files }: &Run, outbox: &Outbox) -> &mut Playback {
         outbox.send(Command::ChangeSystem(Arc::clone(&story.system), Arc::clone(files)));
         outbox.send(Command::RunControl(RunControl::Pause));
@@ -320,7 +324,7 @@ impl LessonPage {
             .and_then(|task| lesson::find(&story.end, story.since, task.packet.as_ref()?));
         let packet = named.or_else(|| lesson::last_message(&story.end, story.since));
         self.requests.push(PageRequest::ShowMap(packet.map(|entry| entry.number)));
-        self.page.scroll_frames = 3;
+        self.page.scroll_frames = SCROLL_FRAMES;
     }
 
     fn show_buttons(&mut self, ui: &mut Ui) {
@@ -491,7 +495,7 @@ impl LessonPage {
         tries.given.push(given);
         tries.is_right = is_right;
         self.page.typed = String::new();
-        self.page.scroll_frames = 3;
+        self.page.scroll_frames = SCROLL_FRAMES;
         // Another engine cannot run in simulated time, and before a second try the learner has seen the story.
         if task.engine.is_none() && self.page.run.is_none() {
             self.simulate(Purpose::Answer, course_run(Arc::clone(&self.course), self.answers.page));

@@ -1,4 +1,6 @@
-//! Shows a story scene by scene. The run behind the map follows, so the map tells nothing before its time.
+//! Plays the result of a lesson's task on the map. That result is a *story*: a finished simulation,
+//! cut into *scenes* such as one packet on its way. Each scene gets a few seconds. The simulated
+//! run that the map shows jumps to the time of each scene, so the map gives nothing away early.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,15 +21,19 @@ const LOSS_TIME: f32 = 4.0;
 const SHORT_STORY: usize = 10;
 /// A packet has arrived after this part of its scene.
 const MOVING: f32 = 0.7;
+/// A late frame counts as at most this many seconds, so that no scene passes unseen.
+const MAX_FRAME_TIME: f32 = 0.25;
 
+/// How far a story has been played.
 #[derive(Debug)]
 pub(crate) struct Playback {
     pub story: Arc<Story>,
-    /// The index of the scene, and how much of it is over.
+    /// The index of the scene that plays.
     pub at: usize,
+    /// How much of that scene is over, from 0 to 1.
     done: f32,
     pub is_paused: bool,
-    /// The time that the map shows.
+    /// The simulated time that the map shows; `None` before the first frame.
     shown: Option<Duration>,
 }
 
@@ -45,19 +51,20 @@ impl Playback {
         self.at = self.story.played.len();
     }
 
+    /// Lets the time of one frame pass, and moves the simulated run along.
     pub(crate) fn advance(&mut self, ui: &Ui, outbox: &Outbox) {
         let scenes = &self.story.played;
         if !self.is_paused
             && let Some(scene) = scenes.get(self.at)
         {
-            let time = if scene.caption.tone == Tone::Lost {
+            let scene_time = if scene.caption.tone == Tone::Lost {
                 LOSS_TIME
             } else if scenes.len() > SHORT_STORY {
                 QUICK_SCENE_TIME
             } else {
                 SCENE_TIME
             };
-            self.done += ui.input(|input| input.unstable_dt.min(0.25)) / time;
+            self.done += ui.input(|input| input.unstable_dt.min(MAX_FRAME_TIME)) / scene_time;
             if self.done >= 1.0 {
                 self.at += 1;
                 self.done = 0.0;

@@ -1,4 +1,7 @@
-//! The buttons and fields with which a learner answers a question or reaches a goal.
+//! Shows the buttons and fields for the task on a lesson's page. A task is a question, whose answer
+//! is a choice, a place on the map or a number. Or it is a *goal*, which the learner reaches by
+//! changing the system or by typing a `mosquitto_pub` or `mosquitto_sub` line. The lesson's own
+//! solution of a goal decides which fields are offered.
 
 use egui::{Key, Ui};
 
@@ -13,6 +16,9 @@ use crate::gui::widgets::controls;
 use crate::program::console::Line;
 use crate::run::lesson;
 use crate::world::Snapshot;
+
+/// Answers that together have fewer bytes than this stand in one row.
+const SHORT_ANSWERS: usize = 20;
 
 /// Shows the possible answers. Returns what the learner chooses, and whether it is right. `clicked` is a part of the map.
 pub(crate) fn ask(
@@ -35,7 +41,7 @@ pub(crate) fn ask(
                     }
                 }
             };
-            if answers.concat().len() < 20 {
+            if answers.concat().len() < SHORT_ANSWERS {
                 ui.horizontal_wrapped(buttons);
             } else {
                 buttons(ui);
@@ -59,6 +65,7 @@ pub(crate) fn ask(
     }
 }
 
+/// The sentence for *Show the answer*.
 pub(crate) fn right_sentence(snapshot: &Snapshot, answer: &Answer) -> String {
     let right = match answer {
         Answer::Number(number) => number.to_string(),

@@ -1,4 +1,6 @@
-//! Takes lessons as a learner does, by the names of buttons and fields.
+//! Tests the page of a lesson: questions, second tries, goals, and that the map shows a message's
+//! way before the page tells the result. The tests take built-in lessons in simulated time, as a
+//! learner does, and find buttons and fields by their names.
 
 use egui_kittest::kittest::Queryable;
 
