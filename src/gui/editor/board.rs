@@ -1,4 +1,6 @@
-//! What can be changed of a board: its title, its sensors, and where its bridges lead.
+//! Shows the settings of the selected *board*: one machine of the system, with its broker and its
+//! programs. The form edits the board's title, sensors and programs, and adds bridges. Each edit
+//! goes through [`Files::change`], so it runs at once and can be undone.
 
 use egui::{CollapsingHeader, Key, Role, Ui, WidgetInfo};
 use lucide_icons::Icon;
@@ -20,13 +22,14 @@ use crate::world::snapshot::HostView;
 /// What the user is typing. It becomes a change when the field loses the focus.
 #[derive(Debug, Default)]
 pub(crate) struct BoardForm {
+    /// The board for which the form was filled; `None` if the files must be read again.
     board: Option<HostName>,
     title: String,
     /// The sensors of each program.
     sensors: Vec<(String, Vec<Row>)>,
     /// The sensors of the other boards, and whether this board shows them.
     shown: Vec<(SensorId, bool)>,
-    /// The keys of its commands, and of its programs without sensors.
+    /// The tables in `scenario.toml` of the board's programs that run a command or have no sensors.
     programs: Vec<toml::Table>,
     /// The command that is to replace one of its built-in programs.
     command: String,

@@ -1,4 +1,6 @@
-//! The settings of a bridge: its rules with their prefixes, and its session.
+//! Shows the settings of the selected bridge: its rules (the `topic` lines of its config file) with
+//! their prefixes, and its session. [`show`] turns the user's input into a [`Change`]. [`apply`]
+//! makes that change in the config file, also for the switches on the map.
 
 use egui::{Label, Sense, Ui, vec2};
 use lucide_icons::Icon;
@@ -20,6 +22,8 @@ use crate::world::snapshot::HostView;
 /// The widths of the field of a topic and of a prefix, in points.
 const TOPIC_WIDTH: f32 = 150.0;
 const PREFIX_WIDTH: f32 = 84.0;
+/// The estimated width of a letter, as a part of the font's size.
+const LETTER_WIDTH: f32 = 0.6;
 
 /// What the user has changed. Rules are named by their index.
 pub(super) enum Change {
@@ -215,9 +219,9 @@ fn show_rule(
             texts[at] = if needs_slash { prefix + "/" } else { prefix };
         }
     };
+    let label_letters = ends.concat().len() + 2 * "Prefix at ".len();
     let is_wide = ui.available_width()
-        > 2.0 * (PREFIX_WIDTH + space::XL)
-            + sizes.text * 0.6 * text::times(ends.concat().len() + 20);
+        > 2.0 * (PREFIX_WIDTH + space::XL) + sizes.text * LETTER_WIDTH * text::times(label_letters);
     for row in [1, 2].chunks(if is_wide { 2 } else { 1 }) {
         ui.horizontal_wrapped(|ui| row.iter().for_each(|at| show_prefix(ui, *at)));
     }

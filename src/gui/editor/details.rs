@@ -1,4 +1,7 @@
-//! The editor's part of the inspector: the findings, the settings of the selected part, and what the files do.
+//! Adds the editor's sections to the *inspector*, the pane about the part that is selected on the
+//! map. They are the linter's findings, the form of a board (a machine) or a bridge, and *Routes
+//! and losses*. The kind of the part decides which are shown. On the map, a bridge is selected as
+//! its *cable*, and a broker or a program as a *node*.
 
 use egui::Ui;
 

@@ -1,5 +1,5 @@
-//! What the edited rules do: where messages go, and what a failure would
-//! lose. It only shows results.
+//! Shows two lists that tell what the edited config files would do: to which boards (machines) the
+//! bridges forward each topic, and which messages a failure would lose. `reading` computes both.
 
 use egui::{Grid, Label, RichText, TextStyle, Ui};
 
@@ -71,7 +71,8 @@ pub(crate) fn show_routes(
     edit.changed()
 }
 
-/// Shows what each failure loses. A row is green only if the saved files lose nothing either.
+/// Shows what each failure loses. A row is green only if real mosquitto loses nothing either, with
+/// the files that would be saved for it.
 pub(crate) fn show_losses(ui: &mut Ui, system: &System, losses: &[&Loss]) {
     let palette = theme::palette(ui);
     ui.label(theme::bold("What a failure loses"))

@@ -1,4 +1,9 @@
-//! The files of the system that runs. When they change, the system follows, and each change can be undone.
+//! Holds the texts of the system's config files and its `scenario.toml`, with the history for
+//! *Undo*. [`Files::change`] edits them, checks the result, and tells the running system to follow.
+//! Text that the user types is different: it does not run until it is applied.
+//!
+//! Unsaved work is also written to a *draft*, a folder of the program's own, so that it survives a
+//! crash. A folder's `home` has what only the real machines need, such as passwords and TLS.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -108,8 +113,9 @@ impl Source {
 /// The files that the user edits, those that run, and the history of their changes.
 #[derive(Debug)]
 pub(crate) struct Files {
-    /// Its folder has the texts that the user edits.
+    /// `source.folder` has the texts that the user edits.
     pub source: Source,
+    /// Where the system came from; `None` for a draft whose origin cannot be read.
     pub(super) origin: Option<Origin>,
     /// Whether the system was opened as a draft.
     pub is_resumed: bool,
@@ -123,7 +129,7 @@ pub(crate) struct Files {
     pub message: Option<Message>,
     /// Why the files are not on the disk, until that is shown.
     pub error: Option<String>,
-    /// How often other files were run.
+    /// How often the running system was changed, which includes each undo and redo.
     pub changes: u64,
 }
 
@@ -154,7 +160,7 @@ enum Operation {
 struct Change {
     /// In the past tense: "Added a sensor".
     what: String,
-    /// The same in a word or two, if that sentence is too long for a button.
+    /// The change in a word or two, if `what` is too long for a button.
     name: Option<String>,
     texts: Texts,
     /// What the folder had for the real machines together with these texts. A pasted broker brings its own real files,
@@ -186,7 +192,7 @@ impl Change {
 }
 
 impl Files {
-    /// The files are saved, so nothing need be kept.
+    /// Removes the draft from the disk. Call this when nothing is unsaved.
     pub(crate) fn forget_draft(&self) {
         if let Some(draft) = &self.source.draft {
             (self.source.disk.forget)(draft);

@@ -10,6 +10,9 @@
 //! ```
 //!
 //! This folder owns the tab *Files*, and the settings in the inspector.
+//!
+//! The *Lab* is the main window, and the *inspector* its pane about the selected part. A *board*,
+//! or host, is one machine of the system. *Findings* are what the linter says about the files.
 
 mod board;
 mod bridge;
@@ -89,6 +92,7 @@ struct Editor {
     new_board: NewBoard,
     board_form: BoardForm,
     saving: Saving,
+    /// What is known about the edited texts: their mistakes, routes and losses.
     reading: Reading,
     /// The file that is shown, and the bridge in it.
     chosen: BridgeIndex,
@@ -428,7 +432,7 @@ impl Editor {
             }
         });
         let size = ui.available_size();
-        let (effects, margin, size) = if size.x > WIDE * size.y {
+        let (effects, margin, length) = if size.x > WIDE * size.y {
             (Panel::right("effects beside"), Margin { left: 10, ..Margin::ZERO }, size.x)
         } else {
             (Panel::bottom("effects below"), Margin { top: 8, ..Margin::ZERO }, size.y)
@@ -444,7 +448,7 @@ impl Editor {
                 .resizable(false)
                 .show(ui, |ui| show_findings(ui, mistake.into_iter()));
         } else {
-            effects.resizable(false).exact_size((size * EFFECTS_PART).round()).show(ui, |ui| {
+            effects.resizable(false).exact_size((length * EFFECTS_PART).round()).show(ui, |ui| {
                 // With a wide table, a panel without a horizontal scroll bar would grow.
                 let area = ScrollArea::both().id_salt("effects").auto_shrink([false, false]);
                 area.show(ui, |ui| {
@@ -488,6 +492,8 @@ impl Editor {
         self.check = None;
     }
 
+    /// Starts the job that builds and simulates the edited system. It replaces a job that still
+    /// runs.
     fn begin_check(&mut self) {
         let mut reading = self.reading.clone();
         let source = self.files.source.clone();
@@ -503,6 +509,7 @@ impl Editor {
         self.build_at.is_some() || self.check.is_some()
     }
 
+    /// Begins the check once the user has paused, and takes its result when that is ready.
     fn build_when_due(&mut self, ui: &Ui) {
         if let Some(at) = self.build_at {
             let wait = at - ui.input(|input| input.time);

@@ -1,4 +1,5 @@
-//! The dialog that adds a board.
+//! Shows the dialog *Add a board*. A board is one machine of the system, with a broker and its
+//! programs. The user names it and chooses a template, which is then added to the system's files.
 
 use egui::{Key, Ui, ViewportCommand};
 use lucide_icons::Icon;
@@ -12,18 +13,20 @@ use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::{IN_BROWSER, controls, dialog};
 use crate::system::HostName;
 
-/// In points.
+/// The least width of a template's button, in points.
 const BUTTON_WIDTH: f32 = 124.0;
 
+/// Each template with the text of its button and its description.
 const TEMPLATES: [(Template, &str, &str); 3] = [
     (Template::Sensors, "Sensor board", "a broker, a sensor that you can click, and a subscriber"),
     (Template::Display, "Display", "a broker, and a subscriber that shows all messages"),
     (Template::Broker, "Broker only", "to connect other boards, or your own clients"),
 ];
 
-/// The name that the user has typed; none while the dialog is closed.
+/// The state of the dialog.
 #[derive(Debug, Default)]
 pub(crate) struct NewBoard {
+    /// The name that the user has typed; `None` while the dialog is closed.
     name: Option<String>,
     error: Option<String>,
 }

@@ -1,5 +1,6 @@
-//! Where a system came from, and what its files were there. A draft (the copy of unsaved work on the disk) stores its
-//! origin beside its files, so that it can be saved into the system's folder after a crash.
+//! Remembers where an edited system came from, and what its files were there. The editor needs that
+//! for *Save* and *Reset*. A *draft* (the copy of unsaved work on the disk) stores its origin
+//! beside its files, so that it can be saved into the system's folder after a crash.
 
 use std::path::PathBuf;
 
@@ -15,7 +16,8 @@ use crate::files::folder::home::{HOME_FILE, ORIGIN_FILE};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Origin {
     name: String,
-    /// Its folder with `scenario.toml`. A built-in system has none, and a lesson stays as it is for the next learner.
+    /// The system's folder with `scenario.toml`. `None` for a built-in system, and for a lesson,
+    /// which must stay as it is for the next learner.
     pub place: Option<PathBuf>,
     /// The folder with the user's config files, if the system's files are copies of them.
     pub originals: Option<PathBuf>,
@@ -26,7 +28,8 @@ pub(super) struct Origin {
 }
 
 impl Origin {
-    /// The origin of a folder that was just opened; none for a draft whose file about it cannot be read.
+    /// The origin of a folder that was just opened; `None` for a draft whose `ORIGIN_FILE` cannot
+    /// be read.
     pub(super) fn of(folder: &Folder) -> Option<Self> {
         match folder.path() {
             Some(path) if folder.is_draft() => {
@@ -41,7 +44,8 @@ impl Origin {
         }
     }
 
-    /// Whether this draft began here. One that began with no system belongs to the system that opens by default.
+    /// Whether `draft` has this origin. A draft that began with the empty system, or whose origin
+    /// is unknown, belongs to the system that opens by default.
     pub(super) fn is_of(&self, draft: &Folder) -> bool {
         match Self::of(draft)
             .filter(|origin| origin.name != builtin::EMPTY || origin.place.is_some())
@@ -80,7 +84,7 @@ impl Origin {
         draft.set_path(self.place.clone().filter(|place| place.is_dir()));
     }
 
-    /// The system as it was there.
+    /// The system as it was opened, or last saved.
     pub(super) fn folder(&self) -> Option<Folder> {
         let mut folder = Folder::with_home(&self.name, self.files.clone()).ok()?;
         folder.originals.clone_from(&self.originals);

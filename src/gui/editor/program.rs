@@ -1,4 +1,6 @@
-//! The fields of a program: its topics, its QoS, its session. They change nothing themselves.
+//! Shows a form for a *program*, one of the system's MQTT clients: its topics, its QoS and its
+//! session. `keys` is always the program's table in `scenario.toml`. The form only returns the new
+//! values; its callers, the form of a board and the lessons, [`check`] and write them.
 
 use egui::Ui;
 use toml::{Table, Value};
@@ -11,6 +13,7 @@ use crate::mqtt::Filter;
 use crate::mqtt::topic::TopicError;
 use crate::program::{self, command};
 
+/// The kind of control that edits a key.
 #[derive(Clone, Copy)]
 enum Field {
     Text,
@@ -143,7 +146,7 @@ fn text_field(ui: &mut Ui, label: &str, program: &str, old: &str) -> Option<Stri
     typed(ui, old, width, "", &format!("{label} of {program}"))
 }
 
-/// Explains what is wrong with the new value of a key, if it is a topic.
+/// Explains what is wrong with the new value of a key, if it is a topic or a command.
 pub(crate) fn check(key: &str, value: &toml_edit::Value) -> Result<(), String> {
     let (texts, subscribes): (Vec<_>, _) = match (key, value.as_array()) {
         ("topics", Some(all)) => (all.iter().filter_map(toml_edit::Value::as_str).collect(), true),

@@ -1,5 +1,7 @@
-//! What the edited files mean, as far as they can be read. After a keystroke, only their mistakes are new: the
-//! simulations wait for a pause, and run beside the window.
+//! Analyses the files in the editor, even while they have mistakes. [`Reading::update`] is quick
+//! and runs after each keystroke: it finds the bridges and the mistakes. [`Reading::simulate`] runs
+//! in the background after a pause: it adds the linter's findings, where each topic is forwarded,
+//! and what each failure would lose.
 
 use crate::conf::ConfError;
 use crate::conf::scenario::SCENARIO_FILE;
@@ -12,6 +14,7 @@ use crate::mqtt::Topic;
 use crate::run::slices::end_slice;
 use crate::system::BridgeName;
 
+/// All that the editor knows about the edited texts.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Reading {
     /// The conf files in the order of the boards, then `scenario.toml`.
@@ -50,6 +53,7 @@ pub(crate) struct Loss {
     pub on_mosquitto: Option<Outcome>,
 }
 
+/// A file that can be edited: the config file of a board (a machine), or `scenario.toml`.
 #[derive(Debug, Clone)]
 pub(crate) struct File {
     /// The name of its board; empty for `scenario.toml`.

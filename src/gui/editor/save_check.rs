@@ -1,5 +1,9 @@
 //! Checks the files that saving would write for the real machines. The user does not have these files yet, so each finding
 //! is moved to the file and the line that the user has, and so is its fix.
+//!
+//! So a config file has up to three versions here: the *system's*, which runs in the lab; the
+//! *machine's*, which is generated from it for real mosquitto; and the *user's*, which is the
+//! original file of an existing broker, or else the system's. The save dialog shows the results.
 
 use std::collections::BTreeMap;
 
@@ -85,7 +89,8 @@ fn machine_files_of<'a>(folder: &'a Folder, texts: &'a Texts) -> BTreeMap<String
 }
 
 impl MachineFile<'_> {
-    /// Line 0 stands for the beginning of a file.
+    /// The line of the user's file that corresponds to this line of the machine's file. Line 0
+    /// stands for the beginning of a file.
     fn line_at_user(&self, line: usize) -> usize {
         if line == 0 { 0 } else { line_in_original(self.user_text, self.text, line) }
     }

@@ -1,4 +1,7 @@
-//! The dialog that asks for a new folder, and for the addresses, passwords and TLS of the real machines. It writes nothing.
+//! Shows the dialog of *Save as…* and *Real machines…*. Saving can write a `mosquitto.conf` for
+//! each real machine on which a board of the system is to run. So the dialog asks for a new folder,
+//! and for addresses, passwords and TLS, and shows what the linter finds in the resulting files. It
+//! writes nothing: `saving` does that.
 
 use egui::{Key, Label, Ui};
 use lucide_icons::Icon;
@@ -16,6 +19,7 @@ use crate::gui::widgets::{IN_BROWSER, controls, dialog};
 use crate::lint::Severity;
 use crate::text::counted;
 
+/// The user's answers so far.
 #[derive(Debug)]
 pub(crate) struct Dialog {
     /// The new folder; none if the system stays in its own.
@@ -29,7 +33,7 @@ pub(crate) struct Dialog {
     pub(super) is_about_machines: bool,
     /// What a check finds in the files of the machines.
     pub(super) findings: Vec<Checked>,
-    /// While it runs, `findings` are those of the earlier answers.
+    /// The job that checks the files. While it runs, `findings` are those of the earlier answers.
     check: Option<Job<Vec<Checked>>>,
     /// The files to which the user has applied fixes.
     fixed: Texts,
@@ -178,7 +182,8 @@ impl Dialog {
         row.inner || can_save && is_entered
     }
 
-    /// Shows the warnings and errors, or else the notes. Returns the index of the one whose fix the user applies.
+    /// Shows the warnings and errors if `are_serious`, or else the notes. Returns the index of the
+    /// finding whose fix the user applies.
     fn show_findings(&self, ui: &mut Ui, are_serious: bool) -> Option<usize> {
         let mut clicked = None;
         ui.push_id(are_serious, |ui| {

@@ -1,4 +1,9 @@
-//! Saves the system: in the user's own conf files, in its folder, or in a new one with files for each real machine.
+//! Writes the edited system to the disk. A system with a folder of its own is saved there, and one
+//! that was opened from the user's config files (the *originals*) is saved back into them. For any
+//! other, a dialog asks for a new folder. A folder also gets files for the *machines*: the real
+//! computers on which the brokers are to run.
+//!
+//! If another program has changed a file meanwhile, the user is asked before it is overwritten.
 
 use std::path::{Path, PathBuf};
 
@@ -18,6 +23,7 @@ use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::typed_path;
 use crate::gui::widgets::{IN_BROWSER, dialog};
 
+/// What was last saved and where, and the dialog or question that is open.
 #[derive(Debug)]
 pub(crate) struct Saving {
     /// The system as it was opened, or last saved.

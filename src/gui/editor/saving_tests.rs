@@ -1,4 +1,6 @@
-//! Building and saving: what gets to the disk, and what never does.
+//! Tests what gets to the disk when a system is edited and saved, and what never does: only the
+//! change reaches the user's config files, secrets stay private, and unsaved work (a *draft*) can
+//! be resumed. The tests use temporary folders, and no window.
 
 use std::path::{Path, PathBuf};
 
@@ -17,6 +19,7 @@ const MAIN: &str = "# Mine\r\nlistener 8883 10.0.0.7\r\ncertfile /etc/a.crt\r\n\
 const UP: &str = "connection up\naddress mqtt.example.com:8883 # the cloud\nremote_username ann\n\
                   remote_password hidden\ntopic a/# out 1\nbridge_cafile /etc/up.crt\n";
 
+/// The parts of the editor that change and save files.
 struct Builder {
     files: Files,
     saving: Saving,

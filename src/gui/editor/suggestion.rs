@@ -1,4 +1,6 @@
-//! The changes that the Lab suggests after another one. Each has a button that makes it.
+//! Suggests a next edit after the user has made one. The line at the bottom of the main window
+//! shows the suggestion, with a button that applies it. After a board (a machine) was added, for
+//! example, it offers to show that board's sensor as a *tile* on a display.
 
 use super::Files;
 use crate::files::edit::NewTile;

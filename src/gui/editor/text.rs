@@ -1,4 +1,6 @@
-//! A conf file as text that can be edited, with line numbers, and with findings below their lines.
+//! Shows the text field of the tab *Files*, with line numbers, and with the linter's findings below
+//! their lines. egui's `TextEdit` has neither. So the laid-out rows are moved apart, and the
+//! findings are painted into the gaps.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
