@@ -1,5 +1,7 @@
-//! The two dialogs that open something else: a system, or a lesson. They open nothing themselves: the caller gets the
-//! choice.
+//! Lets the user choose what to open in place of the running system: with the dialogs *Open a
+//! system* and *Lessons*, or by dropping a folder on the window. It opens nothing itself: the
+//! caller gets a [`Choice`]. [`Scenarios`] hides what differs between the desktop and the web
+//! version ("the page").
 
 use std::fmt;
 
@@ -21,7 +23,7 @@ pub struct Scenarios {
     pub lessons_done: Vec<String>,
     /// Remembers that a lesson was finished.
     pub finish_lesson: fn(&str),
-    /// Forgets all of them.
+    /// Forgets which lessons were finished.
     pub forget_lessons: fn(),
     /// Lets the user choose a folder, where the program cannot read one by its name.
     pub choose_folder: Option<fn()>,
@@ -52,8 +54,10 @@ pub enum Mode {
     Lesson,
 }
 
+/// The state of both dialogs. `systems` and `lessons` are `None` while their dialog is closed.
 #[derive(Debug, Default)]
 pub(crate) struct Chooser {
+    /// `None` if the application cannot open anything else.
     scenarios: Option<Scenarios>,
     systems: Option<Systems>,
     lessons: Option<Lessons>,

@@ -1,4 +1,6 @@
-//! Asks whether the commands and plugins of a system may be executed. The world executes none before that.
+//! Asks whether the commands and broker plugins that a system's files name may be executed. The
+//! files may come from anybody, so the program or broker (the *node*) that needs such code does not
+//! start until the user agrees.
 
 use egui::{Label, RichText, Ui};
 use lucide_icons::Icon;
@@ -34,6 +36,7 @@ pub(crate) fn show(ui: &Ui, snapshot: &Snapshot, outbox: &Outbox) {
         dialog::scrolled(ui, 0.0, |ui| {
             for (name, launch) in &waiting {
                 ui.label(theme::bold(names::part(&snapshot.system, name.as_str())));
+                // Runs of spaces are made visible, so that they cannot hide the rest of a command.
                 let text = launch.code.to_string().replace("  ", " ·");
                 ui.add(Label::new(RichText::new(text).monospace()).wrap());
                 controls::remark(ui, format!("in the folder {}", visible(launch.folder.display())));

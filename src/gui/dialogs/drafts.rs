@@ -1,4 +1,6 @@
-//! The unsaved systems of a page, in the browser's storage. The desktop keeps them in folders.
+//! Keeps the *drafts* of the web version: systems that the user has edited and not saved. They go
+//! into the browser's storage, so that they survive a reload, and *Open* lists them by their
+//! labels. The desktop keeps its drafts in folders instead.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +12,8 @@ use crate::files::folder::Folder;
 pub(crate) struct Drafts {
     /// The newest one first.
     all: Vec<Draft>,
-    /// The files of the system that is shown. Those in its run have no secrets, and so cannot be saved.
+    /// The files of the system that is shown. The stored run has them too, but without their
+    /// secrets.
     shown: Option<Draft>,
 }
 

@@ -1,4 +1,7 @@
 //! The dialog that exports the run: its packets, a report, its messages, and a picture of the map.
+//!
+//! A background job writes the first three. The picture is a screenshot, and takes several frames:
+//! the dialog closes and fades, [`Export::take_picture`] orders it, and a later frame saves it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -39,6 +42,7 @@ const KINDS: [(Kind, Icon, &str, &str); 4] = [
     (Kind::Picture, Icon::Image, "Picture of the map", "png"),
 ];
 
+/// The state of the dialog, and of an export that is in progress.
 #[derive(Debug, Default)]
 pub(crate) struct Export {
     is_open: bool,
@@ -59,7 +63,7 @@ pub(crate) struct Export {
 /// A picture that was asked for.
 #[derive(Debug)]
 struct Picture {
-    /// In the time of egui.
+    /// When the picture was asked for, in the time of egui.
     asked: f64,
     /// The picture of the whole window, once it is ordered, and the part that is wanted.
     ordered: Option<(Receiver<Arc<ColorImage>>, Rect)>,

@@ -1,4 +1,7 @@
 //! The desktop's own dialog for choosing a folder. The windows go on while it is open.
+//!
+//! The dialog is a future of the crate `rfd`. No executor runs it: each frame polls it, and its
+//! waker asks egui for a frame.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -6,12 +9,13 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 
-/// A desktop without such a dialog answers as a user who cancels it does.
+/// One text for two cases that cannot be told apart: the user has cancelled, or there is no dialog.
 const NOTHING_CHOSEN: &str =
     "No folder was chosen. If this desktop has no dialog for that, type the path.";
 
 type Answer = Pin<Box<dyn Future<Output = Option<PathBuf>> + Send>>;
 
+/// The pending answer with its waker; `None` while no dialog is open.
 #[derive(Default)]
 pub(super) struct FolderPicker(Option<(Answer, Waker)>);
 

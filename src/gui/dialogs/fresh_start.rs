@@ -1,5 +1,6 @@
-//! The dialog about the brokers' stored data: what a fresh start removes, and which earlier data can be restored.
-//! It removes nothing itself.
+//! Shows the dialog *Stored data*. It lists what each broker holds, and offers a *fresh start*: all
+//! brokers and programs start again without data, and the old data is archived. It also lists those
+//! archives, to restore one. The dialog only sends the commands.
 
 use egui::Ui;
 use lucide_icons::Icon;

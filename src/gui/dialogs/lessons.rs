@@ -1,4 +1,6 @@
-//! The list of lessons, grouped by subject, with a mark at those that were finished and at the next one.
+//! Shows the content of the dialog *Lessons*: the lessons by subject, with a mark at those that
+//! were finished and at the next one. The list has two halves, side by side, or one at a time on a
+//! phone. `chooser` opens the dialog, and acts on the choice.
 
 use egui::Ui;
 use lucide_icons::Icon;

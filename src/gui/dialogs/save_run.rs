@@ -1,5 +1,6 @@
-//! The dialog that saves a simulated run to a file, or copies it as a link. It knows no run: both
-//! come from [`Shared`].
+//! Shows the dialog that saves a simulated run to a file, or copies it as a link, so that it can be
+//! replayed. The dialog only sends commands. The simulation makes the link and writes the file, and
+//! reports both in the [`Shared`] of a later snapshot.
 
 use std::path::PathBuf;
 

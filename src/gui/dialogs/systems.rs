@@ -1,4 +1,6 @@
-//! The list of systems that can be opened: the user's own folder, unsaved work, the last folders, and the built-in systems.
+//! Shows the content of the dialog *Open a system*: the choice of a folder, the last folders, the
+//! unsaved systems (*drafts*), and a card with a small map for each built-in system. `chooser`
+//! opens the dialog, and passes the choice on.
 
 use std::sync::Arc;
 
@@ -30,16 +32,19 @@ use crate::world::sim::World;
 const PICTURE: egui::Vec2 = vec2(96.0, 64.0);
 const CARD_WIDTH: f32 = 380.0;
 
+/// The state of the dialog while it is open.
 #[derive(Debug)]
 pub(super) struct Systems {
     cards: Vec<Card>,
-    /// The job that makes the cards, whose pictures need a world each.
+    /// The job that makes the cards, until it is done. Each picture needs a simulation of its
+    /// system.
     previews: Option<Job<Vec<Card>>>,
     mode: Mode,
     /// The path that the user has typed.
     folder: String,
     picker: FolderPicker,
-    /// The last folders and the unsaved systems, each with the name of an unsaved one.
+    /// The paths of the last folders and of the unsaved systems. Only an unsaved system has a
+    /// label.
     recent: Vec<(String, Option<String>)>,
     /// The unsaved system whose *Discard* was clicked once.
     to_discard: Option<String>,

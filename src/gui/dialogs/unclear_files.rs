@@ -1,4 +1,6 @@
-//! Asks what the files of a folder leave open: which variant of a broker runs, and where bridges lead.
+//! Asks the user what a folder of config files leaves open, before its system can run. A broker may
+//! have several alternative config files (*variants*), and the `address` of a bridge may not tell
+//! which of the brokers is meant. The desktop and the web version both show this form.
 
 use egui::Ui;
 
@@ -28,7 +30,8 @@ impl Question {
         Self { unclear: unclear.to_vec(), variants: Vec::new(), answers, is_answered: false }
     }
 
-    /// The next question about a folder that was read with these choices. Addresses depend on the variants.
+    /// The next question about a folder that was read with these choices; `None` if all is clear.
+    /// The variants come first, because the addresses depend on them.
     pub(crate) fn about(folder: &Folder, chosen: &Choices) -> Option<Self> {
         let project = folder.project.as_ref()?;
         if project.variants.is_empty() || !chosen.variants.is_empty() {

@@ -1,5 +1,7 @@
-//! The dialog that says what each failure would lose at this moment of a simulated run, and in general. The first comes
-//! with the run's status, and the second from `experiment`.
+//! Shows the dialog *What if…* of a simulated run. For each possible failure, such as a killed
+//! broker, it gives two outcomes: what would be lost at this moment of the run, and what the
+//! failure does to test messages in general. The first comes with the run's status, and a
+//! background job computes the second. *Do it* lets the failure happen.
 
 use std::sync::Arc;
 

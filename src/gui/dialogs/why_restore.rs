@@ -1,5 +1,7 @@
-//! The dialog that explains the last restart. It simulates that restart twice, with and without the things that bring the
-//! programs' states back (each a [`Support`]), and compares the two runs. It sends no command.
+//! Shows the dialog that explains why the sensors have their states back after a restart. Each
+//! mechanism that can bring a state back, such as retained messages, is a [`Support`]. The dialog
+//! searches for the fewest supports without which a state is lost, and shows the restart with and
+//! without them side by side. It simulates copies, and leaves the running system alone.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -47,7 +49,7 @@ struct Experiment {
 
 #[derive(Debug)]
 struct SearchResult {
-    /// The restart as it is.
+    /// The restart with all its supports.
     whole: Arc<Story>,
     /// The sentence about the smallest change that loses a state.
     conclusion: String,
@@ -56,7 +58,9 @@ struct SearchResult {
 }
 
 impl WhyRestore {
-    /// Whether a restart is worth repeating. Other sensors may change by themselves, so two runs would always differ.
+    /// Whether a restart of this system is worth repeating. That needs sensors that change only by
+    /// a click. Those of the kind `sensors` may change by themselves, so two runs would always
+    /// differ.
     pub(crate) fn fits(system: &System) -> bool {
         let mut with_buttons = system
             .programs()
