@@ -1,4 +1,6 @@
-//! Converts the lab's times to wall clock times. It knows no window.
+//! Tells the windows the time. All times in a snapshot are durations since its `epoch`. A [`Clock`]
+//! writes them as times of day, and lets real time go on between two snapshots, so that a countdown
+//! needs no new snapshot.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,6 @@
-//! What all windows share of the running system: the snapshot with what is derived from it, and the way back for commands.
+//! Connects all windows to the running system. `view` holds its newest snapshot, `clock` and
+//! `truth` derive the time and the outdated sensor states from that snapshot, and `outbox` takes
+//! the user's commands back.
 
 pub(super) mod clock;
 pub(super) mod outbox;

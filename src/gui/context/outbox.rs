@@ -1,4 +1,5 @@
-//! What windows send: requests to the world and to the application. Only
+//! The [`Outbox`] is how a window acts on a click. It has one channel to the *world*, which runs
+//! the brokers and programs, and one to the application, which opens and closes the windows. Only
 //! [`Outbox::send_quit`] may block.
 //!
 //! ```text

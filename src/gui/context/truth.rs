@@ -1,5 +1,6 @@
-//! How the tiles of all windows compare with their sensors. A tile is the place where a program shows a sensor's state, which it
-//! may have received late or not at all.
+//! Tells the windows which tiles to mark as wrong or late. A *tile* is the place where a program
+//! (its *viewer*) shows the state of a sensor, which it may have received late or not at all. The
+//! *truth* is the state at the sensor's *owner*: another program, or a device of the user's.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,6 +16,7 @@ use crate::world::reading::truth::Tile;
 /// A tile is behind for a moment after each change of its sensor. It is marked after this time, in seconds.
 pub(crate) const USUAL_DELAY: f64 = 0.2;
 
+/// How a tile compares with the true state of its sensor.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) enum Accuracy {
     #[default]
@@ -55,6 +57,7 @@ impl Accuracies {
             } else if tile.offline_device(snapshot).is_some() {
                 Accuracy::Offline
             } else {
+                // A retained or queued message is old by design, so it does not count as late.
                 let is_live =
                     tile.shown.message.as_ref().is_some_and(|message| message.kept.is_none());
                 if !is_live {

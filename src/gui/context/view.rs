@@ -1,5 +1,6 @@
-//! One snapshot, and what the windows derive from it. All windows share it, so each thing is derived at most once for a
-//! snapshot, however many frames and tiles show it.
+//! A [`ViewContext`], called `cx` throughout `gui`, is one snapshot of the running system together
+//! with what the windows derive from it. All windows share it, so each thing is derived at most
+//! once for a snapshot, however many frames show it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -32,7 +33,7 @@ pub(crate) struct ViewContext {
     names: OnceLock<BTreeMap<String, String>>,
     console_outcomes: OnceLock<Vec<Vec<String>>>,
     last_action: OnceLock<Option<Arc<Entry>>>,
-    /// A large system has too many tiles to search the ways of all, so this has only those that were shown.
+    /// The results of [`Self::old_since`] so far. A large system has too many tiles to compute all.
     old_since: Mutex<BTreeMap<(NodeName, SensorName), Option<Duration>>>,
 }
 
@@ -79,15 +80,17 @@ impl ViewContext {
         cell.borrow_dependent()
     }
 
+    /// Each place where a program shows a sensor, with the true state of that sensor.
     pub(crate) fn tiles(&self) -> &[Tile<'_>] {
         &self.borrowed().tiles
     }
 
+    /// Both directions of each bridge, for questions about which topics get where.
     pub(crate) fn crossings(&self) -> &Crossings<'_> {
         &self.borrowed().crossings
     }
 
-    /// The follower, which finds the journeys of messages.
+    /// The follower, which finds out where a message went, and where it is held up.
     pub(crate) fn follower(&self) -> &Follower<'_> {
         &self.borrowed().follower
     }
@@ -96,11 +99,12 @@ impl ViewContext {
         self.accuracies.get_or_init(|| Accuracies::of(self, self.tiles()))
     }
 
+    /// The states that sensors had before their programs ended, and have not got back.
     pub(crate) fn lost_states(&self) -> &[LostState] {
         self.lost_states.get_or_init(|| lost_states(self))
     }
 
-    /// As [`names::part`].
+    /// The name that the user sees for the part with this id; a cached [`names::part`].
     pub(crate) fn name_of<'a>(&'a self, id: &'a str) -> &'a str {
         self.names.get_or_init(|| names::of_parts(&self.system)).get(id).map_or(id, |name| name)
     }
@@ -111,19 +115,20 @@ impl ViewContext {
         self.console_outcomes.get_or_init(outcomes)
     }
 
-    /// As [`Snapshot::last_click_or_message`].
+    /// The trace entry of the last click or message; a cached [`Snapshot::last_click_or_message`].
     pub(crate) fn last_action(&self) -> Option<&Arc<Entry>> {
         self.last_action.get_or_init(|| self.last_click_or_message().cloned()).as_ref()
     }
 
-    /// As [`Crossings::old_since`].
+    /// Since when the state that `program` shows of `sensor` may be out of date; a cached
+    /// [`Crossings::old_since`].
     pub(crate) fn old_since(
         &self,
         program: &ProgramView,
         sensor: &SensorState,
     ) -> Option<Duration> {
-        let mut known = self.old_since.lock().unwrap_or_else(PoisonError::into_inner);
-        let entry = known.entry((program.name.clone(), sensor.name.clone()));
+        let mut cache = self.old_since.lock().unwrap_or_else(PoisonError::into_inner);
+        let entry = cache.entry((program.name.clone(), sensor.name.clone()));
         *entry.or_insert_with(|| self.crossings().old_since(program, sensor))
     }
 }
