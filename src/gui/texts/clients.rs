@@ -1,4 +1,7 @@
-//! The user's own clients as the map and the inspector show them: which are from outside the system, and their sessions in words.
+//! Finds the *outside clients* of a board (a machine with a broker): those that the system has not
+//! started, such as the user's device or a `mosquitto_sub`. They are known from their packets, or
+//! only from a session at the broker. This file also describes sessions in words, for the map and
+//! the inspector. A *cable* is the link through which a client connects, and which can be cut.
 
 use std::net::IpAddr;
 
@@ -20,12 +23,14 @@ pub(crate) struct OutsideClient<'a> {
     pub session: SessionKey,
     /// None if it has not connected in this run: the broker has its session from an earlier one.
     pub seen: Option<&'a Client>,
+    /// The client's session as the broker reports it; `None` if the broker reports none.
     pub at_broker: Option<&'a SessionView>,
     pub is_cut: bool,
 }
 
 impl<'a> OutsideClient<'a> {
-    /// Those of a board, in the order in which they came. One that has left counts only with a session or a mistake.
+    /// The outside clients of a board, in the order in which they came. A client that has left
+    /// counts only if it still has a session, or has made a mistake.
     pub(crate) fn all(snapshot: &'a Snapshot, host: &'a HostView) -> Vec<Self> {
         let mut all = Self::known(snapshot, host);
         all.retain(|client| {
@@ -48,7 +53,7 @@ impl<'a> OutsideClient<'a> {
                 _ => client.session.broker == board,
             }
         };
-        let known = || snapshot.lab.clients.iter().filter(is_here);
+        let clients_here = || snapshot.lab.clients.iter().filter(is_here);
         let is_cut = |cable: &CableName, client: &ClientId| {
             snapshot
                 .lab
@@ -58,7 +63,7 @@ impl<'a> OutsideClient<'a> {
         };
         let at_broker =
             |id: &ClientId| broker.sessions.iter().find(|session| session.client == id.as_str());
-        let seen = known()
+        let seen = clients_here()
             .filter(|client| client.program.is_none() && !http::is_for_http(&client.connect))
             .map(|client| (client.session.clone(), Some(client)));
         let is_only_stored = |session: &&SessionView| {
@@ -72,18 +77,18 @@ impl<'a> OutsideClient<'a> {
                 session.connected && client.is_anonymous() && client.connection.is_some()
             };
             !is_of_system(snapshot, session)
-                && !known().any(|client| is_its_client(client) || may_be_its_client(client))
+                && !clients_here().any(|client| is_its_client(client) || may_be_its_client(client))
         };
         let stored = broker.sessions.iter().filter(is_only_stored).map(|stored| {
             let session =
                 SessionKey { broker: board.clone(), client: ClientId::new(&stored.client) };
-            let seen = known().find(|client| client.session == session);
+            let seen = clients_here().find(|client| client.session == session);
             (session, seen)
         });
-        let front = CableName::new(host.name.as_str());
+        let public_cable = CableName::new(host.name.as_str());
         let all = seen.chain(stored).map(|(session, seen)| Self {
             at_broker: at_broker(&session.client),
-            is_cut: is_cut(seen.map_or(&front, |client| &client.cable), &session.client),
+            is_cut: is_cut(seen.map_or(&public_cable, |client| &client.cable), &session.client),
             session,
             seen,
         });
@@ -91,9 +96,10 @@ impl<'a> OutsideClient<'a> {
     }
 
     pub(crate) fn find(snapshot: &'a Snapshot, session: &SessionKey) -> Option<Self> {
-        let (own, others): (Vec<_>, Vec<_>) =
+        let (of_session, others): (Vec<_>, Vec<_>) =
             snapshot.hosts.iter().partition(|host| Some(&host.name) == session.broker.as_board());
-        let mut all = own.into_iter().chain(others).flat_map(|host| Self::known(snapshot, host));
+        let mut all =
+            of_session.into_iter().chain(others).flat_map(|host| Self::known(snapshot, host));
         all.find(|client| client.session == *session)
     }
 
@@ -159,7 +165,8 @@ fn is_of_system(snapshot: &Snapshot, session: &SessionView) -> bool {
         || snapshot.bridge(&BridgeName::new(&session.client)).is_some()
 }
 
-/// A session and its subscriptions, in ever fewer words.
+/// Texts for a session and its subscriptions, the longest first, so that the caller can take one
+/// that fits.
 pub(crate) fn session_texts<'a>(
     is_persistent: bool,
     filters: impl Iterator<Item = &'a Filter>,
@@ -186,16 +193,16 @@ pub(crate) fn texts_of(client: &Client) -> Vec<String> {
     texts
 }
 
-/// The mistakes of the clients that `is_own` accepts.
+/// The mistakes of the clients that `is_wanted` accepts.
 pub(crate) fn mistakes(
     snapshot: &Snapshot,
-    is_own: impl Fn(&Client) -> bool,
+    is_wanted: impl Fn(&Client) -> bool,
 ) -> impl Iterator<Item = &Diagnosis> {
     snapshot.lab.mistakes.iter().filter(move |mistake| {
         snapshot
             .lab
             .clients
             .iter()
-            .any(|client| client.session == mistake.session && is_own(client))
+            .any(|client| client.session == mistake.session && is_wanted(client))
     })
 }

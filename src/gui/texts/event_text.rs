@@ -1,4 +1,6 @@
-//! The events of the trace as text for the Lab. It knows no window.
+//! Turns an event of the *trace*, the record of all that has happened in a run, into a subject, a
+//! text and a [`Level`] that says how good or bad it is. The colours and the icon of each level are
+//! here, too, for all windows.
 
 use egui::Color32;
 use lucide_icons::Icon;

@@ -1,4 +1,5 @@
-//! The words that several windows use for the same things. Nothing here draws.
+//! The words and colours that several windows use for the same things, so that a client, an event
+//! or a bridge is described alike everywhere.
 
 pub(super) mod clients;
 pub(super) mod event_text;

@@ -1,5 +1,9 @@
-//! The sentence after a start of the system, a board, a broker or a program: what came back, and from where. It reads
-//! only snapshots, and knows no window.
+//! Tells the user what came back after a start of the system, a board (a machine), a broker or a
+//! program, and from where. A program has no disk, so each state of its sensors comes from a
+//! retained message, from the queue of its session, or from a default.
+//!
+//! [`Restore::update`] makes one sentence for the line at the bottom of the main window, such as
+//! "Board 1 started: sensors 1, 2 came from a queue." [`Restore::explanation`] answers its *Why?*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,7 +35,7 @@ enum Source {
     Default,
 }
 
-/// The last start, while nothing else was done.
+/// Collects what the last start has restored, until the next command or click.
 #[derive(Debug, Default)]
 pub(crate) struct Restore {
     /// The command, or the first entry of the trace.
@@ -103,6 +107,7 @@ impl Restore {
         Some((start, lines.join("\n")))
     }
 
+    /// One general sentence for each mechanism that had a part in this start.
     fn reasons(&self, started: &Started<'_>) -> String {
         let has_source = |fits: fn(&Source) -> bool| self.sources.values().any(fits);
         let has_broker = |is_persistent: bool| {
@@ -140,14 +145,14 @@ impl Restore {
 
     /// Notes the sources of the states that have come back since `start`.
     fn collect(&mut self, snapshot: &Snapshot, start: &Entry, started: &[(&HostView, &NodeView)]) {
-        let is_system = !start.event.is_command();
+        let is_system_start = !start.event.is_command();
         for (_, program) in snapshot.programs() {
             let has_started = started.iter().any(|(_, node)| *node.name() == program.name);
             for sensor in program.state.sensors() {
                 let is_since_start =
-                    sensor.origin.is_some_and(|(_, at)| is_system || at >= start.at);
+                    sensor.origin.is_some_and(|(_, at)| is_system_start || at >= start.at);
                 // After the start of a whole system, each sensor is named once: at its own board.
-                let is_named = has_started && (sensor.of.is_none() || !is_system);
+                let is_named = has_started && (sensor.of.is_none() || !is_system_start);
                 if is_since_start
                     && let Some(source) = source(sensor)
                     && (source == Source::Session || is_named)

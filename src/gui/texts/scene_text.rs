@@ -1,4 +1,6 @@
-//! The sentences and colours of scenes. Lessons, the map and the timeline share them.
+//! Gives a *scene* its sentence and its colours. A scene is one step in the story of a message,
+//! such as a packet on its way, or a broker that queues it; its *tone* says how that step turns
+//! out. Lessons, the map and the timeline share these texts.
 
 use egui::Color32;
 
