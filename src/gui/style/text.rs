@@ -1,5 +1,6 @@
-//! Text for the parts that paint themselves. A text that does not fit is replaced by a shorter one; it never gets
-//! smaller.
+//! Lays out and paints single lines of text, for the map and the other parts that use egui's
+//! painter instead of its labels. A text that does not fit is replaced by a shorter wording, or cut
+//! off; its font never gets smaller.
 
 use std::sync::Arc;
 

@@ -1,5 +1,6 @@
-//! Applies the design tokens to egui: fonts, styles, frames, and the ring around the focus. It must not know what is
-//! shown.
+//! Applies the colours and sizes of `tokens` to egui: fonts, styles, frames, and the ring around
+//! the focus. [`install`] does that once. Widgets then ask [`palette`] for the light or dark
+//! colours, and [`sizes`] for the sizes that suit a mouse or a finger.
 
 use std::sync::Arc;
 
@@ -42,8 +43,8 @@ pub(crate) fn install(ctx: &Context) {
     ctx.options_mut(|options| options.input_options.max_click_duration = f64::INFINITY);
 }
 
-/// For a window that has no code before its first frame. That frame installs the look, returns false, and must stay
-/// empty.
+/// Returns whether the look was installed before this frame, and installs it if not. The frame must
+/// then stay empty, because it has no fonts yet. This is for windows without setup code.
 #[cfg(not(target_arch = "wasm32"))]
 pub(crate) fn is_installed(ctx: &Context) -> bool {
     let id = Id::unique("the look is installed");
@@ -224,7 +225,7 @@ pub(crate) fn machine_fill(palette: &Palette, board: usize) -> Color32 {
     palette.card.lerp_to_gamma(all[board % all.len()], 0.35)
 }
 
-/// The fill of a sensor.
+/// The fill of a sensor that is OK (`true`), not OK, or in an unknown state (`None`).
 pub(crate) fn state_fill(state: Option<bool>) -> Color32 {
     match state {
         Some(true) => OK,
@@ -233,7 +234,7 @@ pub(crate) fn state_fill(state: Option<bool>) -> Color32 {
     }
 }
 
-/// The colour of a packet, in the ladder and on the map. `None`: it cannot be decoded, or it was lost.
+/// The colour of a packet, in the tab *Packets* and on the map. `None`: it cannot be decoded, or it was lost.
 pub(crate) fn packet_colour(palette: &Palette, kind: Option<PacketKind>) -> Color32 {
     match kind {
         Some(PacketKind::PUBLISH) => palette.accent,

@@ -85,7 +85,9 @@ impl Sizes {
 
     /// The width of so many letters of code.
     pub(crate) fn code_width(self, letters: usize) -> f32 {
-        super::text::times(letters) * self.code_font().size * 0.61
+        /// The width of a monospace letter, as a part of the font's size.
+        const LETTER_WIDTH: f32 = 0.61;
+        super::text::times(letters) * self.code_font().size * LETTER_WIDTH
     }
 
     pub(crate) fn icon_font(self) -> FontId {
@@ -108,7 +110,7 @@ const fn rgb(colour: u32) -> Color32 {
 
 /// A sensor that is OK.
 pub(crate) const OK: Color32 = rgb(0x004C_AF50);
-/// A sensor that is KO.
+/// A sensor that is KO, which means "not OK".
 pub(crate) const KO: Color32 = rgb(0x00F4_5B50);
 /// A sensor whose state is unknown.
 pub(crate) const UNKNOWN: Color32 = rgb(0x00A8_AEB5);
