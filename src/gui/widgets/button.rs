@@ -1,4 +1,6 @@
-//! The one button of all windows: a word, an icon or both, in one of a few ranks.
+//! All windows use this button in place of egui's. It has a text, an icon or both, and a name for
+//! screen readers and tests. It can be measured before it is shown, so that a bar can choose the
+//! buttons that fit. For example: `Button::primary("Start").icon(Icon::Play).clicked(ui)`.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -18,6 +20,7 @@ use crate::gui::texts::event_text::Level;
 /// How long a button says that it has copied something, in seconds.
 const COPIED_TIME: f64 = 2.5;
 
+/// The role of a button, which decides its look.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Rank {
     /// Filled: the next step. A dialog or a card has at most one.
@@ -29,7 +32,7 @@ enum Rank {
     Item,
     /// One of several choices, and whether it is the chosen one.
     Choice(bool),
-    /// The same for a tab.
+    /// A tab, and whether it is the chosen one.
     Tab(bool),
     /// A state, which leads to its details.
     Badge(Level),
@@ -49,6 +52,7 @@ pub(crate) struct Button<'a> {
     remark: &'a str,
     is_enabled: bool,
     min_width: f32,
+    /// `None` takes the sizes of the window.
     sizes: Option<Sizes>,
 }
 
@@ -110,7 +114,7 @@ impl<'a> Button<'a> {
         Self { shows_text: self.shows_text && self.icon.is_none(), ..self }
     }
 
-    /// Adds what it acts on to its accessible name: "Stop Card 1 monitor".
+    /// Adds the button's target to its accessible name: "Stop" becomes "Stop Card 1 monitor".
     pub(crate) fn of(self, target: &str) -> Self {
         let name = format!("{} {target}", self.text.trim_end_matches('…'));
         self.named(name.trim_end())
@@ -158,18 +162,18 @@ impl<'a> Button<'a> {
         self.finish(ui, id, rect, galley)
     }
 
-    /// Shows it in `rect`, and takes no room of `ui`.
+    /// Shows the button in `rect`, and takes no room of `ui`.
     pub(crate) fn show_at(self, ui: &Ui, id: Id, rect: Rect) -> Response {
         let galley = self.galley(ui, rect.width() + 1.0);
         self.finish(ui, id, rect, galley)
     }
 
-    /// Shows it, and returns whether it was clicked.
+    /// Shows the button, and returns whether it was clicked.
     pub(crate) fn clicked(self, ui: &mut Ui) -> bool {
         self.show(ui).clicked()
     }
 
-    /// Shows it. After a click, it copies the text that `make` returns, and says so for a moment.
+    /// Shows the button. After a click, it copies the text that `make` returns, and says so for a moment.
     ///
     /// # Errors
     /// That of `make`.

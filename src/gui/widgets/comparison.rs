@@ -1,4 +1,7 @@
-//! Compares two runs of a system: their stories stand side by side, or one below the other on a phone. The scenes of the second one come one by one.
+//! Shows how two simulated runs of a system differ, for *What if…?* in lessons and for the dialog
+//! about a restart. Each run is a *story*: a list of *scenes*, such as one packet on its way. The
+//! stories stand side by side, or one below the other on a phone, and the scenes that only one of
+//! them has are marked. The scenes of the second story appear one by one.
 
 use egui::{Color32, Label, RichText, Sense, Stroke, Ui, vec2};
 
@@ -22,11 +25,13 @@ pub(crate) struct Comparison {
     shows_all: bool,
 }
 
+/// The column of one run.
 #[derive(Debug)]
 struct Side {
     title: String,
     /// Each scene, and whether only this side has it.
     scenes: Vec<(Scene, bool)>,
+    /// The final states in which this run differs from the other, in words.
     states: Vec<String>,
     remarks: Vec<String>,
 }
@@ -69,18 +74,18 @@ impl Comparison {
 
 impl Side {
     /// The first scene of this kind that only this side has.
-    fn first_own(&self, is_wanted: impl Fn(&Scene) -> bool) -> Option<usize> {
-        self.scenes.iter().position(|(scene, is_own)| *is_own && is_wanted(scene))
+    fn first_difference(&self, is_wanted: impl Fn(&Scene) -> bool) -> Option<usize> {
+        self.scenes.iter().position(|(scene, differs)| *differs && is_wanted(scene))
     }
 
     /// The scenes to show. Unless all are wanted, these are the first differences, and where a message waits or ends.
     fn shown(&self, shows_all: bool) -> Vec<usize> {
-        let first = self.first_own(|_| true);
+        let first = self.first_difference(|_| true);
         let before = first.unwrap_or(self.scenes.len()).checked_sub(1);
         let decisive = [Tone::Waits, Tone::Ends, Tone::Lost]
-            .map(|tone| self.first_own(|scene| scene.caption.tone == tone));
+            .map(|tone| self.first_difference(|scene| scene.caption.tone == tone));
         let packets = self
-            .first_own(Scene::is_packet)
+            .first_difference(Scene::is_packet)
             .or(first)
             .into_iter()
             .flat_map(|at| at..at + FIRST_SCENES);
@@ -99,10 +104,10 @@ impl Side {
         let palette = theme::palette(ui);
         ui.set_width(ui.available_width());
         ui.add(Label::new(theme::bold(&self.title)).wrap());
-        let first_packet = self.first_own(Scene::is_packet);
+        let first_packet = self.first_difference(Scene::is_packet);
         let mut next = 0;
         for at in self.shown(shows_all) {
-            let (scene, is_own) = &self.scenes[at];
+            let (scene, differs) = &self.scenes[at];
             // What has not come yet takes its room, so that nothing jumps.
             if progress < 0.0 {
                 ui.set_invisible();
@@ -111,7 +116,7 @@ impl Side {
             next = at + 1;
             let is_first = Some(at) == first_packet;
             let frame =
-                theme::strip(if *is_own { palette.warn_fill } else { Color32::TRANSPARENT })
+                theme::strip(if *differs { palette.warn_fill } else { Color32::TRANSPARENT })
                     .inner_margin(4);
             frame.stroke(Stroke::new(if is_first { 2.0 } else { 0.0 }, palette.warn)).show(
                 ui,

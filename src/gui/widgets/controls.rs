@@ -1,4 +1,6 @@
-//! Controls that several panels share: the buttons that start and stop a part, its state, and fields.
+//! Small controls that several panels share: text fields, sections that fold, and the state and the
+//! buttons (*Start*, *Stop*, *Kill*) of a *part*, such as a broker or a program. `power` always
+//! says whether the part's board, the machine on which it runs, is switched on.
 
 use std::path::PathBuf;
 

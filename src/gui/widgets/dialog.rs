@@ -18,6 +18,7 @@ pub(crate) struct Shown<R> {
     pub is_closed: bool,
 }
 
+/// Shows a modal dialog for one frame. It is `width` points wide, or narrower on a small screen.
 pub(crate) fn show<R>(
     ui: &Ui,
     title: &str,
@@ -26,18 +27,18 @@ pub(crate) fn show<R>(
 ) -> Shown<R> {
     let screen = ui.ctx().content_rect().size();
     let style = ui.style().clone();
-    let (outer, inner) =
+    let (margin, padding) =
         if screen.x < NARROW { (space::S, space::M) } else { (space::XL, space::XL) };
     let top = if screen.y < 800.0 || screen.x < NARROW { space::L } else { screen.y / 10.0 };
     let frame = Frame::popup(&style)
         .corner_radius(radius::L)
-        .inner_margin(vec2(inner, inner.min(space::L)));
+        .inner_margin(vec2(padding, padding.min(space::L)));
     let id = Id::unique(("dialog", title));
     // It is fixed at the top, so that nothing moves under the pointer when its height changes.
     let area = Modal::default_area(id).anchor(Align2::CENTER_TOP, vec2(0.0, top));
     let modal = Modal::new(id).area(area).frame(frame).show(ui.ctx(), |ui| {
         ui.set_style(style.clone());
-        ui.set_width(width.min(screen.x - 2.0 * (outer + inner)));
+        ui.set_width(width.min(screen.x - 2.0 * (margin + padding)));
         let closes = ui.horizontal(|ui| {
             let close = Button::symbol(Icon::X, "Close");
             let width = ui.available_width() - close.size(ui).x - space::S;

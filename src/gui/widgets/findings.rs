@@ -1,4 +1,6 @@
-//! The findings of the linter, as texts in the colour of their severity.
+//! Shows problems with their fixes, in the colour of their severity. A *finding* is what the linter
+//! (`twinboard check`) says about a config file. A *mistake* is what one of the user's clients was
+//! seen to do wrong while it ran.
 
 use egui::text::LayoutJob;
 use egui::{Color32, Label, TextFormat, Ui};

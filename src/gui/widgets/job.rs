@@ -1,5 +1,6 @@
-//! A computation that runs beside the window: in a thread on a desktop, and a few slices in each frame in a browser.
-//! Dropping the job abandons it after its present slice. See [`crate::run::slices`] for how such work is written.
+//! Runs a long computation, such as a simulation, without freezing the window. The work is a future
+//! that pauses between short *slices* (see [`crate::run::slices`]). On a desktop a thread runs it,
+//! and in a browser each frame runs a few slices.
 
 use std::fmt;
 use std::pin::Pin;
@@ -50,6 +51,7 @@ impl Runner {
     }
 }
 
+/// A computation that the window polls. Dropping the job abandons it after its present slice.
 pub(crate) struct Job<T> {
     /// None once a thread has it, or when it is finished.
     work: Option<Work<T>>,
