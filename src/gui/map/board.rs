@@ -1,4 +1,8 @@
-//! The card of a board: its title and its buttons, with the cards of its nodes inside.
+//! The card of a board on the map: its title and its buttons, with the cards of its nodes inside.
+//!
+//! A board is one computer of the system, and its nodes are the broker, the programs and the
+//! balancers that run on it. The card is built from a snapshot in each frame, measured by `layout`,
+//! and then painted. In a system of many boards it shrinks to a tile: a title and one line.
 
 use std::collections::BTreeSet;
 
@@ -23,6 +27,7 @@ use crate::system::{Command, HostName};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 
+/// What the map shows of one board in this frame.
 #[derive(Debug)]
 pub(super) struct BoardCard {
     pub id: HostName,
@@ -36,11 +41,11 @@ pub(super) struct BoardCard {
     overhanging_cards: usize,
 }
 
-/// What the cards of all boards are made of.
+/// The inputs from which all cards of one frame are built.
 pub(super) struct Sources<'a> {
     pub cx: &'a ViewContext,
     pub traffic: &'a Traffic,
-    /// None while the tiles are not compared with their sensors.
+    /// Whether each program shows the true states of sensors. `None` if that is not to be marked.
     pub accuracies: Option<&'a Accuracies>,
     /// The ids of the cables that let nothing pass.
     pub cut: BTreeSet<&'a str>,
@@ -57,6 +62,7 @@ pub(super) struct Sources<'a> {
 }
 
 impl BoardCard {
+    /// The number of cards for which the layout makes room.
     pub(super) fn node_count(&self) -> usize {
         self.nodes.len() - self.overhanging_cards
     }

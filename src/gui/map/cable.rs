@@ -1,5 +1,9 @@
-//! A cable between two boards: that of a bridge, of a balancer, or of a program that connects to another board. In a system
-//! of two boards, it is shown as an open card.
+//! The card of a cable between two boards (computers) on the map. A cable is the network path of a
+//! bridge, of a balancer or of a program. The user can cut it, mend it, or let it hold packets.
+//!
+//! `cables` builds the cards from a snapshot. With up to two boards, a card is painted here in
+//! full, with the rules of its bridge. With more boards, `wires` and `label` show the same data as
+//! a line with a label. Two peers, which are brokers with a bridge in each direction, share a card.
 
 use std::collections::BTreeMap;
 
@@ -35,6 +39,7 @@ use crate::world::snapshot::{BridgeView, CableState, CableView, HostView};
 /// A bridge with more rules than this shows how many more it has.
 const MAX_RULES: usize = 4;
 
+/// What the map shows of one cable in this frame.
 #[derive(Debug)]
 pub(super) struct CableCard {
     pub id: CableName,
@@ -45,9 +50,11 @@ pub(super) struct CableCard {
     file: Option<String>,
     pub condition: Condition,
     pub label: Label,
-    /// The indexes of the board that connects and of the other one, and their titles.
+    /// The index of the board that connects.
     pub from: usize,
+    /// The index of the other board. `None` if the cable leads out of the system.
     pub to: Option<usize>,
+    /// The titles of these two boards.
     ends: [String; 2],
     rules: Vec<BridgeRule>,
     /// Whether the user can change its rules.
@@ -56,7 +63,7 @@ pub(super) struct CableCard {
     is_held: bool,
     /// Whether a remote broker runs its bridge, which the lab cannot cut.
     is_remote: bool,
-    /// Its state in ever fewer words.
+    /// The cable's state, from the longest wording to the shortest, and how serious it is.
     pub state: (Vec<String>, Level),
     held_packets: usize,
     lost_messages: u64,
@@ -81,8 +88,10 @@ pub(super) fn cables(sources: &Sources<'_>, hosts: &[&HostView]) -> Vec<CableCar
         let bridges = hosts[from].broker().map_or(&[][..], |broker| &broker.bridges);
         let bridge = bridges.iter().find(|bridge| bridge.name.as_str() == cable.name.as_str());
         let leads_to_spare = to.is_none() && cable.target.as_board().is_some();
-        let is_shown = all.iter().any(|card| card.opposite.as_ref() == Some(&cable.name));
-        if !leads_to_spare && !is_shown && (bridge.is_some() || to != Some(from)) {
+        let shares_a_card = all.iter().any(|card| card.opposite.as_ref() == Some(&cable.name));
+        let is_inside_board = bridge.is_none() && to == Some(from);
+        // A spare board, which the user may start later, is not on the map until it has power.
+        if !leads_to_spare && !shares_a_card && !is_inside_board {
             all.push(CableCard::new(sources, hosts, cable, bridge, from, to));
         }
     }
@@ -96,8 +105,8 @@ fn is_peer(snapshot: &Snapshot, host: &HostView, cable: &CableView) -> bool {
     bridges.any(|bridge| bridge.peer && bridge.name == cable.name.as_str())
 }
 
-/// The links of all cables, to each broker that a program may connect to: the boards stay where they are when it changes
-/// from one to the other.
+/// The links by which the boards are arranged. A program has a link to each broker that it may
+/// connect to, so that no board moves when the program changes its broker.
 pub(super) fn possible_links(
     snapshot: &Snapshot,
     hosts: &[&HostView],
@@ -254,7 +263,7 @@ impl CableCard {
         )
     }
 
-    /// The last line leads to what the card does not show.
+    /// The height of the last line, which leads to the rules and settings that are not shown.
     fn foot_height(&self, look: Look) -> f32 {
         if self.can_edit && look.detail >= Detail::Brief && !self.rules.is_empty() {
             look.sizes.target
@@ -338,7 +347,7 @@ impl CableCard {
         }
     }
 
-    /// What it is, its state, and the button that cuts and mends.
+    /// Shows the kind of the cable, its state, and the button that cuts or mends it.
     fn show_head(&self, canvas: &mut Canvas<'_>, mut room: Rect) {
         let sizes = canvas.look.sizes;
         let (texts, level) = &self.state;

@@ -1,4 +1,8 @@
-//! A few sentences beside the card that they are about. A callout stands in the free room, so that it covers no text.
+//! Places and paints callouts: speech bubbles on the map, which explain a packet or the effect of a
+//! click in a few sentences.
+//!
+//! A callout points at the card of the broker, client or connection that it is about. It stands in
+//! the nearest free room, so that it covers no text. If there is no such room, the caller is told.
 
 use std::sync::Arc;
 
@@ -24,6 +28,7 @@ const NEAR: f32 = 28.0;
 /// The distance of a callout's content from its edge.
 const PADDING: Vec2 = vec2(space::M, space::S);
 
+/// The content of a speech bubble. Each button has the request that a click on it makes.
 #[derive(Debug, Clone)]
 pub(crate) struct Callout {
     /// The id of the node or the cable that it is about; may be empty.
@@ -126,6 +131,7 @@ impl Canvas<'_> {
             boards_on_network.map(|board| board.with_min_y(board.top() - network::HEIGHT));
         let obstacles = places.cards().chain(network_room).chain(self.taken.iter().copied());
 
+        // The widths are tried in this order: that of a board, a narrow one, two boards, the view.
         let column = places.boards.first().map_or(0.0, Rect::width).min(sizes.text * 34.0);
         for width in [column, sizes.text * 16.0, 2.0 * column, view.width()] {
             let galley =
@@ -216,6 +222,7 @@ fn free_place(
     let free = all.filter(|rect| {
         view.contains_rect(*rect) && !cards.clone().any(|card| card.intersects(rect.shrink(0.5)))
     });
+    // The nearest edge counts most. The distance of the centre decides between similar places.
     let distance = |rect: &Rect| rect.distance_to_pos(near) + 0.1 * rect.center().distance(near);
     free.min_by(|one, other| distance(one).total_cmp(&distance(other)))
 }

@@ -1,4 +1,9 @@
-//! The cards of the user's own clients: those from outside the system, programs of the kind `command`, and the console's.
+//! Builds the map's cards for MQTT clients that the user brings along. There are three kinds:
+//! outside clients, which connect to a broker's public port; programs of the kind `command`, which
+//! the lab starts; and the `mosquitto_pub` and `mosquitto_sub` lines of the console.
+//!
+//! The lab knows their sessions only from their packets. A card also counts the client's mistakes:
+//! the wrong uses of MQTT that these packets show.
 
 use lucide_icons::Icon;
 
@@ -46,7 +51,8 @@ pub(super) fn outside_cards(snapshot: &Snapshot, host: &HostView) -> Vec<NodeCar
     cards
 }
 
-/// Whether it is a client of the console that has ended, and has neither a session nor a mistake.
+/// Whether the node is a client of the console that needs no card any more: it has ended, and has
+/// neither a persistent session nor a mistake.
 pub(super) fn has_left(snapshot: &Snapshot, node: &NodeView) -> bool {
     let NodeView::Program(program) = node else { return false };
     node.is_of_console()
@@ -98,8 +104,8 @@ impl NodeCard {
         self.mark_mistakes(snapshot, |client| client.belongs_to(&program.name));
     }
 
-    fn mark_mistakes(&mut self, snapshot: &Snapshot, is_own: impl Fn(&Client) -> bool) {
-        let count = clients::mistakes(snapshot, is_own).count();
+    fn mark_mistakes(&mut self, snapshot: &Snapshot, is_of_card: impl Fn(&Client) -> bool) {
+        let count = clients::mistakes(snapshot, is_of_card).count();
         if count > 0 && matches!(self.state.1, Level::Good | Level::Normal) {
             self.state = (counted(count, "mistake"), Level::Warn);
         }

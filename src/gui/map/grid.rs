@@ -1,4 +1,6 @@
-//! Which cell of the map each board has. It knows no sizes.
+//! Assigns each board (computer) of the system a cell on the map, so that the lines between the
+//! boards are short and a ring or a tree looks like one. A branch-and-bound search finds the
+//! arrangement with the lowest cost. This file knows no sizes: `layout` turns cells into points.
 //!
 //! A board is two columns wide, so a row can be offset by half a board against the one above it.
 //!
@@ -43,7 +45,8 @@ impl Cell {
     }
 }
 
-/// A cable, by the indexes of the board that connects and of the other one. That may be outside the system.
+/// A connection, as the indexes of the board that connects and of its target. The target is `None`
+/// if it is outside the system.
 pub(super) type Link = (usize, Option<usize>);
 
 /// What an arrangement depends on.
@@ -54,6 +57,7 @@ pub(super) struct Structure {
     pub links: Vec<Link>,
 }
 
+/// What runs on a board.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     Broker,
@@ -62,11 +66,12 @@ pub(super) enum Kind {
     Clients,
 }
 
+/// An arrangement of all boards. It is saved if the user has made it by dragging.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Grid {
     /// The name of the system for which the user has made it. A browser has one storage for all systems.
     pub(super) system: String,
-    /// By their ids. The first row and the first column are 0, and no row is empty.
+    /// The cells, by the ids of their boards. Rows and columns begin at 0, and no row is empty.
     pub(super) boards: BTreeMap<String, Cell>,
 }
 
@@ -149,7 +154,9 @@ struct Search<'a> {
     order: Vec<usize>,
     /// How far each board is from the root, if the system has one.
     depths: Option<Vec<usize>>,
+    /// The cells of the first boards in `order`.
     placed: Vec<Cell>,
+    /// The cost and the cells of the cheapest complete arrangement so far.
     best: Option<(u32, Vec<Cell>)>,
     steps: u32,
 }
@@ -205,6 +212,7 @@ impl<'a> Search<'a> {
         Some((cost, cells.into_values().collect()))
     }
 
+    /// Tries each free cell for the next board, recursively. `cost` is that of the boards so far.
     fn place_next(&mut self, cost: u32) {
         let Some(&board) = self.order.get(self.placed.len()) else {
             self.best = Some((cost, self.placed.clone()));

@@ -1,5 +1,9 @@
-//! The packets that cables hold. Each stands on its line, where it can be read, released or dropped. In slow motion, it
-//! moves onto the line and waits for the next step, or plays on and is released at the end.
+//! Shows on the map the packets that cables hold back. A cable is the network path of a bridge or a
+//! client, and with the fault `Hold` it keeps each packet until that is released (let pass).
+//!
+//! A held packet is a dot on its cable's line, with a callout (a speech bubble) in which the user
+//! reads, releases or drops it. Slow motion is built on the same fault: the dot moves onto the line
+//! and waits for *Next*, or it plays on, and the packet is released when the dot reaches the end.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -34,11 +38,16 @@ const OTHER_PACKET_TIME: f32 = 1.0;
 const ANSWER_TIME: f64 = 1.0;
 /// The part of its line after which a packet waits. The card of a bridge covers the middle.
 const WAITING_PLACE: f32 = 0.25;
+/// A late frame moves the packets by at most this time, in seconds.
+const MAX_STEP: f32 = 0.25;
+/// The time between two frames while packets move.
+const FRAME: Duration = Duration::from_millis(33);
 const MAX_PAYLOAD_CHARS: usize = 160;
 
 /// A held packet: its connection, its direction and its bytes.
 type Key = (u64, Direction, Bytes);
 
+/// What the map remembers about held packets between frames.
 #[derive(Debug, Default)]
 pub(super) struct Held {
     /// The cables in slow motion, each with the time at which the user asked for it.
@@ -60,6 +69,7 @@ impl Held {
         self.slow.keys().cloned().collect()
     }
 
+    /// Sets or clears the fault `Hold`. `show` forgets the cable once it no longer holds packets.
     pub(super) fn set_slow_motion(
         &mut self,
         cable: CableName,
@@ -91,7 +101,7 @@ impl Held {
     /// Moves and paints the packets. Returns the callout of the chosen one, or else of the first message.
     pub(super) fn show(&mut self, canvas: &Canvas<'_>, routes: &Routes) -> Option<Callout> {
         let snapshot = canvas.cx;
-        let (now, step) = canvas.ui.input(|input| (input.time, input.unstable_dt.min(0.25)));
+        let (now, step) = canvas.ui.input(|input| (input.time, input.unstable_dt.min(MAX_STEP)));
         let holding = snapshot.cables.iter().filter(|cable| cable.is_holding());
         let holding: BTreeSet<_> = holding.map(|cable| &cable.name).collect();
         self.slow.retain(|cable, asked| holding.contains(cable) || now <= *asked + ANSWER_TIME);
@@ -127,7 +137,7 @@ impl Held {
                     *released = Some(now);
                     release(packet, canvas.outbox);
                 }
-                canvas.ui.ctx().request_repaint_after(Duration::from_millis(33));
+                canvas.ui.ctx().request_repaint_after(FRAME);
             }
             let Some(route) = routes.get(cable) else { continue };
             let at =
@@ -204,6 +214,7 @@ fn if_dropped(cx: &ViewContext, packet: &PacketEvent) -> &'static str {
     }
 }
 
+/// Lets the first held packet pass that has the cable and the direction of `packet`.
 pub(super) fn release(packet: &PacketEvent, outbox: &Outbox) {
     let command = CableCommand::Release { direction: Some(packet.direction), packets: 1 };
     outbox.send(Command::Cable { cable: packet.connection.cable.clone(), command });

@@ -1,4 +1,8 @@
-//! The label of a wire: its name, and below it what is special about it now. A click on it selects the cable.
+//! Measures and paints the label of a wire. On a map with more than two boards, a wire is the line
+//! that stands for a cable: the connection of a bridge or a client.
+//!
+//! The label has a name, and below it a note such as "cut, 3 queued". A click on it selects the
+//! cable. `link` chooses the words, and `wires` finds a place for the longest form that fits.
 
 use egui::{Align2, Painter, Rect, Sense, Stroke, StrokeKind, Vec2, vec2};
 use lucide_icons::Icon;
@@ -13,9 +17,9 @@ use crate::gui::texts::event_text::{self, Level};
 /// All that a label could say.
 #[derive(Debug, Clone)]
 pub(super) struct Label {
-    /// Empty if it would say no more than the line does.
+    /// The first line. It is empty if a name would say no more than the wire does.
     pub name: String,
-    /// In ever fewer words.
+    /// The second line, from the longest wording to the shortest.
     pub notes: Vec<String>,
     pub level: Level,
     /// Whether the note is news, which matters more than the name.
@@ -37,7 +41,7 @@ fn line_height(sizes: Sizes) -> f32 {
 }
 
 impl Label {
-    /// What it shows in ever less room.
+    /// The forms that the label can take, from the largest to the smallest.
     pub(super) fn texts(&self) -> impl Iterator<Item = LabelText> {
         let name = &self.name;
         let both = self.notes.iter().map(|note| vec![name.clone(), note.clone()]);

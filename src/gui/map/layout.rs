@@ -1,5 +1,9 @@
-//! The places and the sizes of all boards on the map, and of the open cards between two boards. They change only when the
-//! system or the room changes.
+//! Computes the rectangles of the cards on the map: one for each board (computer), and with up to
+//! two boards an open card for each cable (connection) between them.
+//!
+//! `grid` proposes arrangements of the boards in cells, the plans. This file chooses a plan, and
+//! the largest `Look` (scale and amount of detail) with which the cards fit. The choice is kept
+//! until the system or the room changes, so that nothing moves while the user watches.
 
 use egui::{Pos2, Rangef, Rect, Vec2, pos2, vec2};
 
@@ -97,6 +101,7 @@ impl Conditions {
     }
 }
 
+/// What the map remembers of its arrangement between frames.
 #[derive(Debug, Default)]
 pub(super) struct Layout {
     /// The grid in which the user has moved a board. It is used whenever its rows fit.
@@ -118,6 +123,7 @@ struct State {
     style: Style,
     /// The cards show more again only when one of them has gone.
     look: Look,
+    /// The number of cards inside the boards, by which a removed card is noticed.
     nodes: usize,
     columns: Columns,
     rows: Vec<Rangef>,
@@ -196,7 +202,8 @@ impl Layout {
         (grid.clone(), places)
     }
 
-    /// The grid if the user drops a board at `at`, and the place of that board.
+    /// The grid after the user drops a board at `at`, and the new place of that board. `None` if
+    /// the boards of this map cannot be moved.
     pub(super) fn dropped(&self, id: &str, at: Pos2) -> Option<(Grid, Rect)> {
         let State { conditions, grid, style, look, columns, rows, .. } = self.state.as_ref()?;
         let last = grid.last();
@@ -257,8 +264,9 @@ impl Draft<'_> {
             let has_room = width >= look.scale * least
                 && (self.cards.style != Style::Open
                     || self.cards.cables.iter().all(|cable| cable.width(*look) <= width));
+            let hides_needed_lines = needs_programs && look.detail == Detail::Least;
             (look.scale <= 1.0 || has_room)
-                && (look.detail != Detail::Least || !needs_programs)
+                && !hides_needed_lines
                 && old.is_none_or(|old| rank(look) <= rank(&old))
         });
         let fits = |places: &Places| {
@@ -273,6 +281,7 @@ impl Draft<'_> {
         })
     }
 
+    /// Whether an open map has three columns (board, cables, board), instead of one.
     fn is_side_by_side(&self) -> bool {
         let Self { cards, conditions, .. } = self;
         let is_single = cards.boards.len() + cards.cables.len() == 1 && !conditions.can_grow;
@@ -312,6 +321,7 @@ impl Draft<'_> {
         (boards.collect(), Some(place(1)))
     }
 
+    /// Measures all cards with this look, and stacks their rows.
     fn places(&self, look: Look) -> Places {
         let Self { cards, conditions, .. } = self;
         let columns = self.columns();
@@ -412,12 +422,12 @@ impl Places {
         self
     }
 
-    /// The index of the row that has this height.
+    /// The index of the row at the vertical position `y`.
     pub(super) fn row_at(&self, y: f32) -> usize {
         self.rows.partition_point(|row| row.min <= y + 1.0).saturating_sub(1)
     }
 
-    /// The upper edge of the row that has this height.
+    /// The upper edge of the row at the vertical position `y`.
     pub(super) fn row_top(&self, y: f32) -> f32 {
         self.rows.get(self.row_at(y)).map_or(y, |row| row.min)
     }

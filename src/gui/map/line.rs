@@ -1,4 +1,9 @@
-//! The lines of a node's card, below its title and its sensors.
+//! Measures and paints the lines on the map's card of a node (a broker, a program or a balancer),
+//! below its title and its sensors. `node` decides which lines a card has.
+//!
+//! A list of texts "in ever fewer words" has one statement from its longest form to its shortest,
+//! and the first form that fits is painted. The strip is a coloured bar for a subscriber of
+//! numbered messages: it shows which broker delivered them, and which are missing or duplicates.
 
 use egui::{Align2, Rect, Role as AccessRole, Sense, WidgetInfo, vec2};
 use lucide_icons::Icon;
@@ -14,6 +19,7 @@ use crate::run::restore_causes::is_start;
 use crate::system::{CableName, HostName, NodeName};
 use crate::world::Snapshot;
 
+/// One line of a card.
 #[derive(Debug)]
 pub(super) enum Line {
     /// What a program of the user executes, or the flags of a client of the console.
@@ -26,14 +32,14 @@ pub(super) enum Line {
     Badges(String, Vec<([String; 2], Level)>),
     /// The numbers that have arrived.
     Strip(Vec<StripPart>),
-    /// What a program received last. A click shows its way.
+    /// What a program received last; `None` before the first message. A click shows its path.
     Received(Option<Received>),
     /// Its session and its subscriptions, in ever fewer words.
     Session(Vec<String>),
 }
 
 impl Line {
-    /// Zero if this look does not show it.
+    /// The height of the line in points; zero if this look does not show it.
     pub(super) fn height(&self, look: Look) -> f32 {
         match self {
             Self::Received(_) if look.detail >= Detail::Brief && !look.sizes.is_touch() => {
@@ -72,7 +78,7 @@ pub(super) fn last_start(snapshot: &Snapshot, program: &NodeName) -> Option<std:
     Some(changes.rfind(|change| change.command().is_some_and(is_start))?.at)
 }
 
-/// The numbers since the program's last start, as it counts them.
+/// The strip of the numbers that a program has received since its last start.
 pub(super) fn strip(snapshot: &Snapshot, program: &NodeName) -> Vec<StripPart> {
     let history = &snapshot.lab.history;
     let Some(numbers) = history.numbers(program) else { return Vec::new() };
@@ -134,16 +140,17 @@ fn show_strip(canvas: &Canvas<'_>, room: Rect, parts: &[StripPart]) {
     }
 }
 
+/// Shows `lead` and the badges, which have their short texts if the long ones do not all fit.
 fn show_badges(canvas: &Canvas<'_>, room: Rect, lead: &str, badges: &[([String; 2], Level)]) {
     let painter = canvas.ui.painter();
     let font = canvas.look.sizes.small_font();
     let mut room = canvas.text(room, &[lead], font.clone(), canvas.palette.weak);
-    let galleys = |length: usize| badges.iter().map(move |(texts, _)| &texts[length]);
+    let wordings = |length: usize| badges.iter().map(move |(texts, _)| &texts[length]);
     let width = |words: &String| {
         text::line(painter, words, font.clone(), f32::INFINITY).size().x + space::S
     };
-    let is_short = galleys(0).map(|words| width(words) + 2.0).sum::<f32>() > room.width();
-    for (words, (_, level)) in galleys(usize::from(is_short)).zip(badges) {
+    let is_short = wordings(0).map(|words| width(words) + 2.0).sum::<f32>() > room.width();
+    for (words, (_, level)) in wordings(usize::from(is_short)).zip(badges) {
         let place = room.with_max_x(room.left() + width(words)).shrink2(vec2(0.0, 1.0));
         if place.right() > room.right() {
             return;

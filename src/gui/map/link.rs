@@ -1,4 +1,8 @@
-//! The condition of a cable between two boards, which decides the look of its line, and the words of its label.
+//! Decides how a cable between two boards looks on the map. A cable is the network path of a
+//! bridge, a balancer, a standby or a program, and can be cut or given other faults.
+//!
+//! Its `Condition` gives the colour and the dashes of its line (the wire), and `label` gives the
+//! words on that line, such as "cut, 3 queued". `cable` calls both when it builds a card.
 
 use egui::Stroke;
 use lucide_icons::Icon;
@@ -17,7 +21,7 @@ use crate::trace::Endpoint;
 use crate::world::Snapshot;
 use crate::world::snapshot::{BridgeState, BridgeView, CableState, CableView, RunState};
 
-/// From the worst to the best.
+/// How well a cable works. The variants are ordered from the worst to the best.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Condition {
     Cut,
@@ -65,7 +69,7 @@ impl Condition {
         }
     }
 
-    /// The condition of two cables that share a line.
+    /// The condition of two cables that share a line: the busier if both work, or else the worse.
     pub(super) fn with(self, other: Self) -> Self {
         if self.works() && other.works() { self.max(other) } else { self.min(other) }
     }
@@ -86,8 +90,8 @@ impl Condition {
     }
 }
 
-/// What is said of a cable that is cut silently: whether the one who has connected through it has noticed that. Only
-/// Twinboard's broker reports this of its bridges.
+/// The words for a cable that is cut without closing its connection. They say whether the
+/// connecting end has noticed the cut. Only Twinboard's broker reports this of its bridges.
 pub(super) fn silent_cut(
     snapshot: &Snapshot,
     cable: &CableView,

@@ -1,4 +1,8 @@
 //! How large the cards of the map are, and how much they show.
+//!
+//! A card is the box of a board (a computer), or of a broker or a client on it. `layout` tries the
+//! looks from the largest to the smallest, and all cards use the first look with which the map
+//! fits.
 
 use crate::gui::style::tokens::{Sizes, space};
 
@@ -7,7 +11,8 @@ use crate::gui::style::tokens::{Sizes, space};
 pub(super) enum Detail {
     /// A board is a tile with one line about its state. This is for a system of many boards.
     Tile,
-    /// The count of a program is beside its name. So are its sensors, in a system that is about something else.
+    /// A program has its count beside its name, instead of on a line. The same goes for its
+    /// sensors, in a system with a balancer, a cluster, a standby or an HTTP listener.
     Least,
     /// One line for each part, and for each row of sensors.
     Compact,
@@ -16,6 +21,7 @@ pub(super) enum Detail {
     Full,
 }
 
+/// The amount of detail and the scale that all cards share in one frame.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Look {
     pub detail: Detail,

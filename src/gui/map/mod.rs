@@ -1,12 +1,16 @@
-//! The map of the system: boards with their nodes, and the cables between them. A click selects a part; the inspector then
-//! shows its state and its settings.
+//! Draws the map of the system in the Lab, the main window.
+//!
+//! A board is one computer. Its nodes (a broker, programs, a balancer) are cards inside the board's
+//! card. A cable is the network path of a bridge or a client, and a callout is a speech bubble
+//! beside a card. A click selects a part, whose state and settings the inspector then shows. In
+//! each frame, the Lab calls `Map::arrange` and then `Map::show`:
 //!
 //! ```text
 //! Snapshot ---> Cards (board, node, cable) ---> cells (grid) ---> Places (layout) ---> lines and labels (wires)
 //!          ---> packets on their way (traffic) ---> along the Routes
 //! ```
 //!
-//! It owns the selection and the layout.
+//! The map owns the selection and the layout.
 //!
 //! Many texts here are lists "in ever fewer words": the same statement from its longest form to its shortest. A card paints
 //! the first form that fits.
@@ -110,6 +114,7 @@ impl Selection {
 pub(crate) enum Request {
     /// Changes the rule with this index.
     Switch(CableName, usize, Switch),
+    /// Switches slow motion on or off for a cable.
     SlowMotion(CableName, bool),
     /// Ends the connections of a cable once.
     Reconnect(CableName),
@@ -117,10 +122,13 @@ pub(crate) enum Request {
     Choose(Box<PacketEvent>),
     /// Lets all packets in slow motion go on by themselves.
     PlaySlowly,
+    /// Lets a packet pass that a cable holds.
     Release(Box<PacketEvent>),
+    /// Discards a packet that a cable holds.
     Drop(Box<PacketEvent>),
+    /// Replays the first rounds of a message in a loop of bridges.
     ReplayLoop,
-    /// Lets a replay stand still at a packet, or go on.
+    /// Pauses a replay at this packet. `None` resumes the replay.
     StopReplay(Option<Box<PacketEvent>>),
     /// Takes a simulated run back to a packet, and drops it.
     DropEarlier(Box<PacketEvent>),
@@ -140,7 +148,8 @@ pub(crate) struct Map {
     /// Whether the arrows of the bridges are hidden, because a lesson asks for them.
     pub hides_arrows: bool,
     traffic: Traffic,
-    /// What a lesson shows in place of the packets, and how far it has come, from 0 to 1.
+    /// The scenes that a lesson shows in place of the packets, each with its progress from 0 to 1.
+    /// The progress is `None` for a result, in which nothing moves.
     pub scenes: Vec<(Scene, Option<f32>)>,
     /// The callouts that explain the effects of the last click.
     pub callouts: Vec<Callout>,
@@ -151,6 +160,7 @@ pub(crate) struct Map {
     /// The place of the scene that played in the last frame.
     scene_place: Option<Place>,
     held: Held,
+    /// Whether the map is part of a lesson. It then has no buttons to restart parts.
     pub is_of_lesson: bool,
     /// Whether the user can add bridges.
     pub can_build: bool,

@@ -1,4 +1,7 @@
-//! Draws a new bridge: from the button of one board to another board, by dragging or with two clicks.
+//! Lets the user draw a new MQTT bridge on the map: from the *Bridge* button of one board (a
+//! computer with a broker) to another board, by dragging or with two clicks.
+//!
+//! This file only follows the gesture. The Lab takes the result from `drawn`, and adds the bridge.
 
 use egui::{Align2, Key, Pos2, Rect, Sense, Stroke};
 use lucide_icons::Icon;
@@ -10,13 +13,14 @@ use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::Button;
 use crate::system::HostName;
 
+/// The state of the gesture between frames.
 #[derive(Debug, Default)]
 pub(crate) struct NewBridge {
     /// Where the bridge begins, while the user draws it: the board, and the middle of its button.
     from: Option<(HostName, Pos2)>,
-    /// Where the user has let it go.
+    /// Where the user has ended a drag in this frame.
     dropped: Option<Pos2>,
-    /// The ends of the last one that was drawn.
+    /// The connecting board and the target of a finished bridge, until the Lab takes them.
     pub drawn: Option<(HostName, HostName)>,
 }
 

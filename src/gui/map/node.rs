@@ -1,5 +1,10 @@
-//! The card of a broker, a program or a balancer. Its size depends on the system's files, and not on its state: so nothing
-//! moves while the system runs.
+//! The card of a node on the map: a broker, a program (an MQTT client) or a balancer. It lies
+//! inside the card of its board, the computer that the node runs on.
+//!
+//! In each frame, `NodeCard::new` reads the snapshot, `height` measures the card for a `Look` (a
+//! scale and an amount of detail), and `show` paints it. The size depends on the system's files,
+//! and not on its state, so nothing moves while the system runs. A list of texts "in ever fewer
+//! words" has one statement from its longest form to its shortest: the first that fits is painted.
 
 use std::time::Duration;
 
@@ -37,6 +42,7 @@ use crate::world::snapshot::{BrokerCounts, BrokerView, HostView, NodeView, Progr
 /// A broker with more retained messages than this shows only their number.
 const MAX_RETAINED: usize = 4;
 
+/// What the map shows of one node in this frame.
 #[derive(Debug)]
 pub(super) struct NodeCard {
     pub id: NodeName,
@@ -48,8 +54,9 @@ pub(super) struct NodeCard {
     /// Beside the title, while all is well: the longest of these that fits.
     pub remarks: Vec<String>,
     pub state: (String, Level),
-    /// Whether it works, and what its button does.
+    /// Whether the node works. Otherwise its card is grey.
     pub runs: bool,
+    /// What the card's button does. `None` if it has no button.
     pub action: Option<CardAction>,
     /// Whether it has a second button, *Stop*, while it runs.
     can_stop: bool,
@@ -67,6 +74,7 @@ pub(super) struct NodeCard {
     pub lines: Vec<Line>,
 }
 
+/// The state of a sensor as one program has it, and how far that can be trusted.
 #[derive(Debug)]
 pub(super) struct ShownSensor {
     pub state: SensorState,
@@ -75,6 +83,7 @@ pub(super) struct ShownSensor {
     pub accuracy: Accuracy,
 }
 
+/// What the button of a card does.
 #[derive(Debug)]
 pub(super) enum CardAction {
     Node(Action),
@@ -84,6 +93,7 @@ pub(super) enum CardAction {
     Client(LiveRequest),
 }
 
+/// The retained and the queued messages of a broker.
 #[derive(Debug)]
 pub(super) struct Holdings {
     /// The first topics with a retained message, and the number of all.
@@ -168,6 +178,7 @@ impl NodeCard {
         Some(card)
     }
 
+    /// A card with only a name and the state "Running", for the caller to fill in.
     pub(super) fn plain(part: Selection, id: &NodeName, name: String) -> Self {
         Self {
             id: id.clone(),
@@ -272,14 +283,15 @@ impl NodeCard {
                 self.lines.push(Line::Strip(line::strip(sources.cx, &program.name)));
             }
         }
-        let is_own = |filter: &Filter| {
+        let is_own_topic = |filter: &Filter| {
             facts.publishes.iter().any(|(topic, _)| Filter::from(topic) == *filter)
         };
-        // The last number that has arrived would contradict a count that follows the work on it.
+        // A subscriber shows its last message, unless sensors or a strip of numbers show what has
+        // arrived. The last number could be ahead of a count that follows the work on it.
         let has_strip = self.lines.iter().any(|line| matches!(line, Line::Strip(_)));
         if self.sensors.is_empty()
             && !has_strip
-            && facts.subscribes.iter().any(|(filter, _)| !is_own(filter))
+            && facts.subscribes.iter().any(|(filter, _)| !is_own_topic(filter))
         {
             let received = sources.traffic.received(&CableName::new(program.name.as_str()));
             self.lines.push(Line::Received(received.cloned()));
@@ -370,7 +382,8 @@ impl NodeCard {
             .max(look.sizes.target)
     }
 
-    /// The places of the sensors, from the top of `room` down. Its own begin a row, and so do the others.
+    /// The places of the sensors, from the top of `room` down: first the rows of the program's own
+    /// sensors, and then those of the received ones.
     fn sensor_places(&self, mut room: Rect, look: Look) -> Vec<Rect> {
         if self.are_sensors_folded(look) {
             return Vec::new();

@@ -1,4 +1,7 @@
 //! A small picture of a system, without text: its boards and the cables between them.
+//!
+//! The dialog that lists the systems shows it as a thumbnail. A board (a computer) is a box and a
+//! cable (a connection) is a line, arranged by the same search as on the map.
 
 use egui::{Rect, Stroke, StrokeKind, Ui, Vec2, vec2};
 
@@ -10,10 +13,17 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::space;
 use crate::world::Snapshot;
 
+/// The most boards side by side.
+const PER_ROW: usize = 3;
+/// The width of the picture in columns of the grid, where a board takes two.
+const COLUMNS: f32 = 6.0;
+
+/// The thumbnail of one system. It can be painted at any size.
 #[derive(Debug)]
 pub(crate) struct Picture {
     /// The middles of the boards, between 0 and 1.
     boards: Vec<Vec2>,
+    /// The ends of each cable, as indexes into `boards`.
     links: Vec<(usize, usize)>,
 }
 
@@ -22,12 +32,15 @@ impl Picture {
         let cards =
             Cards::new(&ViewContext::new(snapshot.into()), &Traffic::default(), None, false);
         let structure = &cards.structure;
-        let grid = &Grid::plans(structure, 3)[0];
+        let grid = &Grid::plans(structure, PER_ROW)[0];
         let cells = structure.boards.iter().map(|(id, _)| grid.boards[id]);
         let last = grid.last();
-        let left = (6.0 - f32::from(last.column)) / 2.0;
+        let left = (COLUMNS - f32::from(last.column)) / 2.0;
         let boards = cells.map(|Cell { row, column }| {
-            vec2((left + f32::from(column)) / 6.0, (f32::from(row) + 0.5) / f32::from(last.row + 1))
+            vec2(
+                (left + f32::from(column)) / COLUMNS,
+                (f32::from(row) + 0.5) / f32::from(last.row + 1),
+            )
         });
         let links = structure.links.iter().filter_map(|(from, to)| Some((*from, (*to)?)));
         Self { boards: boards.collect(), links: links.collect() }

@@ -1,4 +1,8 @@
-//! The lines of the cables, along which packets move. They run between the cards, so they cover no text.
+//! Computes a route for each cable (the connection of a bridge or a client): the line on the map
+//! along which its packets move. Routes run between the cards, so that they cover no text.
+//!
+//! Where `wires` has laid a line, the route follows it. The other routes are found here: from a
+//! board over the cable's card to the other board, between tiles, and from a program to its broker.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +18,8 @@ use crate::system::CableName;
 /// With more cards than this, only a line between two neighbours is straight. The search for obstacles would be slow.
 const MAX_OBSTACLES: usize = 100;
 
-/// The way through a cable, from the end that connects. An open card lies between two legs.
+/// The way of a cable from the end that connects, as polylines, the legs. If the cable has a card
+/// of its own, that lies between two legs.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Route(Vec<Vec<Pos2>>);
 
@@ -28,13 +33,13 @@ impl Route {
     /// The point after this part of the way; 0 is the start, 1 the end.
     pub(super) fn along(&self, part: f32) -> Pos2 {
         let lines = || self.0.iter().flat_map(|leg| leg.windows(2));
-        let mut left = lines().map(|ends| ends[0].distance(ends[1])).sum::<f32>() * part;
+        let mut remaining = lines().map(|ends| ends[0].distance(ends[1])).sum::<f32>() * part;
         for ends in lines() {
             let length = ends[0].distance(ends[1]);
-            if left <= length && length > 0.0 {
-                return ends[0].lerp(ends[1], left / length);
+            if remaining <= length && length > 0.0 {
+                return ends[0].lerp(ends[1], remaining / length);
             }
-            left -= length;
+            remaining -= length;
         }
         self.0.last().and_then(|leg| leg.last()).copied().unwrap_or_default()
     }
@@ -87,7 +92,7 @@ pub(super) fn routes(cards: &Cards, places: &Places, wires: &[Wire]) -> Routes {
         } else {
             vec![Some((from, *card)), to.map(|to| (*card, to))]
         };
-        // Lines in the same gap run side by side.
+        // Lines in the same gap run side by side, in three lanes around its middle.
         let shift = (times(index % 3) - 1.0) * places.gap.y / 6.0;
         let legs = ends.into_iter().flatten().map(|(from, to)| leg(from, to, places, shift));
         let route = match wires.get(index) {

@@ -1,5 +1,8 @@
-//! One rule on the card of a bridge: its line of the config file, with switches for the direction and the QoS, and what
-//! it means.
+//! Paints one rule on the map's card of a bridge. A rule is a `topic` line of the config file, such
+//! as `topic sensors/# out 2`.
+//!
+//! As far as there is room, the row has switches for the direction and the QoS, an arrow, and the
+//! meaning of the rule in words. `cable` calls this for each rule, and passes a clicked switch on.
 
 use egui::{Id, Rect, Vec2};
 use lucide_icons::Icon;
@@ -18,12 +21,14 @@ const LETTERS_IF_LARGE: usize = 28;
 /// The same limit for a compact card.
 const LETTERS_IF_COMPACT: usize = 13;
 
+/// A rule, and what the card knows of its bridge.
 pub(super) struct ShownRule<'a> {
     pub rule: &'a BridgeRule,
     /// The titles of the board that has the bridge, and of the other one.
     pub ends: [&'a str; 2],
     /// From the first of these boards to the other one. Without it, the card does not tell where messages go.
     pub direction: Option<Vec2>,
+    /// Whether packets can pass the bridge now.
     pub works: bool,
 }
 
@@ -31,9 +36,11 @@ pub(super) struct ShownRule<'a> {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct RuleRow {
     look: Look,
+    /// `None` if the rules cannot be changed, or if the card has no room for switches.
     switches: Option<Switches>,
 }
 
+/// Where the switches stand, seen from the topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Switches {
     Beside,
@@ -41,7 +48,7 @@ enum Switches {
 }
 
 impl RuleRow {
-    /// `rules` are those that the user can change.
+    /// Chooses the layout for a card of this width. `rules` are those that the user can change.
     pub(super) fn new(look: Look, width: f32, rules: &[BridgeRule]) -> Self {
         let longest = rules
             .iter()

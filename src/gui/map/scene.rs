@@ -1,4 +1,8 @@
-//! One scene of a lesson's story on the map: its packet, and its callout.
+//! Paints one scene of a lesson on the map. A lesson tells what happened to a message as a story,
+//! and a scene is one step of it, such as a PUBLISH that crosses a bridge.
+//!
+//! A scene has a dot that moves along the connection, and a callout (a speech bubble) that explains
+//! the step. `traffic` and `held` paint their packets with the same dot.
 
 use egui::{Color32, Pos2, Stroke};
 
@@ -16,6 +20,8 @@ use crate::run::story::{Place, Scene, Tone};
 pub(super) const DOT: f32 = 7.0;
 /// How near to a packet a click must be, in points.
 const REACH: f32 = 16.0;
+/// The part of its way after which a lost packet stops: before the card in the middle of the line.
+pub(super) const LOST_AT: f32 = 0.4;
 
 impl Canvas<'_> {
     /// Paints the packet of a scene, and returns its callout. `done` is the part of the way that the packet has gone; none for the result
@@ -28,7 +34,7 @@ impl Canvas<'_> {
         {
             route.paint(self.ui.painter(), Stroke::new(5.0, colour.gamma_multiply(0.4)), false);
             if let Some(done) = *done {
-                let done = if caption.tone == Tone::Lost { done * 0.4 } else { done };
+                let done = if caption.tone == Tone::Lost { done * LOST_AT } else { done };
                 let at = route.along(if *direction == Direction::In { 1.0 - done } else { done });
                 self.packet(at, DOT, colour, caption.tone == Tone::Lost);
             }
@@ -41,6 +47,7 @@ impl Canvas<'_> {
         Callout::new(caption.place.id(), caption.tone, title, caption.why.clone())
     }
 
+    /// Shows the callout of a scene, or only its title if there is no room for more.
     pub(super) fn scene_callout(&mut self, mut callout: Callout, cards: &Cards, places: &Places) {
         if !self.callout(&callout, cards, places) {
             // The page of the lesson has all of the text.
@@ -55,7 +62,7 @@ impl Canvas<'_> {
         if is_lost {
             symbol::state(self.ui.painter(), Some(false), at, radius * 1.2, self.palette.card);
         }
-        // It moves, so the press counts, and not the release.
+        // The packet moves, so the press counts, and not the release.
         self.ui
             .rect_contains_pointer(egui::Rect::from_center_size(at, egui::Vec2::splat(2.0 * REACH)))
             && self.ui.input(|input| input.pointer.primary_pressed())

@@ -1,4 +1,8 @@
-//! What the cards of a map say, as plain data. The tests in `gui/tests/judge` compare it with the state of the system.
+//! What the cards of a map say, as plain data. The tests in `gui/tests/judge` compare it with the
+//! state of the system.
+//!
+//! A card is the box of a node (a broker, a program or a balancer) or of a cable (a connection).
+//! This file is compiled only for tests, which so can read the cards without painting them.
 
 use super::line::Line;
 use super::traffic::Traffic;
@@ -19,6 +23,7 @@ pub(crate) struct Statement {
     pub works: bool,
 }
 
+/// Builds the cards as the map does, and returns what each node's and each cable's card says.
 pub(crate) fn statements(cx: &ViewContext) -> Vec<Statement> {
     let cards = Cards::new(cx, &Traffic::default(), None, false);
     let nodes = cards.boards.iter().flat_map(|board| &board.nodes).map(|node| {

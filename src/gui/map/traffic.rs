@@ -1,6 +1,10 @@
-//! Packets on the map: those that somebody has just caused move along their cables for a moment, and the last ones can be shown
-//! again, slowly. Other traffic has no dots, which would keep the window busy: its wires are lit. This file also knows what each
-//! program received last, and how many messages each cable has lost.
+//! Animates packets on the map, as dots that move along the cables (the connections).
+//!
+//! `Traffic::update` reads the new entries of the trace, the log of all packets and events. A
+//! packet gets a dot if it is lost, or follows a command or a new connection. Steady traffic only
+//! lights its line, because dots would keep the window busy. The `show_…` functions replay earlier
+//! packets slowly, such as the journey of one message: its hops from the publisher over the brokers
+//! to the subscribers. The cards also ask here what a program received last, and what a cable lost.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +16,7 @@ use egui::{Stroke, Ui};
 use super::callout::Callout;
 use super::canvas::Canvas;
 use super::routes::{Route, Routes};
-use super::scene::DOT;
+use super::scene::{DOT, LOST_AT};
 use super::{Request, held};
 use crate::cable::Direction;
 use crate::gui::context::view::ViewContext;
@@ -73,10 +77,11 @@ const MAX_DOTS: usize = 200;
 /// If more packets came since the last frame, only the last ones are looked at.
 const MAX_NEW: u64 = 2_000;
 
+/// The moving dots, the state of a replay, and what was read from the trace so far.
 #[derive(Debug, Default)]
 pub(crate) struct Traffic {
     dots: Vec<Dot>,
-    /// The number of the newest entry that was looked at.
+    /// The number of the newest entry that was read. `None` before the first frame.
     seen: Option<u64>,
     /// What came last through the cable of each program.
     received: BTreeMap<CableName, Received>,
@@ -117,7 +122,7 @@ pub(crate) struct Received {
 }
 
 impl Received {
-    /// `entry` has the PUBLISH.
+    /// Describes the message whose PUBLISH is in `entry`. `None` if its journey is not known.
     fn of(follower: &Follower<'_>, entry: &Entry) -> Option<Self> {
         let journey = follower.journey_with(entry)?;
         let hop = journey.hop_with(entry.number)?;
@@ -220,6 +225,8 @@ impl Traffic {
                     }
                     let follows =
                         |cause: Option<Duration>| cause.is_some_and(|at| entry.at <= at + EFFECT);
+                    // After a command, all packets get dots. Traffic that is not steady also gets
+                    // them after a new connection, and always in simulated time.
                     let is_caused = follows(self.last_command)
                         || !is_steady
                             && (follows(self.last_connection) || !cx.clock.is_real_time());
@@ -587,7 +594,7 @@ fn hop_label(event: &PacketEvent) -> Option<String> {
 }
 
 impl Dot {
-    /// None for packets that only keep a connection open.
+    /// The dot for a packet. `None` for pings, and for bytes that are not a valid packet.
     fn new(event: &PacketEvent) -> Option<Self> {
         let kind = event.packet()?.kind();
         if matches!(kind, PacketKind::PINGREQ | PacketKind::PINGRESP) {
@@ -610,7 +617,7 @@ impl Dot {
         packet_colour(canvas.palette, self.arrived.then_some(self.kind))
     }
 
-    /// Returns whether the user has clicked it.
+    /// Paints the dot where it is at `now`. Returns whether the user has clicked it.
     fn paint(&self, canvas: &Canvas<'_>, route: &Route, now: f64) -> bool {
         if self.lit > 0.0 {
             let stroke = Stroke::new(5.0, canvas.palette.accent.gamma_multiply(0.4));
@@ -621,8 +628,7 @@ impl Dot {
         if done > 1.0 {
             return false;
         }
-        // A lost packet ends before the middle, where the card of its cable is.
-        let done = if self.arrived { done } else { done * 0.4 };
+        let done = if self.arrived { done } else { done * LOST_AT };
         let at = route.along(if self.direction == Direction::In { 1.0 - done } else { done });
         let radius = if self.kind == PacketKind::PUBLISH { DOT - 1.0 } else { DOT - 3.0 };
         canvas.packet(at, radius, self.colour(canvas), !self.arrived)

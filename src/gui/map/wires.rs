@@ -1,5 +1,9 @@
-//! The lines of the wires between more than two boards, and the places of their labels. A wire runs only through the gutters
-//! between the boards of a row, and through the bands between the rows.
+//! Lays the wires on a map with more than two boards (computers), and places their labels. A wire
+//! is the line that stands for a cable: the connection of a bridge or a client to another board.
+//!
+//! The map calls `lay` after `layout` has placed the boards in rows. A wire runs only through the
+//! gutters between the boards of a row, and through the bands between the rows, so that it covers
+//! no text. Each label gets the longest wording for which there is free room.
 
 use std::ops::Range;
 
@@ -16,6 +20,8 @@ use crate::gui::style::tokens::{Sizes, space};
 
 /// Where a label is tried on its part of the line; 0 is the start, 1 the end.
 const ALONG: [f32; 9] = [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8, 0.1, 0.9];
+/// The search for a place beside a line gives up after so many steps to each side.
+const NEARBY_STEPS: usize = 80;
 
 /// The height of the room between two rows, in points.
 pub(super) fn band(sizes: Sizes) -> f32 {
@@ -40,6 +46,7 @@ pub(super) fn pass_below(cards: &Cards, cells: &[Cell]) -> bool {
     })
 }
 
+/// The line of one cable, and the wording of its label that has found room.
 #[derive(Debug, Clone)]
 pub(super) struct Wire {
     /// From the board that connects to the other one.
@@ -132,7 +139,8 @@ fn place_nearby(
     view: Rangef,
 ) -> Option<Rect> {
     let middle = wire.track[0].lerp(wire.track[1], 0.5);
-    let steps = (1..80).flat_map(|step| [-1.0, 1.0].map(|side| side * space::S * times(step)));
+    let steps =
+        (1..NEARBY_STEPS).flat_map(|step| [-1.0, 1.0].map(|side| side * space::S * times(step)));
     let mut all = steps.map(|aside| Rect::from_center_size(middle + vec2(aside, 0.0), size));
     all.find(|place| is_free(places, index, *place, view))
 }
@@ -192,11 +200,11 @@ impl<'a> Router<'a> {
 
     /// Where a wire meets the upper or the lower edge of a board.
     fn port(&self, cable: usize, board: usize) -> Pos2 {
-        let is_own = |end: &&End| (end.cable, end.board) == (cable, board);
-        let is_top = self.ends.iter().find(is_own).is_some_and(|end| end.is_top);
+        let is_this_end = |end: &&End| (end.cable, end.board) == (cable, board);
+        let is_top = self.ends.iter().find(is_this_end).is_some_and(|end| end.is_top);
         let edge: Vec<_> =
             self.ends.iter().filter(|end| (end.board, end.is_top) == (board, is_top)).collect();
-        let index = edge.iter().position(is_own).unwrap_or(0);
+        let index = edge.iter().position(is_this_end).unwrap_or(0);
         let rect = self.places.boards[board];
         let x = rect.left() + rect.width() * (times(index) + 0.5) / times(edge.len().max(1));
         pos2(x.round(), if is_top { rect.top() } else { rect.bottom() })
@@ -267,7 +275,7 @@ impl<'a> Router<'a> {
             let corner = pos2(start.x, self.places.rows[first].max);
             return (vec![start, corner, end], [corner, end]);
         }
-        // Wires in the same band or gutter run side by side.
+        // Wires in the same band or gutter run side by side, in four lanes around its middle.
         let shift = (times(index % 4) - 1.5) * space::XS;
         let y = self.band_below(first) + shift;
         if last == first {

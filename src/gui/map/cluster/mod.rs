@@ -1,4 +1,8 @@
-//! The number of nodes of a cluster, and buttons to change it.
+//! Shows the number of running nodes (brokers) of a cluster beside the map, between a minus and a
+//! plus button.
+//!
+//! Plus starts a further node, preferably on a spare board: a computer that the system defines, but
+//! that has no power at first. Minus stops the last node. `network` draws the nodes' links.
 
 pub(super) mod network;
 
@@ -26,6 +30,7 @@ pub(super) fn room(ui: &Ui, snapshot: &Snapshot, width: f32) -> Vec2 {
     }
 }
 
+/// Shows the buttons in a column at the left of the map, or in a row above a narrow map.
 pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) {
     let all = ui.max_rect();
     let room = room(ui, snapshot, ui.available_width());
@@ -55,7 +60,7 @@ fn buttons(ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) {
     ui.label("Nodes");
     let last = if running.len() > 1 { running.last().copied() } else { None };
     if let Some(host) = button(ui, Icon::Minus, "Stop", "The others go on.", last) {
-        // First cleanly, so that it can tell the others.
+        // The broker stops cleanly before the power goes, so that it can tell the other nodes.
         outbox.send(on_broker(host, Action::Stop));
         outbox.send(Command::Power { board: host.name.clone(), on: false });
     }
@@ -71,7 +76,7 @@ fn buttons(ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) {
     }
 }
 
-/// A button that does something with a host. Returns the host after a click.
+/// Shows a button that acts on `host`, and is disabled without one. Returns the host after a click.
 fn button<'a>(
     ui: &mut Ui,
     icon: Icon,

@@ -1,5 +1,8 @@
-//! The nodes of a cluster on one network: a bar above each row of boards, and a short line down to each node. The label of that
-//! line says what has become of the last message there.
+//! Draws the brokers of a cluster (its nodes) on the map as if they shared one network, instead of
+//! a line for each pair.
+//!
+//! A bar runs above each row of boards, and a short line, the tap, leads down to each node. The
+//! label of a tap says whether the last published message was sent to that node, and why.
 
 use egui::{Align2, Pos2, Rect, Stroke, StrokeKind, pos2, vec2};
 
@@ -25,7 +28,7 @@ const BAR: f32 = 24.0;
 #[derive(Debug)]
 pub(in crate::gui::map) struct Tap {
     condition: Condition,
-    /// Its label in ever fewer words; empty if there is nothing to say.
+    /// The label, from the longest wording to the shortest; empty if there is nothing to say.
     texts: Vec<String>,
     level: Level,
 }
@@ -46,7 +49,7 @@ impl Tap {
             };
             return Self { condition: Condition::Down, texts: vec![text], level: Level::Bad };
         }
-        let told = sources.forwarding.as_ref().and_then(|last| {
+        let label = sources.forwarding.as_ref().and_then(|last| {
             if last.origin == host.name {
                 return Some((vec![visible(&last.topic)], Level::Good));
             }
@@ -58,7 +61,7 @@ impl Tap {
             };
             Some((outcome.texts(&host.title), level))
         });
-        let (texts, level) = told.unwrap_or((Vec::new(), Level::Normal));
+        let (texts, level) = label.unwrap_or((Vec::new(), Level::Normal));
         Self { condition: Condition::Idle, texts, level }
     }
 }
@@ -84,6 +87,7 @@ pub(in crate::gui::map) fn way(places: &Places, from: usize, to: usize) -> Vec<P
     line
 }
 
+/// Paints the bars and the taps.
 pub(in crate::gui::map) fn show(canvas: &Canvas<'_>, taps: &[Tap], places: &Places) {
     if taps.is_empty() {
         return;
@@ -112,6 +116,7 @@ pub(in crate::gui::map) fn show(canvas: &Canvas<'_>, taps: &[Tap], places: &Plac
     }
 }
 
+/// Paints the labels of the taps. This is a separate step, so that packets pass below the labels.
 pub(in crate::gui::map) fn show_labels(canvas: &Canvas<'_>, taps: &[Tap], places: &Places) {
     let painter = canvas.ui.painter();
     let palette = canvas.palette;
