@@ -1,5 +1,6 @@
-//! The windows of the programs that run on the boards. Each window knows only the state of its program: it shows sensors
-//! (`sensors`), or else counts and messages (`numbers`).
+//! The windows of the programs. A board is one computer of the system, and a program is an MQTT
+//! client that runs on it, such as a panel of sensor buttons. Each window shows the state of one
+//! program: its sensors (`sensors`), or else its counts and messages (`numbers`).
 //!
 //! `open_windows` keeps track of which windows are open.
 

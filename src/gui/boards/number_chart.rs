@@ -1,5 +1,7 @@
-//! A small chart for a subscriber of numbered messages. It shows when each number arrived, and marks the longest time in
-//! which none did.
+//! A small chart for a subscriber of numbered messages. It shows when each number arrived, and
+//! marks the longest time in which none did.
+//!
+//! The window of a program that counts shows the chart, so that an outage can be seen as a gap.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -12,7 +14,8 @@ use crate::program::count::longest_gap;
 
 const HEIGHT: f32 = 54.0;
 
-/// Shows the chart if there was a time without numbers.
+/// Shows the chart if there was a time without numbers. Each point is the time of an arrival, and
+/// the number that arrived.
 pub(crate) fn show(ui: &mut Ui, points: &VecDeque<(Duration, u64)>, clock: &Clock) {
     let Some((from, to)) = longest_gap(points.iter().map(|(at, _)| *at)) else { return };
     let palette = theme::palette(ui);

@@ -1,4 +1,7 @@
-//! A large number with a caption below it. It does not know which program counts.
+//! Paints one count of a program as a tile: a large number above a caption, such as "Received".
+//!
+//! `numbers` arranges these tiles in the program's window. The colour of a tile tells whether its
+//! count is normal, pending or bad.
 
 use egui::{Align2, FontId, Stroke, StrokeKind, Ui, Vec2, vec2};
 
@@ -26,6 +29,7 @@ pub(super) fn show(ui: &mut Ui, count: &Count, size: Vec2) {
     painter.rect(rect, radius::M, fill, Stroke::new(1.0, palette.edge), StrokeKind::Inside);
     let caption = text::line(painter, &caption, sizes.small_font(), room);
     let height = rect.height() - caption.size().y - space::S;
+    // The number gets the largest font that fits. A line is 1.2 times as high as its font.
     let fonts = [3.0, 2.0, 1.0].map(|factor| FontId::new(sizes.heading * factor, bold_family()));
     let mut fonts = fonts.iter().filter(|font| font.size * 1.2 <= height);
     let number = fonts

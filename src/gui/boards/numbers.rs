@@ -1,5 +1,8 @@
-//! The window of a program without sensors: its numbers as tiles, lines about them, and the messages that it received.
-//! It knows only its [`ProgramWindow`], and no kind of program.
+//! Draws the window of a program (an MQTT client) without sensors, such as a test publisher or a
+//! test subscriber of numbered messages.
+//!
+//! The program itself says what to show, in its `Shown`: counts, which become tiles, lines of text,
+//! and the last messages. So this file needs to know no kind of program.
 
 use egui::{Grid, Label, RichText, ScrollArea, Ui, vec2};
 use lucide_icons::Icon;
@@ -52,7 +55,7 @@ fn show_numbers(ui: &mut Ui, window: &ProgramWindow<'_>, height: f32) {
     lines(ui, window, shown);
 }
 
-/// The first number is large, the others are below it.
+/// Shows the first count as a large tile, and the other counts in rows below it.
 fn tiles(ui: &mut Ui, counts: &[Count], height: f32) {
     let width = ui.available_width();
     let small_height = 2.0 * space::XL;
@@ -83,6 +86,7 @@ fn publish_buttons(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     }
 }
 
+/// Shows the program's own lines of text, each in the colour of its level.
 fn lines(ui: &mut Ui, window: &ProgramWindow<'_>, shown: &Shown) {
     let palette = theme::palette(ui);
     for state::Line { at, text, level } in &shown.lines {
@@ -99,6 +103,7 @@ fn lines(ui: &mut Ui, window: &ProgramWindow<'_>, shown: &Shown) {
     }
 }
 
+/// Lists the last messages, without the fences: markers that a program publishes to itself.
 fn messages(ui: &mut Ui, window: &ProgramWindow<'_>, shown: &Shown) {
     let name = window.program.name.as_str();
     let palette = theme::palette(ui);

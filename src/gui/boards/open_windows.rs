@@ -1,6 +1,8 @@
-//! Which programs' windows are open. Some are open from the start, the others when
-//! the user wants them. Only the user closes a window. It opens again when its program is started again. This file does
-//! not know egui.
+//! Keeps track of which programs (MQTT clients on the boards) have their window open.
+//!
+//! Some windows are open from the start, and the others open when the user asks for them. Closing a
+//! window stops its program, and the window opens again when the program is restarted. The
+//! application learns of such starts from snapshots of the system. This file does not know egui.
 
 use std::collections::{BTreeMap, BTreeSet};
 

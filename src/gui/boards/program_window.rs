@@ -1,5 +1,9 @@
-//! What the windows of all programs share: title and connection at the top, totals and notes at
-//! the bottom. It knows one program, and of the world only what keeps messages from it, and the true states.
+//! Draws what the windows of all programs share: the title, the connection and the buttons at the
+//! top, and the totals and notes at the bottom. `sensors` or `numbers` fills the middle.
+//!
+//! A program is an MQTT client on a board, which is one computer of the system. Its window shows
+//! the program's own state. Of the rest of the system, the window reads only what keeps messages
+//! from the program, and the true states of the sensors.
 
 use std::time::Duration;
 
@@ -91,13 +95,15 @@ impl<'a> ProgramWindow<'a> {
             && (mine.state.remote_sensors.is_empty() || self.accuracies() == other.accuracies())
     }
 
+    /// For each sensor of another board: whether the window shows its true state.
     fn accuracies(&self) -> Vec<Accuracy> {
         let all = self.cx.accuracies();
         let sensors = &self.program.state.remote_sensors;
         sensors.iter().map(|sensor| all.get(&self.program.name, &sensor.name)).collect()
     }
 
-    /// Since when the shown state of another board's sensor may be old.
+    /// Since when the shown state of another board's sensor may be out of date. `None` if there is
+    /// no reason to doubt the state.
     pub(crate) fn old_since(&self, sensor: &SensorState) -> Option<Duration> {
         self.cx.old_since(self.program, sensor)
     }

@@ -1,5 +1,9 @@
-//! One sensor, in a program's window and on the map: a raised button in the colour of its state, or a flat, pale tile that
-//! cannot be clicked. Colour, symbol and text all show the state.
+//! Paints one sensor, in a program's window and on the map. Colour, symbol and text all show its
+//! state: OK, KO (failed) or unknown.
+//!
+//! A program's own sensor is a raised button, which the user clicks to change the state. A sensor
+//! of another board, whose state the program has received over MQTT, is a flat, pale tile. With
+//! enough room, a third line gives the origin of the state, such as "retained" or "clicked".
 
 use std::time::Duration;
 
@@ -30,6 +34,7 @@ pub(crate) struct SensorFace<'a> {
     pub clock: Clock,
     /// Since when the state may be out of date. It is hatched then.
     pub old_since: Option<Duration>,
+    /// Whether the shown state is the sensor's true state.
     pub accuracy: &'a Accuracy,
     /// Whether its program runs. Otherwise it is grey, and shows no state.
     pub runs: bool,
@@ -49,11 +54,13 @@ impl SensorFace<'_> {
         if sensor.name.number().is_some() && sensor.text.is_none() {
             return (sizes.text * 2.4).max(if sensor.of.is_none() { sizes.target } else { 0.0 });
         }
+        // These widths are in font sizes: half of one for each letter, and the rest for the padding
+        // and, on a single line, the value.
         let name = text::times(sensor.name.as_str().chars().count()) * 0.5;
         sizes.text * (name + if lines == 1 { 5.5 } else { 1.5 }).clamp(8.0, 16.0)
     }
 
-    /// Shows it in `rect`. `label` is its accessible name.
+    /// Shows the sensor in `rect`. `label` is its accessible name.
     pub(crate) fn show(&self, ui: &Ui, id: Id, rect: Rect, label: &str) -> Response {
         let is_own = self.sensor.of.is_none();
         let (sense, role) =
@@ -146,6 +153,7 @@ impl SensorFace<'_> {
         vec![format!("{long} {time}"), format!("{short} {time}"), long, short.to_owned()]
     }
 
+    /// Paints the background (grey, a raised button or a pale tile), and as many lines as fit.
     fn paint(&self, ui: &Ui, response: &Response) {
         let painter = ui.painter();
         let palette = theme::palette(ui);

@@ -1,5 +1,9 @@
-//! The window of a program with sensors: its own as buttons, and below them those that it received, under the name of
-//! their board. It shows the totals and these captions at every size, and knows only its [`ProgramWindow`].
+//! Draws the window of a program (an MQTT client) that has sensors. The program's own sensors are
+//! buttons. Below them are the sensors whose states it has received, grouped by the board (the
+//! computer) that they belong to.
+//!
+//! This file arranges the rows and keeps the captions and totals visible at every window size.
+//! `sensor` paints each sensor.
 
 use egui::{Align2, ScrollArea, Ui, pos2, vec2};
 
@@ -20,9 +24,10 @@ use crate::world::snapshot::ProgramView;
 const MAX_HEIGHT: f32 = 200.0;
 /// The least width of a sensor, in points. Three of them fit into the narrowest window.
 const MIN_WIDTH: f32 = 88.0;
+/// The greatest number of sensors side by side.
 const IN_A_ROW: usize = 3;
 
-/// The sensors of one board; without a board, those of the program itself.
+/// A board and its sensors. The board is `None` for the program's own sensors.
 type Group<'a> = (Option<&'a str>, Vec<&'a SensorState>);
 
 fn groups(program: &ProgramView) -> Vec<Group<'_>> {
@@ -105,6 +110,7 @@ fn caption(ui: &mut Ui, window: &ProgramWindow<'_>, board: &str, sensors: &[&Sen
     controls::name_painted(ui, id, rect, &texts[0]);
 }
 
+/// Shows one row of sensors. A click on a button sends the command that toggles its sensor.
 fn show_row(
     ui: &mut Ui,
     window: &ProgramWindow<'_>,
