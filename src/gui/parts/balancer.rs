@@ -1,4 +1,8 @@
-//! The brokers behind a balancer: their ranks, their health, and the clients at each.
+//! Reads from a snapshot the state of the brokers behind a load balancer: their ranks, their
+//! health, and the clients at each. The map and the inspector both show it in these words.
+//!
+//! The balancer has a cable (a connection that can be cut) to each broker, and checks each broker
+//! at intervals. So the lab can know of a failure before the balancer does.
 
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
@@ -12,13 +16,14 @@ use crate::world::snapshot::{BalancerView, BrokerView, CableState, HostView, Run
 pub(crate) struct Behind {
     pub cable: CableName,
     pub title: String,
-    /// From 1; none if the brokers take turns.
+    /// The broker's place in the balancer's order of preference, from 1. `None` with round robin.
     pub rank: Option<usize>,
     pub health: Health,
     /// The names of the clients that are connected to it through the balancer.
     pub clients: Vec<String>,
 }
 
+/// What the balancer's health checks say of a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Health {
     Healthy,
@@ -99,7 +104,7 @@ pub(crate) fn behind(snapshot: &Snapshot, cable: &CableName) -> Option<Behind> {
     brokers(snapshot, balancer).into_iter().find(|broker| broker.cable == *cable)
 }
 
-/// At which brokers the clients of a balancer are, in ever fewer words.
+/// Says at which brokers the clients of a balancer are: in a long form, and then in a short one.
 pub(crate) fn summary(brokers: &[Behind]) -> Vec<String> {
     let used: Vec<_> = brokers.iter().filter(|broker| !broker.clients.is_empty()).collect();
     if used.is_empty() {

@@ -1,4 +1,9 @@
-//! What each node of a cluster knows of the others, and why a message has gone to one node and not to another.
+//! What each node of a cluster knows of the others, and why a message has gone to one node and not
+//! to another.
+//!
+//! A node is a broker with a bridge to each other node. It subscribes there to what its own clients
+//! want, so a message goes only to the nodes that have a subscriber, unless it is retained. This
+//! file reads that from a snapshot, for the map and the inspector.
 
 use std::time::Duration;
 
@@ -43,6 +48,7 @@ impl Member {
     }
 }
 
+/// Whether the broker of this board belongs to a cluster.
 pub(crate) fn is_node(system: &System, board: &HostName) -> bool {
     super::broker(system, board).is_some_and(|broker| broker.settings.cluster.is_some())
 }
@@ -87,7 +93,7 @@ pub(crate) struct Forwarding {
 /// What has become of a message on its way to one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// With the subscription that matches.
+    /// The message was sent, for this subscription. `None` if no subscription matches now.
     Sent(Option<Filter>),
     /// All nodes get retained messages.
     Retained,
@@ -97,7 +103,7 @@ pub(crate) enum Outcome {
 }
 
 impl Outcome {
-    /// In ever fewer words.
+    /// The outcome in words, from the longest form to the shortest.
     pub(crate) fn texts(&self, node: &str) -> Vec<String> {
         match self {
             Self::Sent(Some(filter)) => {

@@ -1,4 +1,7 @@
-//! The HTTP listener of a board, and its requests in words.
+//! Reads from a snapshot the HTTP listener of a board's broker, through which clients publish
+//! without MQTT, and puts its requests into words. A board is one computer of the system.
+//!
+//! The map, the inspector, the timeline and the tab *Packets* share these words.
 
 use crate::broker::transport::Protocol;
 use crate::gui::texts::event_text::Level;
@@ -13,7 +16,7 @@ pub(crate) const CLIENT: &str = "HTTP client: one request for each message";
 /// The first listener of a broker with `protocol http_api`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Listener {
-    /// Among all listeners of its broker.
+    /// Its position among all listeners of its broker.
     pub index: usize,
     pub port: u16,
     pub has_tls: bool,
@@ -57,12 +60,12 @@ pub(crate) fn requests<'a>(
     snapshot.lab.history.requests.all.iter().rev().filter(move |request| request.board == *board)
 }
 
-/// "POST /publish".
+/// The method and the path of a request, such as "POST /publish".
 pub(crate) fn line(request: &HttpRequest) -> String {
     visible(request.line.as_deref().unwrap_or("HTTP request"))
 }
 
-/// The status of a request with its name, "200 OK".
+/// The status of a request with its name, such as "200 OK". `None` stands for no answer.
 pub(crate) fn status(status: Option<u16>) -> (String, Level) {
     let Some(status) = status else { return ("no answer".to_owned(), Level::Warn) };
     let name = match status {

@@ -1,5 +1,8 @@
-//! What a balancer, a cluster, a standby, an HTTP listener and a queue are doing, read from a snapshot. The map, the inspector and the
-//! timeline all show it from here, so they agree. It draws nothing.
+//! Reads from a snapshot what special parts of a system are doing: a balancer, a cluster, a
+//! standby, an HTTP listener, a remote broker, or the queue of a stopped client.
+//!
+//! The map, the inspector and the timeline all take these facts from here, so that they agree.
+//! Nothing is drawn here. A board is one computer of the system, and a program is a client on it.
 
 pub(super) mod balancer;
 pub(super) mod cluster;

@@ -1,10 +1,14 @@
-//! What the brokers have queued for a program that is not running.
+//! Finds out what the brokers have queued for a program (an MQTT client) that is not running.
+//!
+//! The program's window, its card on the map and the inspector show this, so that the user sees
+//! what a persistent session will deliver at the next start.
 
 use super::is_http_client;
 use crate::text::counted;
 use crate::world::Snapshot;
 use crate::world::snapshot::{BrokerView, ProgramView};
 
+/// How many messages are queued for a program, or why there is no such number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Queue {
     Messages(usize),
@@ -45,7 +49,8 @@ impl Queue {
         Some(Self::Messages(longest))
     }
 
-    /// The header counts only messages of programs, so notifications of brokers are named.
+    /// Describes the queue. Notifications about a bridge's state are named separately, because the
+    /// count in the Lab's header leaves them out.
     pub(crate) fn sentence(self, snapshot: &Snapshot, program: &ProgramView) -> String {
         let notifications = queued_notifications(snapshot, program);
         match self {
@@ -68,6 +73,7 @@ impl Queue {
     }
 }
 
+/// How many of the queued messages are notifications about the state of a bridge.
 fn queued_notifications(snapshot: &Snapshot, program: &ProgramView) -> usize {
     let client = program.setup.facts.session.client_id.as_str();
     let sessions = snapshot.brokers().flat_map(|(_, broker)| &broker.sessions);

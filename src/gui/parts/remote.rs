@@ -1,4 +1,8 @@
-//! What the Lab knows of a remote broker. It learns that only from its own clients there.
+//! Reads from a snapshot what is known of a remote broker: one that runs elsewhere, so that the lab
+//! can neither control it nor look into it.
+//!
+//! The lab sees only whether its own clients (the programs) are connected there, and the
+//! notifications about the broker's bridges. Everything else is shown as "Not known".
 
 use crate::gui::texts::event_text::Level;
 use crate::program::ConnectionState;

@@ -1,4 +1,8 @@
-//! The roles of a broker and its standby, and the state of the link between them.
+//! Puts into words the state of a broker that runs on two machines, for the map and the inspector.
+//!
+//! The primary serves the clients and copies its state over a cable (a link) to the standby, which
+//! takes over when its alive checks get no answer. If both serve clients, that is a split brain.
+//! Texts "in ever fewer words" run from the longest form to the shortest; a view picks what fits.
 
 use crate::broker::status::Role;
 use crate::gui::texts::event_text::Level;
@@ -46,7 +50,8 @@ pub(crate) fn role(snapshot: &Snapshot, host: &HostView) -> Option<(Vec<String>,
     Some((texts.iter().map(|text| (*text).to_owned()).collect(), level))
 }
 
-/// What a standby does with the messages of text clients, in ever fewer words; none if it has got none.
+/// How many messages a standby holds or has dropped from text clients, which send plain lines
+/// instead of MQTT. `None` if there are none, or if the machine is not a standby now.
 fn text_lines(snapshot: &Snapshot, host: &HostView) -> Option<Vec<String>> {
     let Role::Standby { .. } = role_now(host.broker()?)? else { return None };
     let held = snapshot.lab.live.as_ref().and_then(|live| live.held_lines.get(&host.name));
@@ -110,7 +115,7 @@ impl Replication {
         })
     }
 
-    /// In ever fewer words.
+    /// The state of the link in a long form and in a short one.
     pub(crate) fn texts(self) -> &'static [&'static str] {
         match self {
             Self::InSync => &["alive checks answered", "in sync"],
