@@ -1,4 +1,6 @@
-//! The buttons and the tabs of the Lab.
+//! Tests the buttons and the tabs of the Lab (the main window): each button sends its command and
+//! keeps its place, and the states of brokers and bridges are shown. `TestApp` runs the window
+//! without a display, and finds widgets by their accessible names.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

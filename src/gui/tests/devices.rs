@@ -1,4 +1,7 @@
-//! The values of a device on tiles. The console stands for the device.
+//! Tests tiles for the values of a device: an MQTT client of the user, such as a thermometer.
+//!
+//! A tile shows one value on a display program, and is marked when that value may be out of date.
+//! `mosquitto_pub` lines in the Lab's console stand for the device.
 
 use super::*;
 use crate::files::edit::NewTile;

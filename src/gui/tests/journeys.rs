@@ -1,4 +1,8 @@
-//! After random schedules, all views of a message have the same journey, and the journeys add up to the verdict's counts.
+//! Tests that all views agree on what became of each message, after random commands and faults.
+//!
+//! The journey of a message is its way through the system: a visit for each broker, and a hop for
+//! each transfer between two parties. The journeys must add up to the counts of the verdict (the
+//! run's summary of delivered and lost messages), and have the same packets in every view.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -62,6 +66,7 @@ fn all_views_have_the_same_journeys_and_these_add_up() {
     assert!(seen.len() >= 7, "the schedules reach too few states: {seen:?}");
 }
 
+/// Counts the visits and the hops by their states, and compares the sums with the verdict.
 fn assert_counts(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
     let [mut published, mut bridged, mut delivered, mut waiting, mut lost, mut dropped, mut open] =
         [0_u64; 7];
@@ -136,6 +141,7 @@ fn assert_packets(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
     }
 }
 
+/// The tab *Packets*, the printed path and the fate of a last message agree with the journeys.
 fn assert_views(snapshot: &Snapshot, ledger: &Ledger, journeys: &[Journey], context: &str) {
     let follower = snapshot.follower();
     let numbers = |journey: &Journey| {

@@ -1,5 +1,8 @@
-//! Finds what is wrong with the last frame of a window. It reads the shapes that egui has painted, and the places of its
-//! widgets.
+//! Finds faults in the layout of a window's last frame, such as texts that overlap or are too
+//! small, and targets (things to click) that are too small or outside the window.
+//!
+//! It reads the shapes that egui has painted, and the places of the widgets. The tests in `layout`
+//! call it for every tab and dialog.
 
 use std::collections::HashMap;
 
@@ -21,6 +24,7 @@ pub(super) struct Limits {
 pub(super) const MOUSE: Limits = Limits { text: 11.0, target: 24.0 };
 pub(super) const FINGER: Limits = Limits { text: 12.0, target: 44.0 };
 
+/// Describes each fault of the last frame. The list is empty if the layout is fine.
 pub(super) fn faults<State>(harness: &Harness<'_, State>, limits: Limits) -> Vec<String> {
     let mut painting = Painting {
         window: harness.ctx.content_rect(),

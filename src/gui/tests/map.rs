@@ -1,4 +1,6 @@
-//! What the map shows, and where.
+//! Tests the map in the Lab (the main window): where it places the boards (computers) at different
+//! window sizes, and what the cards of brokers and clients and the lines of the cables
+//! (connections) show. `TestApp` runs the window without a display.
 
 use std::collections::BTreeMap;
 

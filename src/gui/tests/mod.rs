@@ -1,4 +1,7 @@
-//! Tests of whole windows. They need no display: see [`TestApp`].
+//! Tests of whole windows: the Lab (the main window), and the windows of the programs.
+//!
+//! They need no display. [`TestApp`] finds widgets by their accessible names, and uses them with
+//! pointer and keyboard. This file has the imports that the test files share.
 
 mod controls;
 mod devices;

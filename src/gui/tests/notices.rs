@@ -1,4 +1,5 @@
-//! The line at the bottom of the Lab: errors, hints, confirmations and the demo.
+//! Tests the line at the bottom of the Lab (the main window): when errors, hints and confirmations
+//! come and go. Also tests the demo, which plays a system's script, and the replay of packets.
 
 use super::*;
 use crate::conf::scenario::{Step, StepAction};

@@ -1,4 +1,5 @@
-//! Opening other systems and lessons, unsaved work, and *Reset*.
+//! Tests how the Lab (the main window) opens other systems and lessons, how it offers unsaved work
+//! at the next start, and how *Reset* returns to the original system and is undone.
 
 use egui::ThemePreference;
 

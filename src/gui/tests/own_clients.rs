@@ -1,4 +1,6 @@
-//! The Lab with a live world: consent to commands, clients from outside, and the switch for the network.
+//! Tests the Lab (the main window) with the user's own programs and clients: the consent before a
+//! command is executed, the cards of clients from outside, and the switch that opens a broker to
+//! the network. These need a live world: a system that runs with real sockets and processes.
 #![cfg(all(feature = "live", target_os = "linux"))]
 
 use std::io::{Read as _, Write as _};

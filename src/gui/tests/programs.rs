@@ -1,4 +1,8 @@
-//! The windows of the programs.
+//! Tests the windows of the programs, which are the MQTT clients on the boards (computers): their
+//! clicks and keys, what they show without a connection or power, and when they open and close.
+//!
+//! A monitor shows sensors as OK or KO, a counter publishes numbered messages, and a tally counts
+//! which of these arrive.
 
 use super::*;
 use crate::gui::app::arrangement::{self, Screen};

@@ -1,4 +1,6 @@
-//! A Lab whose brokers are remote. Another live world stands for the real machines.
+//! Tests what the Lab (the main window) shows of remote brokers, which run elsewhere and which it
+//! knows only through its own clients. A second live world, that is a system running with real
+//! sockets, stands for the remote machines.
 #![cfg(all(feature = "live", target_os = "linux"))]
 
 use super::own_clients::{LiveLab, dual_board};

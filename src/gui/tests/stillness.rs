@@ -1,4 +1,6 @@
-//! Nothing on the map moves unless the system or the window changes.
+//! Tests that the Lab (the main window) stands still while the user works in it. A selection or a
+//! failure moves no board on the map, and no lane of the timeline moves under the pointer. Only a
+//! change of the system or of the window's size may rearrange the map.
 
 use std::collections::BTreeMap;
 

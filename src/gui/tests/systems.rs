@@ -1,4 +1,6 @@
-//! The Lab shows what is special about each kind of system: a balancer, a cluster, a standby, HTTP, and bridge rules.
+//! Tests that the Lab (the main window) shows what is special about each built-in system: a load
+//! balancer, a cluster, a standby broker, an HTTP listener, and the bridge rules of the dual board,
+//! which is the default system of two bridged brokers.
 
 use super::*;
 use crate::conf::builtin;

@@ -1,4 +1,6 @@
-//! Each step that the Lab suggests has a button, and the promised effect.
+//! Tests the suggestions that the Lab (the main window) makes during a demo, such as adding a
+//! second bridge or correcting a wrong state. Each suggested step must have a button, and the
+//! promised effect.
 
 use super::*;
 

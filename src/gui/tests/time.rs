@@ -1,4 +1,5 @@
-//! The bar of a run in simulated time, and its dialogs.
+//! Tests the control bar of a run in simulated time, where the user can pause the clock and move
+//! it. Also tests the dialogs that save such a run, and that show what a failure would lose.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,8 @@
-//! A teacher's demo with the dual board: after each click, the header and the map say what became of it.
+//! Tests that the Lab (the main window) says correctly what became of a click on a sensor: in its
+//! header, on the map, in slow motion and in the timeline.
+//!
+//! The tests follow a teacher's demo with the dual board, the default system. It has two boards
+//! (computers) with a broker and three sensors each, and a bridge that carries the sensors' states.
 
 use std::time::Duration;
 

@@ -1,5 +1,8 @@
-//! Compares what the cards of the map say with the simulated brokers themselves, and the lost states with what the
-//! sensors have shown.
+//! A part of the judge, the randomized test of what the Lab says. It compares the cards of the map
+//! (the boxes of brokers, clients and connections) with the simulated brokers themselves.
+//!
+//! It also remembers what each sensor showed, to check that the Lab calls a state lost if a restart
+//! has changed it, and not if the restart has restored it.
 
 use std::collections::BTreeMap;
 
@@ -13,6 +16,7 @@ use crate::system::{Command, HostName, NodeName, Role};
 use crate::world::sim::World;
 use crate::world::snapshot::CableState;
 
+/// Returns the first statement of a card that the world contradicts, as the error.
 pub(super) fn check_cards(cx: &ViewContext, world: &World) -> Result<(), Falsehood> {
     for card in statements(cx) {
         match &card.part {

@@ -1,4 +1,8 @@
-//! Compares what a snapshot says with the truth: each hop of each journey, the counts, and the header.
+//! The first question of the judge, a randomized test: is what the Lab says about messages true?
+//!
+//! A snapshot has a journey for each message, made of hops: transfers to one receiver, each with a
+//! state such as queued, delivered or lost. This file compares each hop, the counts and the
+//! window's header with the `Truth`, which is read directly from the brokers and the packets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,6 +24,7 @@ use crate::verdict::ledger::Ledger;
 use crate::world::Snapshot;
 use crate::world::snapshot::RunState;
 
+/// A failed check. Failures with the same `kind` are reported together.
 #[derive(Debug)]
 pub(super) struct Falsehood {
     pub kind: &'static str,
@@ -34,6 +39,7 @@ pub(super) fn ensure(
     if holds { Ok(()) } else { Err(Falsehood { kind, details: format!("{details:?}") }) }
 }
 
+/// What earlier snapshots have claimed, and later events could refute.
 #[derive(Default)]
 pub(super) struct Claims {
     /// What was called lost at some time, and how.

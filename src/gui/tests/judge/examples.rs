@@ -1,4 +1,8 @@
-//! Schedules with known results. The judge checks them, too.
+//! Tests with fixed schedules (lists of commands and faults) whose results are known. Each asserts
+//! what the Lab says in one difficult case, such as an erased disk or a split brain.
+//!
+//! The judge of the parent module checks these runs, too: it compares the Lab's statements with
+//! what the simulated brokers really hold.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,6 @@
-//! Makes random schedules with every kind of step that a script can have, and with several failures at once.
+//! Makes the random schedules that the judge plays to test what the Lab says. A schedule is a list
+//! of script steps, such as publishing, cutting a cable (a connection) or killing a broker. The
+//! schedules have every kind of step, and several failures at once.
 //!
 //! `run/explore` has a generator of its own, which cannot get further steps: saved runs store only their seeds.
 
@@ -26,6 +28,7 @@ const PACKETS: [&str; 13] = [
     "DISCONNECT",
 ];
 
+/// Makes a schedule for a system. The same seed gives the same schedule.
 pub(super) fn schedule(lab: &Lab, seed: u64) -> Schedule {
     let mut generator = Generator {
         lab,

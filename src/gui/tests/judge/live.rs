@@ -1,4 +1,6 @@
-//! A few schedules in the live world. Each time when the lab is closed, its last snapshot is compared with the brokers' files.
+//! Plays a few of the judge's schedules (lists of commands and faults) with real sockets and disks,
+//! instead of in the simulation. Whenever the lab is closed, each message that its last snapshot
+//! calls queued must be in the brokers' files.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,4 +1,10 @@
-//! Plays random schedules, and asks two questions. Is what the Lab says true? Does the system work again after a repair?
+//! The judge is a randomized test. It plays schedules (lists of commands and faults) in a simulated
+//! world, and asks two questions. Is what the Lab, the main window, says true? Does the system work
+//! again after a repair?
+//!
+//! The Lab's statements come from the ledger, which reads the trace of packets and builds each
+//! message's journey: its hops from the publisher to the subscribers. The judge has its own
+//! sources:
 //!
 //! ```text
 //! schedule ---> world --+--> trace ---> ledger ---> journeys, header, cards ---+
@@ -38,7 +44,8 @@ use crate::text::listed;
 use crate::trace::EntryLog;
 use crate::world::sim::World;
 
-/// With a delay on a busy cable, some packet is always in flight. Nothing is compared then.
+/// How long the judge waits for a moment without a packet in flight. With a delay on a busy cable
+/// there is no such moment, and nothing is compared.
 const REST_WITHIN: Duration = Duration::from_millis(500);
 
 /// How much the judge has compared. It skips a snapshot while a packet is in flight, so it could
@@ -50,7 +57,7 @@ struct Comparisons {
     hops: usize,
 }
 
-/// A world with its witnesses.
+/// A simulated world, and all that the judge has noted about it.
 struct Run {
     world: World,
     truth: Truth,
@@ -92,6 +99,7 @@ impl Run {
         self.truth.look(&mut self.world);
     }
 
+    /// Lets time pass, and then compares the Lab with the truth, unless packets are in flight.
     fn wait(&mut self, pause: Duration) -> Result<(), Falsehood> {
         self.world.run_until(self.world.now() + pause);
         // After a short pause, the next step is meant to meet packets in flight.
@@ -115,7 +123,8 @@ impl Run {
     }
 }
 
-/// The error is the first failure, with the trace of that start of the lab.
+/// Plays a schedule with all checks. The error is the first failure, with the trace since the lab's
+/// last start.
 fn play(lab: &Lab, schedule: &Schedule) -> Result<Comparisons, (Falsehood, EntryLog)> {
     let mut run = Run::new(lab, schedule.seed);
     let played = catch_unwind(AssertUnwindSafe(|| {
@@ -201,6 +210,8 @@ fn seeds_or(count: u32) -> Range<u64> {
     range.expect("TWINBOARD_SCHEDULES is a range, such as 0..2000")
 }
 
+/// Plays the random and the kept schedules of a built-in system. Fails with one shrunk schedule for
+/// each kind of falsehood.
 fn judge(system: &str) {
     let lab = Lab::builtin(system);
     let mut schedules: Vec<_> = seeds().map(|seed| generator::schedule(&lab, seed)).collect();

@@ -1,4 +1,8 @@
-//! Who must get a message, as the system's files say. It must not use the ledger, or the subscriptions that brokers have.
+//! Computes who must get a message, from the bridge rules, ACLs and subscriptions in the system's
+//! files. The judge, a randomized test, checks deliveries against these promises.
+//!
+//! To be an independent check, this file must use neither the ledger (the product's own account of
+//! what is owed to whom) nor the subscriptions that the running brokers have.
 
 use std::collections::BTreeMap;
 
@@ -87,7 +91,8 @@ fn neighbours(system: &System, from: &HostName, topic: &Topic) -> Vec<(HostName,
     found
 }
 
-/// The QoS with which a program must get a message that has reached these brokers, whichever of its brokers serves it.
+/// The QoS with which a program must get a message that has reached these brokers. `None` unless
+/// each broker that may serve the program would deliver the message.
 pub(super) fn promised_qos(
     system: &System,
     program: &Program,

@@ -1,5 +1,10 @@
-//! The judge's second question: does the system work again once everything is repaired? What must hold is taken from
-//! `promises`, and what is the case from the brokers and from `truth`. The ledger only says what it has counted and explained.
+//! The second question of the judge, a randomized test: does the system work again after its
+//! faults?
+//!
+//! `repair` ends all faults. Then each loss must be explained, retained messages must agree, and
+//! new messages must arrive (`probe`). What must hold is taken from `promises`, and what is the
+//! case from the brokers and from `truth`. The ledger and its verdict, the product's own account of
+//! the messages, only say what they have counted and explained.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

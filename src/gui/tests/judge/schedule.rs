@@ -1,5 +1,9 @@
-//! A schedule: steps as in a script, each with the pause that follows it. A failure prints its schedule in the form in which
-//! the files in `tests/schedules` keep those that few seeds reach.
+//! The schedules that the judge, a randomized test, plays: script steps, each with a pause after
+//! it.
+//!
+//! A failure prints its schedule as text: a line `seed 7`, and then a line for each step, such as
+//! `kill the lab and start it; 0.5`. The files in `tests/schedules` have the same form. They keep
+//! the cases that few seeds reach, as regression tests.
 
 use std::fmt;
 use std::path::Path;
@@ -40,7 +44,9 @@ pub(super) struct Step {
 
 #[derive(Clone)]
 pub(super) enum Action {
+    /// One step, in the words of a scenario's script.
     Script(String),
+    /// Closes or kills the whole lab, and starts it again from its disks.
     RestartLab { cleanly: bool },
 }
 

@@ -1,5 +1,9 @@
-//! What is really the case: the brokers' queues, and the packets that have reached their receivers. It must not use the
-//! trace, the ledger or a snapshot.
+//! Records what is really the case in a system: the brokers' queues, and the packets that have
+//! reached their receivers. The judge, a randomized test, compares the Lab's statements with this.
+//!
+//! Those statements come from the trace, the ledger and the snapshots, so this file must use none
+//! of them. It also notes which losses the schedule (the test's commands and faults) may have
+//! caused. A broker with two machines is a primary with its standby.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -48,6 +52,7 @@ pub(super) struct Publication {
     pub user: Option<String>,
 }
 
+/// All that the judge has seen directly in the brokers and on the cables (the connections).
 #[derive(Default)]
 pub(super) struct Truth {
     system: Arc<System>,
