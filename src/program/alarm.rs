@@ -1,4 +1,6 @@
-//! `alarm`: watches a number, and publishes `ok`, `low` or `high` when that changes.
+//! The program kind `alarm`: an MQTT client that watches the number on one topic, and compares it
+//! with a range. Whenever the result changes, it publishes `ok`, `low` or `high`, retained, on the
+//! topic `to`. With `range = [10, 30]`, the numbers 20, 25 and 31 give `ok` and then `high`.
 
 use std::time::Duration;
 
@@ -21,6 +23,7 @@ pub static ALARM: Kind = Kind {
     read,
 };
 
+/// Reads the keys of an alarm in `scenario.toml`.
 fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     for key in ["topic", "range"] {
         if !keys.has(key) {

@@ -1,5 +1,8 @@
 //! `client`: a plain MQTT client with subscriptions, a last will, and messages that it publishes once or
 //! again and again. It shows the last messages that it received.
+//!
+//! This is one of the program kinds that `scenario.toml` can put on a board. The first half of the
+//! file reads its keys. The second half is its state machine, which does no I/O.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

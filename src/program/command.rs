@@ -1,5 +1,7 @@
-//! `command`: a program of the user, in any language. The live world runs it as a process. This file reads its keys, and
-//! keeps what the lab shows for it.
+//! The program kind `command`: a program of the user, in any language, which the lab runs as a
+//! process (`engine/own_program.rs`). This file reads its keys in `scenario.toml`. The lab cannot
+//! look inside the process, so a [`Mirror`] infers the sensor values for the program's window from
+//! clicks and packets. A sensor's *place* is its index in the key `sensors`.
 //!
 //! ```text
 //! click ---> Mirror ---> a line for its standard input: {"sensor_2": false}
@@ -37,10 +39,11 @@ pub(crate) static COMMAND: Kind = Kind {
 /// For so long after a click, a message with another value is one that was on its way before the click.
 #[cfg(any(feature = "live", test))]
 const CLICK_TIME: Duration = Duration::from_secs(2);
-/// So many of the topics on which it publishes are remembered.
+/// The most topics that [`Mirror::own_topics`] remembers.
 #[cfg(any(feature = "live", test))]
 const MAX_TOPICS: usize = 100;
 
+/// What `scenario.toml` says about one such program.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Settings {
     /// The program and its arguments.
@@ -150,16 +153,19 @@ pub(crate) struct Mirror {
     settings: Arc<Settings>,
     state: ProgramState,
     /// By the places of the sensors.
-    known: Vec<Known>,
+    known: Vec<MirroredSensor>,
+    /// The topics on which the program has published.
     own_topics: BTreeSet<Topic>,
     random: u64,
 }
 
+/// What the lab has inferred about one sensor.
 #[derive(Debug, Clone, Default)]
-struct Known {
+struct MirroredSensor {
     value: Option<Value>,
     /// When it was clicked, until the program has published that value.
     clicked: Option<Duration>,
+    /// Whether a value of this sensor was found in any message that the program has published.
     is_published: bool,
 }
 
@@ -171,7 +177,7 @@ impl Mirror {
                 if sensor.is_own() { &mut state.own_sensors } else { &mut state.remote_sensors };
             list.push(sensor.unknown(place));
         }
-        let known = vec![Known::default(); settings.sensors.len()];
+        let known = vec![MirroredSensor::default(); settings.sensors.len()];
         Self { settings, state, known, own_topics: BTreeSet::new(), random: seed }
     }
 
@@ -214,6 +220,7 @@ impl Mirror {
         }
     }
 
+    /// Takes values from a message to the program, unless the mirror may already have newer ones.
     fn received(&mut self, now: Duration, topic: &Topic, payload: &[u8], retain: bool) {
         for (place, value) in self.values_in(topic, payload) {
             let known = &self.known[place];

@@ -1,4 +1,8 @@
-//! The keys of a program in `scenario.toml`, as each kind reads them.
+//! Typed access to the TOML keys of one program in `scenario.toml`.
+//!
+//! Each kind of program (counter, alarm and so on) has a `read` function that takes its values from
+//! [`Keys`]. A wrong value does not end the reading. It is recorded as a [`KeyMistake`] with its
+//! position, so that the user sees several mistakes at once.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;

@@ -172,14 +172,14 @@ impl Setup {
         Some(line)
     }
 
-    /// Its end of a session that was never connected.
+    /// The program's end of a new MQTT session.
     pub(crate) fn session(&self, link: Link) -> Session {
         let mut session = Session::new(self.facts.session.clone(), link);
         if let Some(line) = self.line() {
             session.keep_alive = line.keep_alive;
             session.expiry_s = line.session_expiry_s.unwrap_or(session.expiry_s);
             session.receive_maximum = line.receive_maximum();
-            session.reader = line.reader();
+            session.progress = line.progress();
         }
         session
     }
@@ -242,7 +242,7 @@ impl Setup {
         });
     }
 
-    /// Whether steps and conditions can use this word for it.
+    /// Whether the program's kind supports a step or condition of scripts, such as `publish`.
     pub fn can(&self, word: &str) -> bool {
         self.kind.words.contains(&word)
     }

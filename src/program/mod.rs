@@ -1,4 +1,5 @@
-//! The programs of the boards: pure state machines that a driver connects to a broker.
+//! The programs: the MQTT clients that run on the lab's simulated computers, the *boards*. Each is
+//! a pure state machine, which a *world* drives in real or in simulated time.
 //!
 //! ```text
 //! click, MQTT ---> Input ---> Program::handle(now, input) ---> Output ---> MQTT

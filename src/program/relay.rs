@@ -1,8 +1,10 @@
 //! The program kind `relay`: it works on each message of one topic for a while, and then publishes it on another
-//! topic. Two relays can act as a primary and its backup, to compare failover in programs with a broker that has a
+//! topic. Two workers can act as a primary and its backup, to compare failover in programs with a broker that has a
 //! standby.
 //!
-//! It is unrelated to the relay that replaces a bridge for rumqttd (`world/live/rumqttd_relay`).
+//! Everywhere else in this crate, a "relay" is the pair of clients that runs a bridge between two
+//! brokers for rumqttd (`world/live/rumqttd_relay`). This program is a single client of one broker.
+//! Its type is therefore `Worker`, and only its released names, which users rely on, say `relay`.
 //!
 //! ```text
 //! primary: topic ---> work ---> to
@@ -49,7 +51,7 @@ fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
         if keys.has("copies") { Some(keys.parse("copies", "", Topic::parse)?) } else { None };
     let default = to.as_ref().map_or("done", Topic::as_str).to_owned();
     let copies_done = keys.parse("copies_done", &default, Topic::parse);
-    let relay = Relay {
+    let worker = Worker {
         topic: topic?,
         to: to?,
         work: keys.work().unwrap_or_default(),
@@ -70,24 +72,24 @@ fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
         random: 0,
     };
     let mut facts = Facts::new(keys.session(true), "relay");
-    facts.publishes = vec![(relay.to.clone(), QoS::AtLeastOnce)];
-    facts.subscribes = vec![(Filter::from(&relay.topic), QoS::ExactlyOnce)];
+    facts.publishes = vec![(worker.to.clone(), QoS::AtLeastOnce)];
+    facts.subscribes = vec![(Filter::from(&worker.topic), QoS::ExactlyOnce)];
     Some((
         facts,
-        start(move |random, bridge_topic| Relay { bridge_topic, random, ..relay.clone() }),
+        start(move |random, bridge_topic| Worker { bridge_topic, random, ..worker.clone() }),
     ))
 }
 
-/// The program `relay`.
+/// A program of the kind `relay`.
 #[derive(Debug, Clone)]
-struct Relay {
+struct Worker {
     /// The topic of the messages that it works on.
     topic: Topic,
     /// The topic on which it publishes them.
     to: Topic,
     /// How long it works on each message: at least, and at most.
     work: (Duration, Duration),
-    /// Makes it a backup: the topic of the copies of what the primary gets.
+    /// The topic on which a backup gets copies of the primary's input; `None` for a primary.
     copies: Option<Topic>,
     /// On which topic the backup learns what the primary has published.
     copies_done: Topic,
@@ -109,7 +111,7 @@ struct Relay {
     random: u64,
 }
 
-impl Relay {
+impl Worker {
     /// Whether it is a backup that believes that the primary is alive.
     fn is_passive(&self) -> bool {
         self.copies.is_some() && self.failed_checks < MAX_FAILED_CHECKS
@@ -184,7 +186,7 @@ impl Relay {
     }
 }
 
-impl Program for Relay {
+impl Program for Worker {
     fn handle(&mut self, now: Duration, input: Input) -> Vec<Output> {
         let mut outputs = Vec::new();
         match input {
@@ -228,28 +230,28 @@ mod tests {
         Topic::parse(name).expect("a topic")
     }
 
-    fn relay(copies: Option<&str>) -> Box<dyn Program> {
+    fn worker(copies: Option<&str>) -> Box<dyn Program> {
         let copies_line = copies.map(|topic| format!("copies = '{topic}'")).unwrap_or_default();
         let keys = format!("topic = 'jobs'\nto = 'done'\nwork_ms = [50, 150]\n{copies_line}");
         let setup = Setup::parse(&RELAY, "relay", &keys).expect("a relay");
-        let mut relay = setup.start(7, copies.map(|_| topic("bridge")));
-        relay.handle(Duration::ZERO, Input::Connected { session_present: false });
-        relay
+        let mut worker = setup.start(7, copies.map(|_| topic("bridge")));
+        worker.handle(Duration::ZERO, Input::Connected { session_present: false });
+        worker
     }
 
     /// Gives it a message at a time in milliseconds.
-    fn receive(relay: &mut Box<dyn Program>, at_ms: u64, name: &str, payload: &str) {
+    fn receive(worker: &mut Box<dyn Program>, at_ms: u64, name: &str, payload: &str) {
         let topic = topic(name);
         let payload = Bytes::from(payload.to_owned());
         let message = Input::Message { topic, payload, retain: false };
-        assert_eq!(relay.handle(Duration::from_millis(at_ms), message), []);
+        assert_eq!(worker.handle(Duration::from_millis(at_ms), message), []);
     }
 
     /// What it publishes until a time in milliseconds.
-    fn published(relay: &mut Box<dyn Program>, until_ms: u64) -> Vec<Bytes> {
+    fn published(worker: &mut Box<dyn Program>, until_ms: u64) -> Vec<Bytes> {
         let mut found = Vec::new();
-        while let Some(at) = relay.deadline().filter(|at| *at <= Duration::from_millis(until_ms)) {
-            for output in relay.handle(at, Input::Time) {
+        while let Some(at) = worker.deadline().filter(|at| *at <= Duration::from_millis(until_ms)) {
+            for output in worker.handle(at, Input::Time) {
                 let Output::Publish(_, message) = output else { panic!("{output:?}") };
                 found.push(message.payload);
             }
@@ -259,25 +261,25 @@ mod tests {
 
     #[test]
     fn messages_are_worked_on_one_after_the_other() {
-        let mut relay = relay(None);
-        receive(&mut relay, 0, "jobs", "1");
-        receive(&mut relay, 1, "jobs", "2");
-        assert!(published(&mut relay, 49).is_empty());
-        assert_eq!(published(&mut relay, 400), ["1", "2"]);
+        let mut worker = worker(None);
+        receive(&mut worker, 0, "jobs", "1");
+        receive(&mut worker, 1, "jobs", "2");
+        assert!(published(&mut worker, 49).is_empty());
+        assert_eq!(published(&mut worker, 400), ["1", "2"]);
     }
 
     #[test]
     fn a_backup_drops_messages_until_it_believes_that_the_primary_is_dead() {
-        let mut relay = relay(Some("copy/jobs"));
+        let mut worker = worker(Some("copy/jobs"));
         for number in ["1", "2", "3"] {
-            receive(&mut relay, 100, "copy/jobs", number);
+            receive(&mut worker, 100, "copy/jobs", number);
         }
-        receive(&mut relay, 200, "done", "1");
-        receive(&mut relay, 300, "bridge", "0");
-        receive(&mut relay, 500, "jobs", "4");
-        assert_eq!(published(&mut relay, 3_000), ["2", "3"]);
-        receive(&mut relay, 3_100, "jobs", "5");
-        assert_eq!(published(&mut relay, 4_000), ["5"]);
-        assert!(relay.state().note.starts_with("Dropped 1 messages"), "{}", relay.state().note);
+        receive(&mut worker, 200, "done", "1");
+        receive(&mut worker, 300, "bridge", "0");
+        receive(&mut worker, 500, "jobs", "4");
+        assert_eq!(published(&mut worker, 3_000), ["2", "3"]);
+        receive(&mut worker, 3_100, "jobs", "5");
+        assert_eq!(published(&mut worker, 4_000), ["5"]);
+        assert!(worker.state().note.starts_with("Dropped 1 messages"), "{}", worker.state().note);
     }
 }

@@ -1,4 +1,8 @@
-//! When a program that relies on its session must subscribe again. It knows no filters.
+//! Decides when a program with a persistent session must subscribe again after it has connected.
+//!
+//! Subscribing each time would bring the retained messages again. But Session Present alone does
+//! not prove that the session has the subscriptions: the SUBSCRIBE may never have arrived.
+//! `defect::is_planted` is false except in tests, which check that the lab finds that mistake.
 
 use super::Input;
 use crate::defect::{self, Defect};
@@ -10,8 +14,8 @@ pub(super) struct Resubscribe {
     is_online: bool,
     /// Whether the session at the broker is certain to be the one in which a SUBSCRIBE was granted.
     is_granted: bool,
-    /// Whether a connection has ended before its SUBSCRIBE was granted. That session may come back at any time, because
-    /// each machine of a split brain has one of its own.
+    /// Whether a connection has ended before its SUBSCRIBE was granted. That session may come back
+    /// at any time: if a broker and its standby are both active, each has its own sessions.
     has_failed: bool,
 }
 

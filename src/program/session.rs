@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::console::Reader;
+use super::console::SubscriberProgress;
 use super::limits::{KEEP_ALIVE, MAX_IN_FLIGHT};
 use super::{ConnectOptions, Input, Link, Output, Token};
 use crate::mqtt::packet::{
@@ -26,15 +26,16 @@ pub struct Session {
     /// The Receive Maximum that it sends, which only MQTT 5 has. It panics if the broker sends more messages
     /// of QoS 2 at once.
     pub receive_maximum: Option<u16>,
-    /// Whether a program uses it. Other sessions remember all that happened, and have no limits: the runs of
-    /// programs can be long, and are copied often.
+    /// Whether one of the lab's programs uses the session. If not, it has no in-flight limit of its
+    /// own, and records its history in `received`, `acknowledged` and `sessions_present`. Programs
+    /// do without that history, because their runs can be long and are copied often.
     pub is_program: bool,
     /// Whether it stays away after its connection ends.
     pub is_stopped: bool,
     /// The keep-alive interval of a program.
     pub(crate) keep_alive: Duration,
     /// Set for a `mosquitto_sub` of the console.
-    pub(super) reader: Option<Reader>,
+    pub(super) progress: Option<SubscriberProgress>,
     /// The broker's Receive Maximum.
     broker_window: usize,
     /// Whether it has a connection, with or without CONNACK.
@@ -49,6 +50,7 @@ pub struct Session {
     events: Vec<Input>,
     /// It subscribes to these when it first connects, and again when the broker has no session for it.
     pub subscriptions: Vec<(Filter, QoS)>,
+    /// The ids of received QoS 2 messages whose PUBREL has not come yet.
     inbound_ids: BTreeSet<PacketId>,
     /// The part of `inbound_ids` that came on this connection.
     open_inbound_ids: BTreeSet<PacketId>,
@@ -62,6 +64,7 @@ pub struct Session {
     pub granted: BTreeMap<Filter, Reason>,
 }
 
+/// A request that waits for a connection, or for room among the messages in flight.
 #[derive(Debug, Clone)]
 enum Todo {
     Publish(Message, Option<Token>),
@@ -88,7 +91,7 @@ impl Session {
             is_program: true,
             is_stopped: false,
             keep_alive: KEEP_ALIVE,
-            reader: None,
+            progress: None,
             broker_window: usize::MAX,
             dialled: false,
             online: false,
@@ -153,14 +156,14 @@ impl Session {
         self.todo.clear();
         self.events.clear();
         self.last_id = 0;
-        if let Some(reader) = &mut self.reader {
-            reader.restart();
+        if let Some(progress) = &mut self.progress {
+            progress.restart();
         }
     }
 
     /// The DISCONNECT with which it leaves.
     pub(crate) fn farewell(&self) -> Packet {
-        let is_interrupted = self.reader.as_ref().is_some_and(|reader| !reader.has_enough());
+        let is_interrupted = self.progress.as_ref().is_some_and(|progress| !progress.has_enough());
         let keeps_will = is_interrupted && self.options.level == ProtocolLevel::V5;
         Packet::Disconnect(
             if keeps_will { Reason::DisconnectWithWill } else { Reason::Success }.into(),
@@ -289,8 +292,10 @@ impl Session {
                 self.broker_window = window.map_or(usize::MAX, usize::from);
                 self.accepted(answer.session_present)
             }
-            // The real tool has ended before it reads this one, so the broker keeps it.
-            Packet::Publish(_) if self.reader.as_ref().is_some_and(Reader::has_enough) => {
+            // The real `mosquitto_sub` would have ended, so the message stays unacknowledged.
+            Packet::Publish(_)
+                if self.progress.as_ref().is_some_and(SubscriberProgress::has_enough) =>
+            {
                 Vec::new()
             }
             Packet::Publish(publish) => self.receive(publish),
@@ -336,6 +341,7 @@ impl Session {
         }
     }
 
+    /// Handles a successful CONNACK: subscribes if necessary, and resends what is in flight.
     fn accepted(&mut self, session_present: bool) -> Vec<Packet> {
         self.online = true;
         if !self.is_program {
@@ -370,7 +376,7 @@ impl Session {
             }
             (QoS::ExactlyOnce, Some(id)) => {
                 self.open_inbound_ids.insert(id);
-                let is_checked = self.options.level == ProtocolLevel::V5 && self.reader.is_none();
+                let is_checked = self.options.level == ProtocolLevel::V5 && self.progress.is_none();
                 let limit = match self.receive_maximum {
                     Some(maximum) if is_checked => usize::from(maximum),
                     _ => usize::MAX,
@@ -393,8 +399,8 @@ impl Session {
     }
 
     fn store_message(&mut self, publish: Publish) {
-        if let Some(reader) = &mut self.reader {
-            reader.read(&publish.topic, publish.retain);
+        if let Some(progress) = &mut self.progress {
+            progress.read(&publish.topic, publish.retain);
         }
         if !self.is_program {
             self.received.push(publish.clone());

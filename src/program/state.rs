@@ -1,5 +1,8 @@
 //! The state of a program, as its window, the map, the terminal and reports show it. No program has another place for
 //! what it shows.
+//!
+//! A program is one of the lab's MQTT clients. It updates its [`ProgramState`] with each input. All
+//! kinds of programs share this type, and leave empty the parts that they do not need.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -55,7 +58,7 @@ pub struct Shown {
     pub unsent: u64,
     /// How many acknowledgements it says that it got, if that can be compared with the packets.
     pub answered: Option<u64>,
-    /// How many events of its own there were, and the last one.
+    /// How many events the program has reported with [`Self::tell`], and the last one.
     pub told: (u64, Option<Event>),
 }
 
@@ -121,6 +124,8 @@ pub struct ReceivedMessage {
 impl ReceivedMessage {
     /// How many received messages are shown.
     const MOST: usize = 20;
+    /// How many characters of a payload are kept.
+    const MAX_PAYLOAD_CHARS: usize = 100;
 
     /// Adds a message, as the newest one.
     pub fn push(
@@ -130,7 +135,8 @@ impl ReceivedMessage {
         payload: &[u8],
         retain: bool,
     ) {
-        let payload = String::from_utf8_lossy(payload).chars().take(100).collect();
+        let payload =
+            String::from_utf8_lossy(payload).chars().take(Self::MAX_PAYLOAD_CHARS).collect();
         list.push_front(Self { at, topic, payload, retain });
         list.truncate(Self::MOST);
     }
@@ -165,7 +171,7 @@ impl Shown {
         self.lines = if unacknowledged > 0 { vec![line] } else { Vec::new() };
     }
 
-    /// Adds an event of its own.
+    /// Reports an event that only this kind of program has, such as a counter reaching its limit.
     pub fn tell(&mut self, event: Event) {
         self.told = (self.told.0 + 1, Some(event));
     }

@@ -1,9 +1,12 @@
-//! What `mosquitto_pub` and `mosquitto_sub` do, as a program. What they print is read from the trace.
+//! The state machine that imitates one `mosquitto_pub` or `mosquitto_sub`, whose command line the
+//! user has typed in the lab's console. It publishes or subscribes as the [`Line`] says, and
+//! finishes when the real tool would exit. It prints nothing: `world/console` derives the tool's
+//! output from the recorded packets.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Line, Reader, Work};
+use super::{Line, SubscriberProgress, Work};
 use crate::mqtt::{Message, QoS, Topic};
 use crate::program::state::ReceivedMessage;
 use crate::program::{ConnectionState, Input, Output, Program, ProgramState, Token};
@@ -16,7 +19,8 @@ pub(super) struct Client {
     line: Arc<Line>,
     state: ProgramState,
     published: u64,
-    reader: Option<Reader>,
+    /// `None` for a `mosquitto_pub`.
+    progress: Option<SubscriberProgress>,
     /// When the next message is published, or when a subscriber ends.
     due: Option<Duration>,
     is_finished: bool,
@@ -28,7 +32,7 @@ impl Client {
         if let Work::Publish { count, .. } = line.work {
             state.shown.unsent = count;
         }
-        Self { reader: line.reader(), line, state, published: 0, due: None, is_finished: false }
+        Self { progress: line.progress(), line, state, published: 0, due: None, is_finished: false }
     }
 
     fn publish(&mut self, message: Message) -> Vec<Output> {
@@ -43,6 +47,7 @@ impl Client {
         self.due = Some(now + delay.max(MIN_DELAY));
     }
 
+    /// Deletes the retained message of a topic, for `--remove-retained`.
     fn delete(&mut self, topic: Topic) -> Vec<Output> {
         self.publish(Message::new(topic, "", QoS::AtLeastOnce, true))
     }
@@ -83,8 +88,10 @@ impl Program for Client {
                 self.is_finished = subscriber.count == Some(0);
             }
             (Work::Subscribe(subscriber), Input::Message { topic, payload, retain }) => {
-                let prints = self.reader.as_mut().is_some_and(|reader| reader.read(&topic, retain));
-                self.is_finished = self.reader.as_ref().is_some_and(Reader::has_enough);
+                let prints =
+                    self.progress.as_mut().is_some_and(|progress| progress.read(&topic, retain));
+                self.is_finished =
+                    self.progress.as_ref().is_some_and(SubscriberProgress::has_enough);
                 // The queued messages of its session can end it before its SUBACK comes.
                 self.state.shown.subscribed |= self.is_finished;
                 if prints {

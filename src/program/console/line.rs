@@ -1,4 +1,7 @@
-//! What a line of the console asks for, in the terms of MQTT.
+//! Parses a `mosquitto_pub` or `mosquitto_sub` command line that the user has typed in the lab's
+//! console. `flags` splits the text. This file checks the values, and turns them into a [`Line`]:
+//! where to connect, with which session, and what to publish or subscribe to. It also formats
+//! received messages as `mosquitto_sub` prints them.
 
 use std::fmt::Display;
 use std::ops::RangeInclusive;
@@ -6,7 +9,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use super::flags::Flags;
-use super::{Reader, Tool};
+use super::{SubscriberProgress, Tool};
 use crate::mqtt::packet::{ProtocolLevel, Publish};
 use crate::mqtt::{Filter, Message, QoS, Topic};
 use crate::program::limits::KEEP_ALIVE;
@@ -15,6 +18,8 @@ use crate::text::{hex, shortened, visible};
 
 /// The most characters of a message that are printed.
 const MAX_PRINTED: usize = 2_000;
+/// A character has at most four bytes in UTF-8.
+const MAX_PRINTED_BYTES: usize = 4 * MAX_PRINTED;
 
 /// A parsed line of `mosquitto_pub` or `mosquitto_sub`.
 #[derive(Debug, Clone, PartialEq)]
@@ -48,9 +53,11 @@ pub(crate) enum Work {
     Subscribe(Subscriber),
 }
 
+/// What a `mosquitto_sub` subscribes to, what it prints, and when it ends.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Subscriber {
     pub filters: Vec<(Filter, QoS)>,
+    /// The filters of `-T`, whose messages are not printed.
     hidden: Vec<Filter>,
     format: String,
     hides_retained: bool,
@@ -136,10 +143,10 @@ impl Line {
         }
     }
 
-    /// None if it publishes.
-    pub(crate) fn reader(&self) -> Option<Reader> {
+    /// The progress of a subscriber that has received nothing yet; `None` if the line publishes.
+    pub(crate) fn progress(&self) -> Option<SubscriberProgress> {
         match &self.work {
-            Work::Subscribe(subscriber) => Some(Reader::new(subscriber.clone())),
+            Work::Subscribe(subscriber) => Some(SubscriberProgress::new(subscriber.clone())),
             Work::Publish { .. } => None,
         }
     }
@@ -197,10 +204,10 @@ impl Subscriber {
 
     /// What it prints for a message, as one line.
     pub(crate) fn print(&self, topic: &Topic, publish: &Publish) -> String {
-        let start = &publish.payload[..publish.payload.len().min(4 * MAX_PRINTED + 1)];
+        let start = &publish.payload[..publish.payload.len().min(MAX_PRINTED_BYTES + 1)];
         let mut text = String::new();
         let mut letters = self.format.chars();
-        while text.len() <= 4 * MAX_PRINTED
+        while text.len() <= MAX_PRINTED_BYTES
             && let Some(letter) = letters.next()
         {
             let code = if letter == '%' { letters.next() } else { None };

@@ -1,4 +1,6 @@
-//! The clients of the console: each line with `mosquitto_pub` or `mosquitto_sub` becomes a program. Nothing is executed.
+//! The clients of the console, a panel of the lab in which the user types `mosquitto_pub` and
+//! `mosquitto_sub` command lines. The real tools are not executed. Each line becomes a built-in
+//! program that imitates them, so it also works in simulated time and in a browser.
 //!
 //! ```text
 //! text ---> words (flags) ---> Line ---> Setup ---> Client: what these two tools do
@@ -7,7 +9,7 @@
 mod client;
 mod flags;
 mod line;
-mod reader;
+mod progress;
 #[cfg(test)]
 mod tests;
 
@@ -16,12 +18,13 @@ use std::sync::Arc;
 use self::client::Client;
 pub(crate) use self::flags::{help, is_tool, replace_passwords, without_passwords};
 pub(crate) use self::line::{Line, Work};
-pub(crate) use self::reader::Reader;
+pub(crate) use self::progress::SubscriberProgress;
 use super::kind::{Facts, Kind, Window, start};
 use super::{ConnectOptions, Link, Setup};
 use crate::mqtt::ClientId;
 
-/// It is not among [`super::KINDS`], because a scenario cannot have it.
+/// The program kind of these clients. It is not among [`super::KINDS`], because `scenario.toml`
+/// cannot declare such a client.
 static CONSOLE: Kind = Kind {
     name: "console",
     title: "a client of the console",

@@ -1,4 +1,4 @@
-//! Reading the lines of the console.
+//! Tests how the `mosquitto_pub` and `mosquitto_sub` command lines of the lab's console are parsed.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! `counter`: publishes 1, 2, 3 … at a rate or on request.
+//! The program kind `counter`: a test publisher that sends 1, 2, 3 … at a rate or on request, so
+//! that a subscriber (the `tally`) can detect losses and duplicates.
 //!
 //! ```text
 //! rate, PublishNumbers ---> next number ---> unacknowledged ---> Acknowledged
@@ -45,7 +46,8 @@ const UNACKNOWLEDGED_WARNING: u64 = 20;
 pub const MAX_UNACKNOWLEDGED: usize = 1_000;
 
 impl Input {
-    /// Removes the limit of a counter. `Input` is released and cannot grow, and no step asks for 0 numbers.
+    /// Removes the limit of a counter. A new variant of the public `Input` would break its users,
+    /// so this takes a value that is otherwise unused: no script asks for 0 numbers.
     pub(crate) const KEEP_COUNTING: Self = Self::PublishNumbers(0);
 }
 

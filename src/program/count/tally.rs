@@ -1,4 +1,6 @@
-//! `tally`: counts which numbers arrive, for each run of each topic separately.
+//! The program kind `tally`: a test subscriber for the numbers 1, 2, 3 … that a `counter`
+//! publishes. Each start of a counter begins a new *run* at 1, so the tally follows each run of
+//! each topic separately, and shows these sums:
 //!
 //! - `received`: different numbers that arrived.
 //! - `missing`: numbers between the lowest and the highest of a run that did not arrive. A number
@@ -179,7 +181,7 @@ struct Tally {
     runs: BTreeMap<(Topic, CounterRun), KnownRun>,
     /// How many messages came, to know which run had the last one.
     messages: u64,
-    /// Messages that it has not worked on yet.
+    /// The topic, payload and retain flag of each message that has not been counted yet.
     waiting: VecDeque<(Topic, Bytes, bool)>,
     /// When the work on the first of them is done.
     done_at: Option<Duration>,
@@ -234,6 +236,7 @@ impl Tally {
     fn start_work(&mut self, now: Duration) {
         let (least, most) = self.work.unwrap_or_default();
         let range_ms = u64::try_from(most.saturating_sub(least).as_millis()).unwrap_or(u64::MAX);
+        // The shift takes the upper 31 bits of the random number.
         let more = Duration::from_millis(
             (next_simple(&mut self.random) >> 33) % range_ms.saturating_add(1),
         );

@@ -1,4 +1,5 @@
-//! Tests of the counter and the tally.
+//! Tests of the counter, a program that publishes 1, 2, 3 …, and of the tally, which subscribes to
+//! these numbers and reports those that are missing, duplicated or out of order.
 
 use std::time::Duration;
 

@@ -1,5 +1,8 @@
 //! Runs a program that publishes with HTTP requests: one for each message, one after the other. If
 //! a request fails, the program learns that the connection has ended, and publishes again.
+//!
+//! The requests go to `POST /publish` at a broker's HTTP listener. The program is the same state
+//! machine as with MQTT: the status 200 takes the place of the acknowledgement.
 
 use std::collections::VecDeque;
 use std::future::pending;
@@ -24,6 +27,7 @@ const CAN_PUBLISH: Input = Input::Connected { session_present: false };
 /// The longest answer that is read, in bytes.
 const MAX_ANSWER_BYTES: usize = 64 * 1024;
 
+/// The tokio task of one such program.
 pub(super) struct HttpTask {
     pub(super) limits: Limits,
     pub(super) host: ProgramHost,
@@ -147,7 +151,7 @@ impl HttpTask {
 async fn post(address: SocketAddr, link: &Link, body: String) -> Result<(), String> {
     let password = link.password.as_deref().unwrap_or_default();
     let login = link.username.as_ref().map(|name| format!("{name}:{password}"));
-    let (status, body) = send(address, ("/publish", Some(body)), login.as_deref()).await?;
+    let (status, body) = send(address, "/publish", Some(body), login.as_deref()).await?;
     if status == StatusCode::OK {
         return Ok(());
     }
@@ -161,7 +165,8 @@ async fn post(address: SocketAddr, link: &Link, body: String) -> Result<(), Stri
 /// With the reason, if there is no answer.
 pub(crate) async fn send(
     address: SocketAddr,
-    (path, body): (&str, Option<String>),
+    path: &str,
+    body: Option<String>,
     login: Option<&str>,
 ) -> Result<(StatusCode, Bytes), String> {
     let mut request = match body {

@@ -90,14 +90,15 @@ pub fn spawn(
 ) -> Handle {
     let kind =
         if session.level == ProtocolLevel::V5 { ClientKind::Session } else { ClientKind::Rumqttc };
-    spawn_session(limits, program, (Session::new(session, link), kind), addresses, clock, report)
+    spawn_session(limits, program, Session::new(session, link), kind, addresses, clock, report)
 }
 
 /// As [`spawn`]. A client that does not use rumqttc also takes its keep-alive interval and its expiry from `session`.
 pub(crate) fn spawn_session(
     limits: Limits,
     program: Box<dyn Program>,
-    (session, kind): (Session, ClientKind),
+    session: Session,
+    kind: ClientKind,
     addresses: watch::Receiver<Vec<SocketAddr>>,
     clock: impl Fn() -> Duration + Send + 'static,
     report: impl FnMut(Report) + Send + 'static,
@@ -149,7 +150,7 @@ struct ProgramHost {
     state: watch::Sender<Arc<ProgramState>>,
     /// How many messages came from [`Command::Publish`].
     injected: u64,
-    /// Those of them that are not acknowledged; with QoS 0, those that wait for a connection.
+    /// The injected messages that are not acknowledged, or with QoS 0 still wait for a connection.
     unfinished: BTreeMap<Token, Message>,
     is_finished: Arc<AtomicBool>,
 }
@@ -270,7 +271,7 @@ struct Task<C> {
     commands: mpsc::Receiver<Command>,
 }
 
-/// A polite stop that has begun.
+/// A clean stop that has begun: the task waits for open acknowledgements, then sends DISCONNECT.
 struct PoliteStop {
     /// When the task stops in any case.
     limit: Instant,
@@ -390,7 +391,9 @@ impl<C: Connection> Task<C> {
         Ok(())
     }
 
-    /// Waits for the next event of the connection, and executes commands meanwhile.
+    /// Waits for the next event of the connection, and executes commands meanwhile. `Ok(None)`
+    /// means that the broker did not answer in time, and `Err` that the task gives this connection
+    /// up.
     async fn poll(&mut self, stop: &mut Option<PoliteStop>) -> Result<Option<C::Event>, NextStep> {
         let Self { limits, host, client, addresses, commands, .. } = self;
         let (poll, outbox) = client.parts();

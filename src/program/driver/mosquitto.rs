@@ -1,4 +1,6 @@
-//! Tests of the monitors and the display with a real mosquitto.
+//! Tests the driver and the built-in programs against a real mosquitto: states must survive when
+//! programs are stopped or killed. Most tests use the programs of the scenario `dual-board`:
+//! `card1` publishes sensors 1 to 3, `card2` adds 4 to 6, and the display shows all six.
 
 use std::fs;
 use std::io::{Read, Write};

@@ -1,5 +1,10 @@
 //! The outputs of a program on their way to rumqttc. A limited number of publications is in flight;
 //! the rest waits here. Of the connection, this file knows only whether there is one.
+//!
+//! rumqttc tells the packet id of a request only later, in an event. So an output passes three
+//! queues: `waiting`, `unnumbered` and `in_flight`. That pairs each id with the [`Token`] by which
+//! the program knows its publication. The head of `client` lists the problems of rumqttc that this
+//! works around.
 
 use std::collections::{BTreeSet, VecDeque};
 

@@ -1,4 +1,6 @@
-//! A scripted broker: the broker's end of a connection, packet by packet.
+//! A scripted broker for the tests of the driver, which connects programs to brokers. A test holds
+//! the broker's end of a TCP connection, and sends and expects each packet as raw bytes. `kind` is
+//! always the first byte of a packet: 0x50 is PUBREC, 0x62 PUBREL and 0x70 PUBCOMP.
 
 use std::time::Duration;
 

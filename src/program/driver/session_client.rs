@@ -1,5 +1,9 @@
-//! The connection of a program with MQTT 5, or of a client of the console. rumqttc has another client for MQTT 5, and
-//! none for MQTT 3.1, so this uses the session of the simulated clients.
+//! The driver's second MQTT client, which does not use rumqttc. It serves programs with MQTT 5, and
+//! the console's imitations of `mosquitto_pub` and `mosquitto_sub`.
+//!
+//! rumqttc has a separate client for MQTT 5, and none for MQTT 3.1. So this file takes the
+//! [`Session`] that simulated clients use for packet ids and handshakes, and adds a socket and
+//! keep-alive pings.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -23,7 +27,7 @@ pub(super) struct SessionClient {
     outbox: SessionOutbox,
 }
 
-/// All connections, one after the other. It knows only packets.
+/// The socket of the current connection, and its pings. It knows nothing of the session.
 struct Wire {
     address: SocketAddr,
     connect: Connect,

@@ -1,5 +1,9 @@
 //! The lines with which a script sets the sensors of a program, and learns their states. Both have the form of its
 //! payload: `{"sensor_2": false}`.
+//!
+//! `cli/windows/sensor_pipe.rs` exchanges these lines with the user's script. This file only parses
+//! and writes them. A script can set the program's *own* sensors, but not those that the program
+//! shows of other boards.
 
 use serde_json::{Map, Value};
 

@@ -1,4 +1,7 @@
-//! The state machine of a board with sensors.
+//! The state machine of a board with sensors. It publishes the values of its *own* sensors, and
+//! shows those of other boards. It has no disk, so after a start it restores its values from
+//! retained and queued messages. It knows that all of these have arrived when its *fence*, a
+//! message to itself, comes back. A sensor's *place* is its index in the settings.
 //!
 //! ```text
 //! Connected -> SUBSCRIBE -> SUBACK -> fence … fence back: merge what each topic said last, publish
@@ -51,7 +54,7 @@ pub struct Sensors {
     backlog: Backlog,
     /// Where the broker reports whether its bridge is connected.
     bridge_topic: Option<Topic>,
-    /// What it reported last.
+    /// Whether the bridge is connected; `None` until the broker has reported that.
     bridge: Option<bool>,
     clicks: Clicks,
     /// How many publications were made, without fences.
@@ -61,8 +64,8 @@ pub struct Sensors {
     random: u64,
 }
 
-/// The messages that waited in the session. A broker sends the first of them before SUBACK, and all before the retained
-/// messages and the fence.
+/// Whether messages that were queued in the session are still coming. A broker sends the first of
+/// them before SUBACK, and all before the retained messages and the fence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Backlog {
     Possible,
@@ -222,7 +225,7 @@ impl Sensors {
         self.settings.topics.iter().zip(&self.topics).filter(move |(topic, _)| topic.has(place))
     }
 
-    /// Where the broker had kept the message that comes now.
+    /// Where the broker had kept the message that comes now; `None` for a live message.
     fn kept(&mut self, retain: bool) -> Option<Kept> {
         if retain || self.fence.is_back || self.backlog == Backlog::Over {
             self.backlog = Backlog::Over;
@@ -285,6 +288,7 @@ impl Sensors {
             }
             was_used = true;
         }
+        // Missing keys are not worth a report if another sensor has used the message.
         let reason = match unread.into_iter().find(|why| !(why.lacks_keys && was_used)) {
             Some(Unread { reason, .. }) if self.is_built_in => reason,
             Some(why) => why.to_string(),
@@ -394,6 +398,8 @@ impl Sensors {
         let mut outputs = Vec::new();
         for (topic, state) in settings.topics.iter().zip(&mut self.topics) {
             let mut values = topic.keys.iter().filter_map(|(_, place)| self.values.get((*place)?));
+            // Before the fence is back, a null for an unknown sensor could replace a retained
+            // value.
             let is_safe = self.fence.is_back || values.clone().all(Option::is_some);
             let is_empty = values.all(Option::is_none);
             if !state.must_publish || !is_online || !is_safe || is_empty {

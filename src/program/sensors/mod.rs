@@ -112,6 +112,7 @@ pub struct SensorSettings {
     pub window: Window,
 }
 
+/// The description of one sensor. Its current value is kept by the running program.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Sensor {
     pub name: SensorName,
@@ -148,6 +149,7 @@ impl Values {
     }
 }
 
+/// A topic that carries values of sensors, and the format of its messages.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SensorTopic {
     pub topic: Topic,

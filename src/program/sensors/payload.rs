@@ -32,7 +32,8 @@ pub const MAX_BYTES: usize = 64 * 1024;
 /// The value of a sensor that has failed, however its device has said that.
 pub(super) const FAILED: &str = "nan";
 
-/// The values in a message. A sensor that this board does not show has no place.
+/// The values in a message, each with the *place* of its sensor: the index in the board's list of
+/// sensors, or `None` if this board does not show that sensor.
 pub(crate) type Found = Vec<(Option<usize>, Value)>;
 
 /// Writes the known values of a topic's sensors, by their places.
@@ -100,6 +101,7 @@ pub(super) fn parse_with_failures(
     sensors: &[Sensor],
     is_strict: bool,
 ) -> Result<Found, Unread> {
+    // Null means a failure only from the sensor's own device, not from a board that passes it on.
     let is_first_hand = |sensor: &Sensor| {
         topic.is_plain
             || !topic.publish
@@ -268,6 +270,7 @@ pub(in crate::program) fn find<'a>(value: &'a Value, path: &str) -> Option<&'a V
     child(path).or_else(|| splits.find_map(|(key, rest)| find(child(key)?, rest)))
 }
 
+/// The rest of a dotted path after its first key; `None` if it does not continue from `key`.
 fn rest_of<'a>(path: &'a str, key: &str) -> Option<&'a str> {
     path.strip_prefix(key)?.strip_prefix('.')
 }

@@ -1,5 +1,8 @@
 //! Reads the keys of a board with sensors in `scenario.toml` (`sensors`, `topics` and so on) into its
 //! [`SensorSettings`]. Mistakes are collected in the [`Keys`], and a function returns `None` if it cannot go on.
+//!
+//! A board has its *own* sensors, which can be clicked, and may show those of other boards, which
+//! have the key `of`. Topics refer to a sensor by its *place*, its index in `sensors`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,6 +23,7 @@ use crate::program::sensor::SensorName;
 /// The most sensors of a board.
 const MAX_SENSORS: usize = 100;
 
+/// An entry of `sensors`, as it is written.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RawSensor {
@@ -40,6 +44,7 @@ struct RawSensor {
     bridged: Option<bool>,
 }
 
+/// An entry of `topics`, as it is written.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RawTopic {
@@ -123,6 +128,7 @@ fn tables(program: &mut Entries) -> impl Iterator<Item = &mut Table> {
     sensors.into_iter().flatten().filter_map(toml::Value::as_table_mut)
 }
 
+/// Reads a program of the kind `sensors`.
 pub(super) fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     let (settings, remote) = settings(keys, false)?;
     let own = settings.sensors.iter().filter(|sensor| sensor.is_own()).count();
@@ -149,6 +155,7 @@ pub(super) fn built_in(keys: &mut Keys, built_in: &str, about: &str) -> Option<(
     Some(facts(SensorSettings { forgets, ..settings }, remote, about, true))
 }
 
+/// What is known of the program before it runs, and the function that starts it.
 fn facts(
     settings: SensorSettings,
     remote: Remote,
@@ -199,10 +206,24 @@ pub(in crate::program) fn sensors(keys: &mut Keys) -> Option<Vec<Sensor>> {
 
 /// The window for these sensors, with the keys `title` and `heading`.
 pub(in crate::program) fn window(keys: &mut Keys, sensors: &[Sensor]) -> Option<Window> {
-    let own = u16::try_from(sensors.iter().filter(|sensor| sensor.is_own()).count()).ok()?;
-    let received = u16::try_from(sensors.len()).ok()? - own;
-    let received = if received > 0 { 28 + 72 * received.div_ceil(3) } else { 0 };
-    let size = if own == 0 { (500, 550) } else { (400, (140 + 70 * own + received).min(900)) };
+    // Heights in points. Each own sensor has a button, and each other sensor a tile.
+    const BASE: u16 = 140;
+    const BUTTON: u16 = 70;
+    const TILES_HEADING: u16 = 28;
+    const TILE_ROW: u16 = 72;
+    const MAX_HEIGHT: u16 = 900;
+
+    const TILES_PER_ROW: u16 = 3;
+
+    let buttons = u16::try_from(sensors.iter().filter(|sensor| sensor.is_own()).count()).ok()?;
+    let tiles = u16::try_from(sensors.len()).ok()? - buttons;
+    let tiles_height =
+        if tiles > 0 { TILES_HEADING + TILE_ROW * tiles.div_ceil(TILES_PER_ROW) } else { 0 };
+    let size = if buttons == 0 {
+        (500, 550)
+    } else {
+        (400, (BASE + BUTTON * buttons + tiles_height).min(MAX_HEIGHT))
+    };
     let Window { title, heading, .. } = Window::default();
     Some(Window {
         title: keys.take("title").unwrap_or(title),

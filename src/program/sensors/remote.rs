@@ -1,4 +1,8 @@
 //! How others control and monitor a board with sensors: the topics on which they set its values, and its will.
+//!
+//! In `scenario.toml`, a topic with `set = true` takes commands such as `{"door": "open"}`. The key
+//! `will` gives the will message, and optionally an `online` payload for the same topic. This file
+//! reads both and decodes the commands, which `machine` then carries out.
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -12,6 +16,7 @@ use crate::text::shortened;
 /// The most characters of a value that a reason quotes.
 const MAX_QUOTED: usize = 40;
 
+/// The command topics and the presence messages of one board.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Remote {
     commands: Vec<SensorTopic>,

@@ -1,4 +1,8 @@
 //! The values of one sensor: which it can take, which comes next, and how a window shows them.
+//!
+//! A simulated sensor is a switch, a number in a range, or one of a list of values ([`Values`]).
+//! Each value counts as OK or KO (not OK). A click or a timer moves a sensor to its [`next_value`],
+//! and a script or a message asks for a value through [`Sensor::value_for`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -115,10 +119,12 @@ pub(in crate::program) fn next_value(
         }
         Values::Range { least, most, step } => {
             // A random step, which turns around at the ends of the range.
-            let is_up = next_simple(random) >> 63 == 1;
-            let now = value.as_f64().unwrap_or(*least);
-            let up = if now + step > *most { false } else { now - step < *least || is_up };
-            rounded(if up { now + step } else { now - step }, *step)
+            let prefers_up = next_simple(random) >> 63 == 1;
+            let current = value.as_f64().unwrap_or(*least);
+            let higher = current + step;
+            let lower = current - step;
+            let goes_up = if higher > *most { false } else { lower < *least || prefers_up };
+            rounded(if goes_up { higher } else { lower }, *step)
         }
     }
 }

@@ -1,4 +1,8 @@
 //! One test for each known mistake of the original dual-board system.
+//!
+//! That system has two boards with bridged brokers. On each board a monitor program publishes three
+//! sensors, and a display shows all six. The tests run Twinboard's versions of these programs on
+//! the brokers of `model`.
 
 use super::*;
 use crate::program::tests::{ALL_TOPIC, CARD1_TOPIC};

@@ -1,4 +1,7 @@
 //! A model of two perfect brokers, a perfect bridge and three programs, which runs step by step.
+//!
+//! The tests in this folder use it to run the programs of the built-in scenario `dual-board`
+//! without sockets: a monitor with three sensors on each of two boards, and a display of all six.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::cable::Direction;
 use crate::mqtt::{Packet, QoS};
-use crate::program::console::{Line, Reader, Work};
+use crate::program::console::{Line, SubscriberProgress, Work};
 use crate::system::{Action, NodeName};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::journey::{Journey, JourneyKey, text};
@@ -46,7 +46,7 @@ pub(crate) struct Run {
     /// The number of its last trace entry.
     entry: u64,
     /// Decides which messages a subscriber prints; `None` for a publisher.
-    reader: Option<Reader>,
+    progress: Option<SubscriberProgress>,
     is_subscribed: bool,
     /// Whether the client has ended, was refused, or has lost its connection.
     has_left: bool,
@@ -82,7 +82,7 @@ impl Transcript {
         self.lines.push_back(Arc::new(Run {
             number: self.count,
             name,
-            reader: line.reader(),
+            progress: line.progress(),
             line,
             after: self.entry,
             entry: self.entry,
@@ -206,7 +206,7 @@ impl Run {
         };
         self.is_subscribed = false;
         self.has_left = true;
-        self.reader.iter_mut().for_each(Reader::restart);
+        self.progress.iter_mut().for_each(SubscriberProgress::restart);
         self.print(Printed::Remark(text.to_owned()));
     }
 
@@ -249,7 +249,7 @@ impl Run {
                 let was_stopped = std::mem::replace(&mut self.has_left, true);
                 if is_sent
                     && !was_stopped
-                    && self.reader.as_ref().is_some_and(Reader::has_timed_out)
+                    && self.progress.as_ref().is_some_and(SubscriberProgress::has_timed_out)
                 {
                     self.print(Printed::Remark("Timed out.".to_owned()));
                 } else if !is_sent {
@@ -267,7 +267,10 @@ impl Run {
                     && publish.qos == QoS::ExactlyOnce
                     && self.output.iter().any(|(_, earlier)| *earlier == printed);
                 if !is_resent
-                    && self.reader.as_mut().is_some_and(|reader| reader.read(topic, publish.retain))
+                    && self
+                        .progress
+                        .as_mut()
+                        .is_some_and(|progress| progress.read(topic, publish.retain))
                 {
                     self.print(printed);
                 }

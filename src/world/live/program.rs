@@ -99,14 +99,8 @@ impl ProgramNode {
         let program = context.system.new_program(program, seed());
         let (_, addresses) = watch::channel(self.cable.addresses().collect());
         let clock = move || clock.now();
-        let handle = driver::spawn_session(
-            link.limits(),
-            program,
-            (session, kind),
-            addresses,
-            clock,
-            report,
-        );
+        let handle =
+            driver::spawn_session(link.limits(), program, session, kind, addresses, clock, report);
         self.handle = Some(handle);
         self.run = RunState::Running;
     }

@@ -72,7 +72,7 @@ impl World {
         tokio::spawn(async move {
             let login = Some(call.login.as_str()).filter(|login| !login.is_empty());
             let answer =
-                timeout(HTTP_LIMIT, http::send(address, (call.path, call.body), login)).await;
+                timeout(HTTP_LIMIT, http::send(address, call.path, call.body, login)).await;
             let answer = answer.unwrap_or_else(|_| Err("the listener does not answer".to_owned()));
             *slot.lock() =
                 Some(answer.map(|(status, body)| {

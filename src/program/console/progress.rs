@@ -1,17 +1,23 @@
-//! Counts the messages of a `mosquitto_sub`, which ends by itself after `-C` of them, or at the first one that is not
-//! retained. Its session, its program and its transcript each see the messages, and count with this.
+//! Decides when a `mosquitto_sub` of the lab's console has received enough. The real tool ends
+//! after `-C` messages, or with `--retained-only` at the first message that is not retained.
+//!
+//! Three places see the same messages and must agree on the last one, so each has its own
+//! [`SubscriberProgress`]: the MQTT session stops acknowledging, the program ends, and the
+//! console's transcript stops printing.
 
 use super::line::Subscriber;
 use crate::mqtt::Topic;
 
+/// How near one `mosquitto_sub` is to its end.
 #[derive(Debug, Clone)]
-pub(crate) struct Reader {
+pub(crate) struct SubscriberProgress {
     subscriber: Subscriber,
     printed: u64,
+    /// Whether a message without the retain flag has arrived.
     has_seen_live: bool,
 }
 
-impl Reader {
+impl SubscriberProgress {
     pub(super) fn new(subscriber: Subscriber) -> Self {
         Self { subscriber, printed: 0, has_seen_live: false }
     }
