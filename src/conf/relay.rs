@@ -45,8 +45,10 @@ fn supports(option: &str, bridge: &BridgeSettings) -> bool {
 /// system. `allows_anonymous` says whether the local broker accepts anonymous clients.
 pub(crate) fn check(
     conf: &ConfText,
-    (bridge, lines): (&BridgeSettings, &BridgeLineNumbers),
-    (local, remote): (&Engine, Option<&Engine>),
+    bridge: &BridgeSettings,
+    lines: &BridgeLineNumbers,
+    local: &Engine,
+    remote: Option<&Engine>,
     allows_anonymous: bool,
 ) -> Vec<Mistake> {
     let mut found = Vec::new();

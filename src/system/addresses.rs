@@ -1,4 +1,6 @@
-//! Finds the broker or balancer at an address without searching all hosts. It knows no programs.
+//! An index from network addresses to the brokers and balancers of a system. Config files name the
+//! target of a bridge or a program as `localhost:1884`, and this index says which node that is. All
+//! nodes that the lab starts share one machine, so their ports identify them.
 
 use std::collections::BTreeMap;
 

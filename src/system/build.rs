@@ -1,4 +1,9 @@
 //! Builds a [`System`] from a scenario and its conf files.
+//!
+//! The files refer to brokers by host and port. This file resolves those addresses to the *nodes*
+//! of the system: it first makes the brokers, and then their bridges and standbys, the balancers
+//! and the programs. It refuses what a broker's *engine* (the native broker, mosquitto, rumqttd and
+//! so on) cannot do.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::time::Duration;
@@ -261,11 +266,12 @@ fn refused_bridges(
             let remote = balancer.or_else(|| all.find_map(|address| addresses.broker(address)));
             let remote = remote.map(|index| node(hosts, index));
             let remote_broker = remote.and_then(Node::as_broker);
+            // Where rumqttd cannot run or accept a bridge, a pair of the lab's clients (a relay)
+            // runs it. Then the limits of the relay apply.
             if balancer.is_none()
                 && !broker.is_remote()
                 && super::relays::needs_relay(broker, remote_broker, settings)
             {
-                let engines = (&broker.engine, remote_broker.map(|remote| &remote.engine));
                 let allows_anonymous = broker
                     .settings
                     .access
@@ -273,8 +279,10 @@ fn refused_bridges(
                     .allow_anonymous;
                 mistakes.extend(relay::check(
                     &broker.conf,
-                    (settings, line),
-                    engines,
+                    settings,
+                    line,
+                    &broker.engine,
+                    remote_broker.map(|remote| &remote.engine),
                     allows_anonymous,
                 ));
                 continue;

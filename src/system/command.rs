@@ -1,5 +1,8 @@
-//! The commands that a world carries out. The windows, the scripts of scenarios and the command
-//! line send them. Each step of a script has its command here, and each such command its step.
+//! The commands with which windows, scripts and the command line act on a *world*, a running system
+//! of brokers and programs: click a sensor, kill a broker, cut a network link (a *cable*).
+//!
+//! This file also converts between commands and the steps of a script. A step becomes a command to
+//! be played, and a user's command becomes a step so that a saved run can repeat it.
 
 use std::fmt;
 use std::path::PathBuf;

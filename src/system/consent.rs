@@ -1,4 +1,6 @@
-//! The code that a node executes for its scenario, and that therefore needs the user's consent.
+//! Finds the foreign code that a scenario would execute: the commands of its programs, and the
+//! plugins that its mosquittos load. A scenario may come from anybody, so the lab shows this
+//! [`Code`] to the user, and runs it only with consent. Simulated runs execute none.
 
 use std::fmt;
 

@@ -1,5 +1,6 @@
-//! Finds the broker or balancer that a line of the console names with `-h` and `-p`. The console
-//! cannot reach anything outside the system.
+//! Finds the broker or balancer that a `mosquitto_pub` or `mosquitto_sub` line, typed in the lab's
+//! console, names with `-h` and `-p`. With a local host or none, the port decides. Any other host
+//! must be the name of a board: the console cannot reach anything outside the system.
 
 use super::{NodeIndex, Role, System};
 use crate::conf::mosquitto::DEFAULT_PORT;
@@ -9,7 +10,8 @@ use crate::text::listed;
 const LOCAL_HOSTS: [&str; 4] = ["localhost", "127.0.0.1", "::1", "0.0.0.0"];
 
 impl System {
-    /// `real_port` gives the port of a node, which differs from that of its config file if that one is in use.
+    /// The node to which the client of a line connects. `real_port` gives the port on which a node
+    /// listens, which differs from that of its config file if that one was in use.
     ///
     /// # Errors
     /// If no node has this address, or its engine would turn the client away. The text says what to do instead.

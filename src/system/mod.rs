@@ -5,6 +5,10 @@
 //! scenario.toml, *.conf ---> System: hosts, each with nodes, each with a role
 //! windows, scripts ---> Command ---> a world that runs the system
 //! ```
+//!
+//! A [`System`] is only a description; a *world* runs it in real or in simulated time. A *host* is
+//! a simulated computer, which users know as a board. A *node* is a broker, a client program or a
+//! load balancer on a host.
 
 mod addresses;
 mod build;

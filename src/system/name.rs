@@ -1,4 +1,6 @@
-//! The names of a scenario's parts.
+//! The names of a scenario's parts: its simulated computers (boards), the brokers and programs on
+//! them (nodes), its bridges, and its network links (cables). Each has its own string type, which
+//! is cheap to clone, so that one kind of name cannot be passed for another.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,4 +1,7 @@
-//! One program of a system by itself, for brokers that run in other processes.
+//! Reduces a system to one of its programs, so that `cli/windows/one_program.rs` can run that
+//! program against brokers that were started separately, perhaps on other machines. The program's
+//! brokers stay in the system as *remote* brokers, which the lab connects to but does not start.
+//! All other nodes are removed.
 
 use std::net::Ipv4Addr;
 

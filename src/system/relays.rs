@@ -1,4 +1,7 @@
-//! The bridges that Twinboard runs itself, as relays, because rumqttd can neither run nor accept them.
+//! Decides which bridges of a system need a *relay*: a pair of clients with which Twinboard
+//! forwards the bridge's messages itself. That is so if the bridge's own broker is rumqttd, which
+//! cannot run it, or if its remote broker is a rumqttd that would refuse it. The relays themselves
+//! are in `world/live/rumqttd_relay`.
 
 use super::{Broker, System, Target};
 use crate::broker::BridgeSettings;
@@ -32,6 +35,7 @@ impl System {
     }
 }
 
+/// Whether a bridge of `local` needs a relay. `remote` is `None` if the bridge leaves the system.
 pub(super) fn needs_relay(
     local: &Broker,
     remote: Option<&Broker>,

@@ -1,4 +1,6 @@
-//! Brokers that run outside the lab. The lab sees only its own clients there, and none of their bridges.
+//! Answers which parts of a system involve *remote* brokers: those that already run somewhere, and
+//! that the lab does not start. The lab sees the packets of its own clients there, but cannot watch
+//! or cut the bridges of such a broker.
 
 use super::{BridgeName, Broker, Node, NodeName, Program, System, Target};
 use crate::broker::Address;

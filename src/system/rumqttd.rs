@@ -1,4 +1,7 @@
-//! Refuses, by name, what a system would ask of rumqttd in vain. Its bridges are checked in `conf/relay.rs`.
+//! Checks in advance whether the clients of a system ask for something that the broker rumqttd does
+//! not support, such as a subscription to a `$` topic. The user then gets an error that names the
+//! program, balancer or script step, and not a client that reconnects for ever. Brokers of other
+//! engines pass these checks. Bridges are checked in `conf/relay.rs`.
 
 use super::{Broker, Node, Program, Role, System};
 use crate::conf::Engine;
@@ -67,7 +70,8 @@ impl Broker {
         self.explain(check_facts(client))
     }
 
-    /// Puts a refusal into words, with advice. Other engines do not have it.
+    /// Turns a refusal into an error with advice if this broker is rumqttd, and ignores it
+    /// otherwise.
     fn explain(&self, check: Result<(), Refusal>) -> Result<(), String> {
         match check {
             Err(refusal) if self.engine == Engine::Rumqttd => {

@@ -1,5 +1,9 @@
 //! The controls and the status of a run in simulated time. The windows use only these types and do
 //! not know the run itself.
+//!
+//! Such a run works like a video player: it can be paused, sped up and moved back. The windows send
+//! a [`RunControl`], and draw the time slider from the [`RunStatus`]. A *turn* is one step of the
+//! simulation, and the *trace* is the list of all that has happened.
 
 use std::fmt;
 use std::path::PathBuf;
