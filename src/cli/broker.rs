@@ -344,7 +344,8 @@ fn open_listeners(
         conf.listeners.iter().map(|listener| (listener.port, &listener.transport)).collect();
     let translators = Translator::with_text_listeners(
         &transports,
-        (&conf.origins.text_listeners, text_hold),
+        &conf.origins.text_listeners,
+        text_hold,
         &conf.settings,
     );
     let translators = translators.map_err(|error| anyhow!("{}: {error}", conf.file))?;

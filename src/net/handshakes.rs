@@ -70,14 +70,15 @@ impl Translator {
         listeners: &[(u16, &Transport)],
         settings: &Settings,
     ) -> Result<Vec<Option<Arc<Self>>>, String> {
-        Self::with_text_listeners(listeners, (&BTreeSet::new(), None), settings)
+        Self::with_text_listeners(listeners, &BTreeSet::new(), None, settings)
     }
 
     /// Makes translators as [`Self::for_listeners`] does. `text_indexes` says which listeners have
     /// `protocol text`. Their clients wait in `hold` while the broker is a standby.
     pub(crate) fn with_text_listeners(
         listeners: &[(u16, &Transport)],
-        (text_indexes, hold): (&BTreeSet<usize>, Option<&Arc<TextHold>>),
+        text_indexes: &BTreeSet<usize>,
+        hold: Option<&Arc<TextHold>>,
         settings: &Settings,
     ) -> Result<Vec<Option<Arc<Self>>>, String> {
         let mut translators = Vec::new();

@@ -1,5 +1,7 @@
-//! The demo: the scenario's script, played step by step with time to read its sentences. It also follows the script that a
-//! simulated run plays by itself.
+//! Carries out *Play demo*. A scenario can have a script, whose steps are commands ("kill the
+//! broker") and waits, some with a sentence for the user. The demo plays those steps slowly enough
+//! to read the sentences in the line at the bottom of the main window (the Lab). If a simulated run
+//! plays the script by itself, this file only shows the sentences.
 //!
 //! ```text
 //! Snapshot ---> Script ---> Command, and the sentence of the step
@@ -42,6 +44,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(150);
 /// The time between the last step and the result.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
 
+/// The state of both ways to play a script: as a demo, and by a simulated run itself.
 #[derive(Debug, Default)]
 pub(super) struct Demos {
     demo: Option<Demo>,
@@ -51,6 +54,7 @@ pub(super) struct Demos {
     concluded_at: Option<u64>,
 }
 
+/// A button of the demo. `Play(false)` pauses it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum DemoAction {
     Play(bool),
@@ -251,9 +255,9 @@ struct Demo {
     /// When the next sentence may be shown, and when the next command may be sent; in the time of the demo.
     next_sentence_at: Duration,
     next_command_at: Duration,
-    /// How many commands were done when it was over or had stopped.
+    /// How many commands were done when the demo ended or failed; `None` until then.
     commands_done_at_end: Option<u64>,
-    /// Why it cannot continue.
+    /// Why the demo cannot continue.
     problem: Option<String>,
 }
 

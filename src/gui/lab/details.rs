@@ -1,5 +1,6 @@
-//! The place of the inspector: the right half of the lower pane while a part is selected, or the tab *Details* in a window without
-//! room for that.
+//! Places the *inspector*, which shows the state, the buttons and the settings of the part that is
+//! selected on the map. It takes the right half of the main window's lower pane, or the tab
+//! *Details* in a window without room for that. Its content comes from `inspector` and the editor.
 
 use egui::{Align2, Key, Rect, ScrollArea, Ui, vec2};
 use lucide_icons::Icon;
@@ -14,7 +15,7 @@ use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 use crate::system::CableName;
 
-/// In points.
+/// The greatest width of the inspector's content, in points.
 const MAX_WIDTH: f32 = 720.0;
 
 impl Lab {
@@ -64,6 +65,7 @@ impl Lab {
         });
     }
 
+    /// Shows the sections of the inspector one below the other.
     fn column(&mut self, ui: &mut Ui, selected: Option<&Selection>, frame: FrameContext<'_>) {
         let FrameContext { cx, outbox, .. } = frame;
         // The part that a click in the inspector selects.

@@ -1,4 +1,9 @@
-//! Chooses the callouts of the map: what became of the last click, and why a tile is wrong.
+//! Chooses the *callouts*: the speech bubbles on the map that tell the *fate* of a message, which
+//! is where it is now and why ("queued at the broker, for 12 s"). It also carries out their
+//! buttons.
+//!
+//! Two subjects are followed: the user's last click or message, and the sensor of the first wrong
+//! tile. A *tile* shows a sensor's state in a program, and is wrong if the sensor has another one.
 
 use std::time::Duration;
 
@@ -32,6 +37,7 @@ const READ_EVERY: f64 = 0.2;
 pub(super) struct Fates {
     /// The last click, and the sensor of the first wrong tile.
     subjects: [Option<Subject>; 2],
+    /// The fates of the subjects, as they were last read from the trace.
     known: Vec<Fate>,
     /// The number of the last trace entry, and how many packets were held, when the trace was last read.
     read_state: (u64, usize),
@@ -56,8 +62,9 @@ impl Fates {
     ) {
         let publisher = outbox.publisher().clone();
         let click = publisher.map(Subject::Message).or_else(|| last_clicked_sensor(cx));
-        let wrong = wrong.iter().map(Subject::of).find(|subject| Some(subject) != click.as_ref());
-        let subjects = [click, wrong];
+        let wrong_sensor =
+            wrong.iter().map(Subject::of).find(|subject| Some(subject) != click.as_ref());
+        let subjects = [click, wrong_sensor];
         let state = (cx.entries.last_number(), cx.lab.held.len());
         let time = ui.input(|input| input.time);
         if subjects == self.subjects && state == self.read_state {
@@ -99,7 +106,7 @@ impl Lab {
     pub(super) fn follow_fates(&mut self, ui: &Ui, frame: FrameContext<'_>, wrong: &[Tile<'_>]) {
         let FrameContext { cx, .. } = frame;
         if self.demos.is_open() {
-            // Its messages are no clicks.
+            // The demo's messages are not the user's, so they are not followed.
             *frame.outbox.publisher() = None;
         }
         self.fates.update(ui, frame, wrong);
@@ -108,12 +115,14 @@ impl Lab {
         for index in 0..self.fates.subjects.len() {
             let fate =
                 self.fates.known.get(index).filter(|fate| !self.fates.closed.contains(&fate.began));
-            let is_open = fate.is_some_and(|fate| fate.caption.tone != Tone::Delivered);
+            let is_undelivered = fate.is_some_and(|fate| fate.caption.tone != Tone::Delivered);
             // Each message is on its way for a moment.
-            let is_lasting = lasts(ui, ui.scope_id().with(("fate", index)), is_open, USUAL_DELAY);
+            let is_lasting =
+                lasts(ui, ui.scope_id().with(("fate", index)), is_undelivered, USUAL_DELAY);
             let Some(fate) = fate else { continue };
             // The callout of a delivered message stays until the next command.
-            let is_shown = if is_open { is_lasting } else { last_command <= Some(fate.since) };
+            let is_shown =
+                if is_undelivered { is_lasting } else { last_command <= Some(fate.since) };
             if !is_shown {
                 continue;
             }
@@ -122,7 +131,7 @@ impl Lab {
             if fate.caption.tone == Tone::Waits && waited > 0 {
                 callout.title += &format!(", for {}", text::duration(waited));
             }
-            if is_open && cx.clock.is_real_time() {
+            if is_undelivered && cx.clock.is_real_time() {
                 // The timeline counts the seconds, too.
                 let seconds = if waited < 120 { 1 } else { 60 };
                 ui.ctx().request_repaint_after(Duration::from_secs(seconds));
@@ -134,6 +143,7 @@ impl Lab {
 
     /// Offers to publish a state again if a tile stays wrong, although a new message would reach it now.
     pub(super) fn republish_notice(&self, cx: &ViewContext) -> Option<Notice> {
+        // While a message is held or on its way, the tile may still become right by itself.
         let is_held = cx.cables.iter().any(|cable| !cable.held.is_empty());
         if self.verdict.level != Level::Bad || is_held || self.demos.is_open() || !is_at_rest(cx) {
             return None;

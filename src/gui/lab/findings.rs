@@ -1,5 +1,6 @@
-//! The mistakes of the user's clients, and the linter's findings about the scenario's files: a button that opens the
-//! full list. It runs no linter.
+//! Shows the badge in the header of the main window that counts the problems, and lists them after
+//! a click. *Findings* are what the linter says about the config files, and *mistakes* are what the
+//! user's own clients were seen to do wrong. Both come ready-made with the snapshot.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,6 @@
-//! The header of the Lab: the title, the verdict, the main buttons, and the menu with all others.
+//! Shows the bar at the top of the main window (the Lab), and carries out its buttons. It has the
+//! system's title, the *verdict* (a badge that says whether all is well), the main buttons, and a
+//! menu. As the window narrows, the buttons first lose their texts, and then move into the menu.
 
 use egui::{Align2, Id, Rect, ThemePreference, Ui};
 use lucide_icons::Icon;
@@ -130,17 +132,17 @@ impl Lab {
         let mut shown = self.main_items(ui, frame);
         let hidden =
             shown.extract_if(.., |item| is_narrow && item.entry != Entry::Lessons).collect();
-        let badges = if self.is_teaching() { 0.0 } else { VERDICT_WIDTH };
-        let free = room.width() - title.size().x - badges - UNDO_WIDTH - space::XL;
+        let verdict_width = if self.is_teaching() { 0.0 } else { VERDICT_WIDTH };
+        let free = room.width() - title.size().x - verdict_width - UNDO_WIDTH - space::XL;
         let buttons = fitting_buttons(ui, &shown, demo::can_play(snapshot), free);
         let mut left = room.with_max_x(room.right() - button::row_width(ui, &buttons) - space::S);
         // On a phone, the verdict matters more than the title.
         if !is_narrow || self.is_teaching() {
-            let width = (left.width() - badges).max(left.width() / 3.0);
+            let width = (left.width() - verdict_width).max(left.width() / 3.0);
             let place = show_title(ui, id.with("title"), left, width, snapshot);
             left.min.x = place.right() + space::L;
         }
-        let undo = self.undo_button(ui, left.width() - badges).map(|button| {
+        let undo = self.undo_button(ui, left.width() - verdict_width).map(|button| {
             let place = Align2::RIGHT_CENTER.anchor_size(left.right_center(), button.size(ui));
             left.max.x = place.left();
             (button, place)
@@ -189,25 +191,25 @@ impl Lab {
 
     /// The buttons that are in the header if it has room.
     fn main_items(&self, ui: &Ui, frame: FrameContext<'_>) -> Vec<Item> {
-        let is_lab = !self.is_teaching();
+        let is_lesson = self.is_teaching();
         let can_open = self.chooser.is_available();
         let mut items = Vec::new();
         let mut add = |entry, icon, text, hint| items.push(Item::new(entry, icon, text, hint));
-        if is_lab && !frame.cx.system.steps.is_empty() {
+        if !is_lesson && !frame.cx.system.steps.is_empty() {
             let hint = "Start from an empty state, and play the scenario's script step by step";
             add(Entry::Demo, Icon::Play, "Play demo", hint);
         }
-        if is_lab {
+        if !is_lesson {
             let hint = "Return to the original files, state and layout. This can be undone.";
             add(Entry::Reset, Icon::RotateCcw, "Reset", hint);
         }
-        if is_lab && self.rules.can_build() {
+        if !is_lesson && self.rules.can_build() {
             add(Entry::AddBoard, Icon::Plus, "Add board", "");
         }
         if can_open {
             add(Entry::Open, Icon::FolderOpen, "Open", "Open another system instead of this one");
         }
-        if is_lab {
+        if !is_lesson {
             let hint = "Save the packets, a report, the messages or a picture";
             add(Entry::Export, Icon::Download, "Export", hint);
         }
@@ -249,19 +251,19 @@ impl Lab {
 
     /// The last group of the menu.
     fn other_items(&self, frame: FrameContext<'_>) -> Vec<Item> {
-        let is_lab = !self.is_teaching();
+        let is_lesson = self.is_teaching();
         let mut items = Vec::new();
         let mut add = |entry, icon, text, key| items.push(Item::new(entry, icon, text, key));
-        if is_lab && WhyRestore::fits(&frame.cx.system) {
+        if !is_lesson && WhyRestore::fits(&frame.cx.system) {
             add(Entry::Why, Icon::Lightbulb, why_restore::TITLE, "");
         }
         if frame.cx.run_status.is_none() {
             add(Entry::StoredData, Icon::Database, "Stored data…", "");
         }
-        if is_lab {
+        if !is_lesson {
             add(Entry::ArrangeMap, Icon::LayoutGrid, "Arrange the map", "");
         }
-        if is_lab && !IN_BROWSER {
+        if !is_lesson && !IN_BROWSER {
             if frame.is_one_window {
                 add(Entry::ToggleWindows, Icon::AppWindow, "Separate windows", "F9");
             } else {

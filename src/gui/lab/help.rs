@@ -23,7 +23,7 @@ const DESKTOP_KEYS: [(&str, &str); 2] = [
     ("F9", "Switch between one window and separate ones"),
 ];
 
-/// Returns whether it stays open.
+/// Shows the dialog *Help and keys*. Returns whether it stays open.
 pub(super) fn show(ui: &Ui, system: &System) -> bool {
     let shown = dialog::show(ui, &system.title, dialog::SMALL + 60.0, |ui| {
         dialog::scrolled(ui, 0.0, |ui| {

@@ -1,5 +1,7 @@
-//! What the line at the bottom tells a user who has just started: unsaved work, what was found in a folder, and two hints
-//! that go away when they were followed.
+//! Chooses what the line at the bottom of the main window tells a user who has just started. It
+//! offers a *draft* (unsaved work of an earlier start), or says what was found in the user's
+//! folder, whose brokers run here as copies. Otherwise it gives two hints, each until it was
+//! followed: to cause a message, and to cut and mend a bridge.
 
 use lucide_icons::Icon;
 
@@ -17,6 +19,7 @@ use crate::trace::Event;
 use crate::world::Snapshot;
 use crate::world::snapshot::{CableState, ProgramView};
 
+/// Which hints are still due.
 #[derive(Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each belongs to another hint")]
 pub(crate) struct Hints {
@@ -28,11 +31,13 @@ pub(crate) struct Hints {
     pub(super) has_copies: bool,
     /// Whether to say that the programs have no windows of their own here, and how to open them.
     pub tells_of_one_window: bool,
-    /// The path and the name of the newest unsaved system, and the path of the last one that the user has declined.
+    /// The path and the name of the newest unsaved system, while it is offered.
     pub(super) draft: Option<(String, String)>,
+    /// The path of the last unsaved system that the user did not want to open.
     pub(super) declined_draft: String,
 }
 
+/// A hint that the user can close.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Hint {
     Draft,
@@ -62,6 +67,7 @@ impl Hints {
         )
     }
 
+    /// The hint to show now; `None` when all were followed or closed.
     pub(super) fn notice(&mut self, snapshot: &Snapshot) -> Option<Notice> {
         self.tells_of_one_window &= snapshot.commands_done == 0;
         if self.has_copies {
@@ -89,7 +95,10 @@ impl Hints {
         match hint {
             Hint::Draft => self.declined_draft = self.draft.take().unwrap_or_default().0,
             Hint::Copies => self.has_copies = false,
-            Hint::NextStep => (self.are_done, self.tells_of_one_window) = (true, false),
+            Hint::NextStep => {
+                self.are_done = true;
+                self.tells_of_one_window = false;
+            }
         }
     }
 }

@@ -1,4 +1,7 @@
-//! Says which states of sensors are lost, and why: in the line at the bottom, and in a few words for the header.
+//! Tells the user which sensors have lost their state in a restart, and why. A program has no disk,
+//! so it must get its sensors' states (such as OK, or KO for "not OK") back from a broker. This
+//! file only finds the words: a notice for the line at the bottom of the main window, and a title
+//! for its header.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -68,7 +71,8 @@ pub(super) fn title(losses: &[&LostState]) -> String {
     visible(capitalized(&text))
 }
 
-/// `has_draft` says whether an unsaved system can be opened.
+/// The notice about the first loss and all with the same reason; `None` without losses. `has_draft`
+/// says whether an unsaved system can be opened.
 pub(super) fn notice(system: &System, losses: &[&LostState], has_draft: bool) -> Option<Notice> {
     let losses = first_group(losses);
     let first = losses.first()?;
@@ -80,7 +84,7 @@ pub(super) fn notice(system: &System, losses: &[&LostState], has_draft: bool) ->
     Some(notice.closable("Close the note about lost states", Action::CloseLosses))
 }
 
-/// `losses` are not empty, and have the same reason.
+/// Says why these states were lost. `losses` must not be empty, and must have the same reason.
 fn reason(system: &System, losses: &[&LostState], has_draft: bool) -> String {
     let program = names::part(system, losses[0].program.as_str());
     match &losses[0].reason {

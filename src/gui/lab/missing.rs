@@ -1,4 +1,9 @@
-//! Finds a message that is missing or came twice although no promise was broken.
+//! Finds the packet to show when the user clicks a verdict such as "1 missing, as MQTT allows". The
+//! header has only counts, so this searches the newest messages for one that was lost or
+//! duplicated.
+//!
+//! A *journey* is all that happened to one message, and a *hop* is its way to one receiver. A
+//! *tally* is a test subscriber, which notices gaps in the numbers that it receives.
 
 use crate::broker::event::DropReason;
 use crate::gui::context::view::ViewContext;
@@ -9,8 +14,8 @@ use crate::world::snapshot::ProgramView;
 /// So many of the newest messages are searched.
 const MAX_JOURNEYS: usize = 5_000;
 
-/// The number of the entry with the last PUBLISH of the newest message that the header counts; none if the trace does not
-/// have it any more. A missing message comes before a duplicate.
+/// The number of the trace entry with the last PUBLISH of the newest missing message, or of the
+/// newest duplicate if nothing is missing. `None` if the trace does not have it any more.
 pub(super) fn last_packet(cx: &ViewContext) -> Option<u64> {
     let follower = cx.follower();
     let first = cx.entries.first_number();
@@ -34,7 +39,8 @@ fn misses_numbers(program: &ProgramView) -> bool {
     program.state.shown.number("missing").is_some_and(|missing| missing > 0)
 }
 
-/// Not each loss is counted: a client with a clean session expects nothing while it is offline, for example.
+/// Whether the header counts this hop as a missing message. Not each loss counts: a client with a
+/// clean session expects nothing while it is offline, for example.
 fn is_counted_as_missing(cx: &ViewContext, hop: &Hop, is_any_tally_short: bool) -> bool {
     let counts = &cx.verdict.counts;
     let receiver = hop.to.program().and_then(|name| cx.program(name));

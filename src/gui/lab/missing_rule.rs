@@ -1,4 +1,6 @@
-//! Says when no bridge rule brings the topic of a device to its tile, and offers that rule.
+//! Warns of a tile that no message can reach. A *tile* shows the value that a device publishes,
+//! possibly at the broker of another board (machine). If no bridge rule forwards that topic, the
+//! line at the bottom of the main window says so, and offers to add the rules that are missing.
 
 use std::collections::BTreeSet;
 
@@ -39,7 +41,7 @@ pub(super) fn notice(cx: &ViewContext, declined: &BTreeSet<String>) -> Option<No
         if declined.contains(&title) {
             return None;
         }
-        let notice = match cx.crossings().route((&from.name, tile.topic()), to) {
+        let notice = match cx.crossings().route(&from.name, tile.topic(), to) {
             None => Notice::new(Level::Warn, "Add a bridge between these boards first."),
             Some(route) if route.topic != *tile.topic() => {
                 let text = format!(

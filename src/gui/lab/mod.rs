@@ -1,5 +1,7 @@
-//! The Lab: a header, the map, the inspector, tabs, and one line for hints and errors. It shows the true state of the world, from a
-//! snapshot only.
+//! The Lab is the main window. It has a header, the map of the system's boards (machines) and
+//! bridges, an inspector for the selected part, tabs, and one line for hints and errors. While a
+//! program's window shows what that program believes, the Lab shows the true state of all parts,
+//! which it takes from a snapshot.
 //!
 //! This folder owns the layout of that window. It may use all folders of `gui` but `app`.
 
@@ -75,7 +77,9 @@ pub(crate) struct Lab {
     topics: Topics,
     timeline: Timeline,
     pub verdict: Verdict,
+    /// What has become of the last click, for the callouts on the map.
     fates: Fates,
+    /// The tab *Packets*, a sequence diagram.
     ladder: LadderView,
     console: Console,
     /// The editor of the system's files: of its bridge rules, and of everything else.
@@ -86,6 +90,7 @@ pub(crate) struct Lab {
     pub hints: Hints,
     demos: Demos,
     testing: Testing,
+    /// `None` unless there is a reset that can be undone.
     before_reset: Option<BeforeReset>,
     lesson: Option<LessonPage>,
     /// Whether a part of the map was clicked in the last frame.
@@ -97,6 +102,7 @@ pub(crate) struct Lab {
     save_run: SaveRun,
     export: Export,
     what_if: WhatIf,
+    /// The dialog about the last restart, while it is open.
     why_restore: Option<WhyRestore>,
     shows_help: bool,
 }
@@ -295,7 +301,8 @@ impl Lab {
             }
         }
         self.is_selection_new = std::mem::take(&mut self.map.was_clicked);
-        // The text of the files follows a selected bridge, too.
+        // Without room for the inspector, a click opens the tab *Details*. But the tab *Files*
+        // stays for a bridge, because it scrolls to that bridge.
         let is_cable = matches!(self.map.selected, Some(Selection::Cable(_)));
         if self.is_selection_new
             && !self.has_inspector_pane

@@ -1,4 +1,5 @@
-//! What the line at the bottom of the Lab shows: a text first, and its buttons last.
+//! Lays out and paints a [`Notice`] in the line at the bottom of the main window. `notice_line`
+//! decides which notice is shown, and carries out its buttons.
 
 use std::sync::Arc;
 
@@ -14,6 +15,10 @@ use crate::gui::texts::event_text::{self, Level};
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::controls;
 
+/// Buttons that need more than this part of the width get a row of their own.
+const MAX_BUTTONS_PART: f32 = 0.45;
+
+/// A hint, a confirmation or an error: a text, and then its buttons.
 #[derive(Debug, Default)]
 pub(super) struct Notice {
     /// None for a text that needs no attention.
@@ -80,7 +85,7 @@ impl Notice {
             buttons.map(|button| if width < NARROW { button.compact() } else { button }).collect();
         let room = width - Self::indent(ui, width) - space::M;
         let buttons_width = button::row_width(ui, &buttons);
-        let are_below = buttons_width > room * 0.45;
+        let are_below = buttons_width > room * MAX_BUTTONS_PART;
         let mut job = LayoutJob::default();
         job.append(&self.title, 0.0, TextFormat::simple(sizes.bold_font(), colour));
         let gap = if self.title.is_empty() { 0.0 } else { space::XS };
@@ -92,7 +97,7 @@ impl Notice {
         Parts { text, buttons, are_below, height: needed.ceil().max(Self::usual_height(ui, width)) }
     }
 
-    /// Shows it in `rect`. Returns the action of the button that was clicked.
+    /// Shows the notice in `rect`. Returns the action of the button that was clicked.
     pub(super) fn show(self, ui: &Ui, rect: Rect) -> Option<Action> {
         let palette = theme::palette(ui);
         let sizes = theme::sizes(ui);

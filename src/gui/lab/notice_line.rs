@@ -1,5 +1,8 @@
-//! Decides what the line at the bottom of the Lab says, and carries out its buttons. Errors come first, then what the
-//! user has just done, and hints last: see [`Lab::notice`].
+//! Decides what the line at the bottom of the main window (the Lab) says, and carries out its
+//! buttons. The line has room for one notice. Errors come first, then what the user has just done,
+//! and hints last: see [`Lab::notice`].
+//!
+//! The line also shows a *callout* (a speech bubble about a message) that has no room on the map.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -35,7 +38,7 @@ use crate::world::snapshot::RunState;
 
 /// How long the line confirms what the user has done, in seconds.
 const CONFIRMATION_TIME: f64 = 10.0;
-/// How long it names the last command before it goes on with its hints.
+/// How long the line names the last command before it goes on with its hints, in seconds.
 const COMMAND_TIME: f64 = 4.0;
 
 /// What the line remembers between frames.
@@ -46,7 +49,7 @@ pub(super) struct Line {
     /// The texts of errors that the user dismissed.
     dismissed: BTreeSet<String>,
     /// The mistakes of clients that the user has dismissed.
-    known_mistakes: BTreeSet<(Cause, SessionKey)>,
+    dismissed_mistakes: BTreeSet<(Cause, SessionKey)>,
     pub known_losses: KnownLosses,
     /// The titles of the offers of a rule that the user has closed.
     declined_rules: BTreeSet<String>,
@@ -63,6 +66,8 @@ pub(super) struct Line {
     start: Option<Arc<Entry>>,
 }
 
+/// A text that stays for a while: what the user has just done, or an explanation that was asked
+/// for.
 #[derive(Debug)]
 struct Confirmation {
     /// An explanation has a title.
@@ -189,8 +194,9 @@ impl Line {
     fn mistake(&mut self, snapshot: &Snapshot) -> Option<Notice> {
         let key = |mistake: &Diagnosis| (mistake.cause, mistake.session.clone());
         let all = &snapshot.lab.mistakes;
-        self.known_mistakes.retain(|known| all.iter().any(|mistake| key(mistake) == *known));
-        let mistake = all.iter().find(|mistake| !self.known_mistakes.contains(&key(mistake)))?;
+        self.dismissed_mistakes.retain(|known| all.iter().any(|mistake| key(mistake) == *known));
+        let mistake =
+            all.iter().find(|mistake| !self.dismissed_mistakes.contains(&key(mistake)))?;
         let fix =
             mistake.fix.map(|fix| format!(" Fix: {}.", names::unquoted(&snapshot.system, fix)));
         let notice =
@@ -274,7 +280,8 @@ impl Lab {
             return Some(urgent);
         }
         let hint = self.hints.notice(snapshot);
-        // Other ports are news until the first command. After that, they wait behind what the user does.
+        // That a broker has got another port is news until the first command. After that, it ranks
+        // below what the user does.
         let new_ports = if snapshot.commands_done == 0 { self.line.error(&ports) } else { None };
         // In slow motion, the commands are those of the map.
         let command = if self.map.has_slow_motion() { None } else { command };
@@ -372,7 +379,7 @@ impl Lab {
         })
     }
 
-    /// What the last start brought back.
+    /// The notice about which states the last start has restored, and from where.
     fn restored(&mut self, snapshot: &Snapshot) -> Option<Notice> {
         let line = &mut self.line;
         let (start, text) = line.restore.update(snapshot).unzip();
@@ -388,6 +395,7 @@ impl Lab {
         Some(notice.closable("Close what came back", Action::CloseRestore))
     }
 
+    /// Carries out a button of the line.
     pub(super) fn act(&mut self, ui: &Ui, action: Action, frame: FrameContext<'_>) {
         let FrameContext { cx, outbox, .. } = frame;
         match action {
@@ -403,7 +411,7 @@ impl Lab {
             }
             Action::CloseConfirmation => self.line.confirmation = None,
             Action::CloseMistake(cause, session) => {
-                self.line.known_mistakes.insert((cause, session));
+                self.line.dismissed_mistakes.insert((cause, session));
             }
             Action::CloseLosses => self.line.known_losses.close_shown(cx),
             Action::Start(node) => {

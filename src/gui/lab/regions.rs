@@ -1,4 +1,6 @@
-//! Divides the Lab's window.
+//! Divides the main window (the Lab) among the bars, the map of the system, the tabs, and the
+//! inspector of the selected part. Its size decides between three layouts. "Line" is the bar for
+//! hints and errors, and the *body* is all between the bars.
 //!
 //! ```text
 //! +------------------+     +-------------------+     +-----------+
@@ -26,6 +28,10 @@ const MIN_TABS: Vec2 = egui::vec2(440.0, 176.0);
 const USEFUL_MAP: f32 = 240.0;
 /// The part of the width or the height that the map has at first.
 const MAP_PART: f32 = 0.6;
+/// The tabs are beside the map only in a body of at least this width, in points.
+const BESIDE_MIN_WIDTH: f32 = 1150.0;
+/// Such a body must also be more than so many times as wide as it is high.
+const BESIDE_MIN_RATIO: f32 = 2.9;
 
 /// The bars of the window, and the room between them.
 #[derive(Debug)]
@@ -41,7 +47,7 @@ pub(super) struct Bars {
 /// How the user has divided the room between the map and the tabs.
 #[derive(Debug, Default)]
 pub(super) struct Split {
-    /// The part that the map has.
+    /// The part that the map has, from 0 to 1; `None` until the user drags the bar of the tabs.
     part: Option<f32>,
     /// Whether the tabs have the room of the map, too.
     pub is_large: bool,
@@ -83,9 +89,9 @@ impl Lab {
     pub(super) fn show_body(&mut self, ui: &mut Ui, bars: &Bars, frame: FrameContext<'_>) {
         let size = bars.body.size() + egui::vec2(0.0, bars.borrowed);
         self.map.can_build = self.rules.can_build() && !self.is_teaching();
-        let is_beside = size.x >= 1150.0 && size.x > 2.9 * size.y;
-        let is_small =
-            self.is_teaching() || size.x < NARROW || size.y < USEFUL_MAP + MIN_TABS.y && !is_beside;
+        let is_beside = size.x >= BESIDE_MIN_WIDTH && size.x > BESIDE_MIN_RATIO * size.y;
+        let is_too_low = size.y < USEFUL_MAP + MIN_TABS.y && !is_beside;
+        let is_small = self.is_teaching() || size.x < NARROW || is_too_low;
         self.has_inspector_pane = !is_small && !is_beside && size.x >= 2.0 * MIN_TABS.x;
         if self.has_inspector_pane && self.tab == Tab::Details {
             self.tab = Tab::default();

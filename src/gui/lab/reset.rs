@@ -1,4 +1,8 @@
-//! *Reset*, and the undo of it and of all other changes.
+//! Carries out the buttons *Reset*, *Undo* and *Redo* of the main window.
+//!
+//! The editor keeps the history of the files. A reset changes two more things: the layout of the
+//! map, and the brokers' data, which a *fresh start* moves into an archive. So this file remembers
+//! those two, and brings them back when the reset is undone.
 
 use std::path::PathBuf;
 
@@ -15,6 +19,7 @@ use crate::world::Snapshot;
 /// What the undo of a reset needs.
 #[derive(Debug)]
 pub(super) struct BeforeReset {
+    /// Where the user had put the boards on the map; `None` for the automatic layout.
     grid: Option<Grid>,
     /// The newest archived state at that time. The reset adds a newer one.
     archived: Option<PathBuf>,
@@ -74,7 +79,8 @@ impl Lab {
         Ok(())
     }
 
-    /// Call this before another fresh start. A simulated run keeps only a few archives, and the undo needs its own.
+    /// Gives up the undo of a reset whose archive the next fresh start would drop: a simulated run
+    /// keeps only a few archives. Call this before that fresh start.
     pub(super) fn forget_old_reset(&mut self, snapshot: &Snapshot) {
         self.before_reset.take_if(|before| {
             let newer = snapshot

@@ -1,4 +1,6 @@
-//! The tabs beside or below the map.
+//! Shows the tab bar of the main window (the Lab), and lets the panel of the chosen tab draw
+//! itself. The bar is also the handle that divides the room between the tabs and the map of the
+//! system. In a small window, the map is one of the tabs.
 
 use egui::{CursorIcon, Rect, Sense, Ui, pos2, vec2};
 use lucide_icons::Icon;
@@ -21,6 +23,7 @@ pub(super) enum Tab {
     Files,
 }
 
+/// Each tab with its name and its tooltip.
 const TABS: [(Tab, &str, &str); 6] = [
     (
         Tab::Timeline,

@@ -1,4 +1,6 @@
-//! The place of a lesson in the Lab, and the answers that the Lab keeps for it.
+//! Fits a lesson into the main window (the Lab). `gui::lesson` draws the lesson's page. This file
+//! gives that page its room beside or below the map, carries out what it asks of the map and the
+//! editor, and keeps the learner's answers for the next start.
 
 use egui::{Ui, vec2};
 
@@ -53,7 +55,8 @@ impl Lab {
         Some(&self.lesson.as_ref()?.course.folder)
     }
 
-    /// Returns whether the answers have changed since the last call. They must be saved at once: a page can end at any time.
+    /// Takes over the answers of the open lesson, and returns whether they have changed. The caller
+    /// must then save them at once, because a browser can close the web version at any time.
     pub(crate) fn note_answers(&mut self) -> bool {
         let is_afresh = std::mem::take(&mut self.chooser.begins_afresh);
         if is_afresh {

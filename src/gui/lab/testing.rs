@@ -1,4 +1,7 @@
-//! The button *Test* of a program or of a client from outside, and the results of its trials.
+//! Shows the button *Test* for one of the user's own MQTT clients, and the results. This is
+//! `twinboard test` inside the window: each *trial* causes one failure, such as a cut connection or
+//! a restart of the broker, and checks that the client (the *subject*) recovers. A [`Tester`]
+//! decides the steps, and this file sends them, frame by frame.
 
 use egui::Ui;
 use lucide_icons::Icon;
@@ -79,7 +82,8 @@ fn harmless_trials(subject: &Subject) -> Vec<Trial> {
     Trial::ALL.into_iter().filter(is_harmless).collect()
 }
 
-/// The client that a part is, if that connects to a broker which the lab can restart.
+/// The selected part as the subject of a test. `None` in simulated time, if the part is not one of
+/// the user's clients, or if its broker is not the built-in one.
 fn subject(cx: &ViewContext, part: &Selection) -> Option<Subject> {
     cx.lab.live.as_ref()?;
     let (board, who) = match part {

@@ -1,5 +1,5 @@
-//! The control bar of a run in simulated time: play and pause, steps, a time slider, speeds. It
-//! knows the run's status, and not the run.
+//! Shows the control bar of a run in simulated time: play and pause, steps, speeds, and a slider
+//! that can also go back in time. It reads the run's status, and sends [`RunControl`] commands.
 
 use std::time::Duration;
 
@@ -145,17 +145,17 @@ fn show_speeds(ui: &mut Ui, status: &RunStatus, send: impl Fn(RunControl)) {
 
 /// The slider, and the time as text.
 fn show_time_slider(ui: &mut Ui, status: &RunStatus, is_exact: bool, send: impl Fn(RunControl)) {
-    let known = status.known_until.as_secs_f64();
+    let simulated = status.known_until.as_secs_f64();
     let mut at = status.at.as_secs_f64();
     // The text has a fixed width, so that the slider does not move.
     let text_width = theme::sizes(ui).text * if is_exact { 15.0 } else { 4.5 };
     ui.spacing_mut().slider_width = (ui.available_width() - text_width).max(space::XL);
     let palette = theme::palette(ui);
     ui.visuals_mut().widgets.inactive.bg_fill = palette.button;
-    let slider = Slider::new(&mut at, 0.0..=known).show_value(false).smart_aim(false);
+    let slider = Slider::new(&mut at, 0.0..=simulated).show_value(false).smart_aim(false);
     let slider = slider.handle_shape(egui::style::HandleShape::Rect { aspect_ratio: 0.4 });
     let slider = ui.add(slider.trailing_fill(true)).on_hover_text(format!(
-        "Go to any time in the {known:.3} s that are simulated so far.\n{BRANCH_HINT}."
+        "Go to any time in the {simulated:.3} s that are simulated so far.\n{BRANCH_HINT}."
     ));
     show_marks(ui, slider.rect, status);
     slider.widget_info(|| WidgetInfo::slider(true, at, "Time of the run"));
@@ -187,7 +187,7 @@ fn show_time_slider(ui: &mut Ui, status: &RunStatus, is_exact: bool, send: impl 
 /// Marks the clicks, faults and broken promises below the slider. Their heights differ, too.
 fn show_marks(ui: &Ui, slider: Rect, status: &RunStatus) {
     let palette = theme::palette(ui);
-    let known = status.known_until.as_secs_f32();
+    let simulated = status.known_until.as_secs_f32();
     if status.known_until.is_zero() {
         return;
     }
@@ -199,7 +199,7 @@ fn show_marks(ui: &Ui, slider: Rect, status: &RunStatus) {
             MarkKind::Fault => (palette.warn, 7.0),
             MarkKind::Breach => (palette.bad, 10.0),
         };
-        let x = range.min + range.span() * (mark.at.as_secs_f32() / known).min(1.0);
+        let x = range.min + range.span() * (mark.at.as_secs_f32() / simulated).min(1.0);
         let y = Rangef::new(slider.bottom() - height, slider.bottom());
         ui.painter().vline(x, y, Stroke::new(1.5, colour));
     }
@@ -208,6 +208,6 @@ fn show_marks(ui: &Ui, slider: Rect, status: &RunStatus) {
 /// "12.345678 s of 60.000 s".
 fn time_text(status: &RunStatus) -> String {
     let at = status.at.as_secs_f64();
-    let known = status.known_until.as_secs_f64();
-    if status.is_behind() { format!("{at:.6} s of {known:.3} s") } else { format!("{at:.6} s") }
+    let simulated = status.known_until.as_secs_f64();
+    if status.is_behind() { format!("{at:.6} s of {simulated:.3} s") } else { format!("{at:.6} s") }
 }

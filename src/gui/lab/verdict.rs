@@ -1,5 +1,10 @@
-//! The verdict in the header. It answers one question: do the displays show the truth? A system without such displays is
-//! judged by its messages.
+//! Chooses the *verdict*: the badge in the header of the main window. It answers one question: do
+//! the displays show the true states of the sensors? A system without displays is judged by its
+//! messages. [`Verdict::of`] looks for the worst news first, and a click shows the evidence.
+//!
+//! A *tile* is one sensor on one display. A *breach* is a broken promise, such as an acknowledged
+//! message that was lost. A *tally* is a test subscriber that counts missing and duplicate numbers.
+//! *Fences* are messages that programs send only to themselves, so they are not counted.
 
 use std::collections::BTreeSet;
 
@@ -35,6 +40,7 @@ const SETTLE_TIME: f64 = 1.0;
 /// The most characters of a client id.
 const MAX_NAME: usize = 30;
 
+/// What the badge says, in up to three lengths.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Verdict {
     pub text: String,

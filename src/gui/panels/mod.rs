@@ -1,6 +1,9 @@
-//! What is beside the map: the inspector for the selected part, and the tabs with the timeline, topics and packets.
+//! The panels around the map in the Lab, the main window. The `inspector` shows the selected part.
+//! The others are tabs: `timeline` (states over time), `topics` (the last messages at each broker),
+//! `ladder` (the packets as a sequence diagram) and `console` (`mosquitto_pub` and
+//! `mosquitto_sub`).
 //!
-//! Each owns its filters and its place in a list.
+//! Each panel reads a snapshot of the system, and keeps its own filters and scroll position.
 
 pub(super) mod console;
 pub(super) mod inspector;

@@ -96,6 +96,6 @@ mod tests {
         let error = tokio::net::TcpStream::connect(address).await.expect_err("nobody accepts");
         assert_eq!(error.kind(), std::io::ErrorKind::ConnectionRefused);
         cable.watch().wait_for(|status| status.changes > 0).await.expect("the cable exists");
-        assert_eq!(cable.attempts().0, 1);
+        assert_eq!(cable.attempts().count, 1);
     }
 }

@@ -169,14 +169,15 @@ impl CableListener {
         target: Target,
         observer: Observer,
     ) -> io::Result<Self> {
-        Self::listen_with(listener, (translator, None), cable, target, observer)
+        Self::listen_with(listener, translator, None, cable, target, observer)
     }
 
     /// Starts as [`Self::listen`] does. A broker's public port, which many clients share, also has
     /// a switchboard to tell them apart.
     pub(crate) fn listen_with(
         listener: TcpListener,
-        (translator, switchboard): (Option<Arc<Translator>>, Option<Switchboard>),
+        translator: Option<Arc<Translator>>,
+        switchboard: Option<Switchboard>,
         cable: SharedCable,
         target: Target,
         observer: Observer,

@@ -33,6 +33,13 @@ struct Inner {
     dial_failure: Mutex<Option<String>>,
 }
 
+/// The totals of an [`AttemptCounter`].
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct FailedAttempts {
+    pub count: u64,
+    pub most_per_second: u32,
+}
+
 /// Counts the attempts to connect while the cable is cut or silent.
 #[derive(Debug, Default)]
 struct AttemptCounter {
@@ -143,9 +150,9 @@ impl SharedCable {
 
     /// How often somebody has tried to connect while the cable was cut or silent: in all, and at
     /// most in one second.
-    pub(crate) fn attempts(&self) -> (u64, u32) {
+    pub(crate) fn attempts(&self) -> FailedAttempts {
         let attempts = self.0.attempts.lock();
-        (attempts.count, attempts.most_per_second)
+        FailedAttempts { count: attempts.count, most_per_second: attempts.most_per_second }
     }
 
     /// Counts an attempt to connect, if the cable is cut or silent.

@@ -178,8 +178,12 @@ impl BrokerNode {
         let listeners: Vec<_> = ports.zip(&broker.transports).collect();
         let origins = &broker.conf.origins;
         let hold = if origins.holds_text_clients { TextHold::new(&broker.settings) } else { None };
-        let text = (&origins.text_listeners, hold.as_ref());
-        let translators = Translator::with_text_listeners(&listeners, text, &broker.settings)?;
+        let translators = Translator::with_text_listeners(
+            &listeners,
+            &origins.text_listeners,
+            hold.as_ref(),
+            &broker.settings,
+        )?;
         for translator in translators.iter().flatten() {
             translator.report_answers(|| self.observers.answer_handler(self.host.as_str()));
         }

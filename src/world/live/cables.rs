@@ -382,10 +382,11 @@ impl FrontCable {
     ) -> io::Result<CableListener> {
         let (translator, target) = self.ports[port].clone();
         let ends = &self.named.cable_ends;
-        let front = (translator, Some(observers.switchboard(ends.cable.as_str())));
+        let switchboard = observers.switchboard(ends.cable.as_str());
         CableListener::listen_with(
             socket,
-            front,
+            translator,
+            Some(switchboard),
             self.named.cable.clone(),
             target,
             observers.observer(ends),

@@ -165,8 +165,9 @@ impl World {
         let mut facts = Vec::new();
         for named in self.hosts.iter().flat_map(Host::cables) {
             let cable = &named.cable_ends.cable;
-            let (count, most_per_second) = named.cable.attempts();
-            let attempts = Attempts { count, most_per_second };
+            let failed = named.cable.attempts();
+            let attempts =
+                Attempts { count: failed.count, most_per_second: failed.most_per_second };
             if attempts
                 != self.record.ledger.totals.attempts.get(cable).copied().unwrap_or_default()
             {

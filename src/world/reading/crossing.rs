@@ -202,7 +202,7 @@ impl<'a> Crossings<'a> {
     }
 
     /// The route that needs the fewest new rules; none if no bridges join the two brokers.
-    pub(crate) fn route(&self, (from, topic): (&HostName, &Topic), to: &HostName) -> Option<Route> {
+    pub(crate) fn route(&self, from: &HostName, topic: &Topic, to: &HostName) -> Option<Route> {
         // A breadth-first search, in which a step that needs no new rule goes to the front.
         let first = Route { topic: topic.clone(), missing: Vec::new() };
         let mut next = VecDeque::from([(from, first)]);

@@ -1,4 +1,8 @@
-//! The tab *Console*: a field for `mosquitto_pub` and `mosquitto_sub` lines, what they print, and buttons for kept lines.
+//! The tab *Console*, in which the user types `mosquitto_pub` and `mosquitto_sub` command lines.
+//!
+//! A valid line is sent to the running system, which starts a client for it. This file has the
+//! input field with its history, the buttons that stop such clients, and the lines that the user
+//! has kept as buttons. `rows` shows the output.
 
 mod rows;
 #[cfg(test)]
@@ -30,10 +34,11 @@ const MAX_KEPT: usize = 12;
 /// The most characters on a button.
 const MAX_LABEL: usize = 28;
 
+/// What the tab remembers between frames.
 #[derive(Debug, Default)]
 pub(crate) struct Console {
     typed: String,
-    /// Oldest first. It is not saved, because lines may have passwords.
+    /// The lines that were run, oldest first. They are not saved, because they may have passwords.
     history: Vec<String>,
     /// The line of the history that the field shows, and what was typed before.
     recalled: Option<(usize, String)>,
@@ -130,6 +135,7 @@ impl Console {
         if can_keep { Some(text.to_owned()) } else { None }
     }
 
+    /// Shows the input field with its three buttons, and handles its keys.
     fn show_field(&mut self, ui: &mut Ui, rect: Rect, snapshot: &Snapshot, outbox: &Outbox) {
         let to_keep = self.line_to_keep();
         let buttons = vec![
@@ -194,6 +200,7 @@ impl Console {
         }
     }
 
+    /// Adds a line to the history and starts its client. `clear`, help and errors are handled here.
     fn run(&mut self, text: &str, snapshot: &Snapshot, outbox: &Outbox) {
         self.recalled = None;
         if text.is_empty() {
@@ -227,7 +234,7 @@ fn running(snapshot: &Snapshot) -> Vec<NodeName> {
     all.map(|run| run.name.clone()).collect()
 }
 
-/// "lamp/set on", or "Subscribe to lamp/#".
+/// The text of a kept line's button: "lamp/set on", or "Subscribe to lamp/#".
 fn label(text: &str) -> String {
     let label = match Line::parse(text).map(|line| line.work) {
         Ok(Work::Publish { message, .. }) => {

@@ -1,4 +1,9 @@
-//! The output of the console: all lines and what they print, in the order of time.
+//! Shows the output of the tab *Console*, like a terminal: the typed `mosquitto_pub` and
+//! `mosquitto_sub` lines, and what they print.
+//!
+//! The output of clients comes from the snapshot of the system. Help texts and syntax errors start
+//! no client, and are kept in `Notes`. Both are merged by their position in the trace, which is the
+//! numbered log of all packets and events.
 
 use egui::text::LayoutJob;
 use egui::{Align, Label, ScrollArea, TextFormat, TextStyle, Ui};
@@ -29,13 +34,16 @@ pub(super) struct Notes {
     pub scrolls: bool,
 }
 
+/// One row of the output.
 enum Row<'a> {
     Typed(&'a str),
-    /// The client is named if the row before is of another one.
+    /// The name of a client, and a line that it has printed.
     Printed(&'a str, &'a Printed),
+    /// What the lab says about the outcome of a line.
     Answer(&'a str),
     Help(&'a str),
     Error(&'a str),
+    /// The name of a client, and how many of its earlier lines were discarded.
     Dropped(&'a str, u64),
 }
 

@@ -1,4 +1,6 @@
-//! The tab *Console* in a simulated run.
+//! Tests the tab *Console* by typing `mosquitto_pub` and `mosquitto_sub` lines into the
+//! application, which runs without a display and in simulated time: valid lines, wrong lines and
+//! repeated ones.
 
 use egui::{Key, vec2};
 

@@ -1,4 +1,7 @@
-//! A balancer: the rank and the health of each broker behind it, and the clients at each.
+//! What the inspector (the panel for the selected part) shows of a load balancer: its port, the
+//! rank and the health of each broker behind it, and the clients at each broker.
+//!
+//! `parts::balancer` reads these facts from the snapshot.
 
 use egui::Ui;
 use lucide_icons::Icon;
@@ -44,6 +47,7 @@ pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, view: &Ba
     }
 }
 
+/// Shows one broker behind a balancer. The view of the cable to that broker has this row, too.
 pub(super) fn show_broker(ui: &mut Ui, broker: &Behind) {
     super::row(ui, &format!("{}, {}", broker.title, broker.rank_text()), broker.health.words());
     if !broker.clients.is_empty() {

@@ -1,4 +1,8 @@
-//! A broker's state, its sessions, its conf file and the last lines of its log. Its messages are in `topics`.
+//! What the inspector (the panel for the selected part) shows of a broker: its state and ports, its
+//! sessions, who can reach it, the end of its log, and its config file. The broker's messages are
+//! in the tab *Topics*.
+//!
+//! Only Twinboard's own broker reports its counts (`reports_status`), so other brokers show less.
 
 use std::sync::Arc;
 
@@ -26,6 +30,7 @@ use lucide_icons::Icon;
 /// How many lines of the log are shown.
 const MAX_LOG: usize = 50;
 
+/// Shows whether the broker runs, its ports, what it holds, and any trouble with its storage.
 pub(super) fn show_state(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, broker: &BrokerView) {
     if let Some((words, level)) = parts::remote::unreached(snapshot, broker) {
         controls::status(ui, level, &format!("{words}: no client of the lab is connected to it"));
@@ -81,15 +86,16 @@ fn holdings_text(power: bool, broker: &BrokerView) -> Option<String> {
         counted(counts.sessions, "session"),
         counts.queued
     );
-    let known = counts.retained + counts.sessions + counts.queued > 0;
+    let holds_anything = counts.retained + counts.sessions + counts.queued > 0;
     let alive = broker.run.is_alive();
     match (power && alive, broker.persistent) {
         (true, _) => Some(text),
-        (false, true) if known => Some(format!("On disk: {text}")),
+        (false, true) if holds_anything => Some(format!("On disk: {text}")),
         (false, _) => None,
     }
 }
 
+/// Shows the sections that fold: the sessions, who can reach it, the log and the config file.
 pub(super) fn show_sections(
     ui: &mut Ui,
     cx: &ViewContext,
@@ -137,6 +143,7 @@ fn reach(ui: &mut Ui, ports: &[Reach]) {
     });
 }
 
+/// Lists the sessions. That of a disconnected client has a button that removes it.
 fn sessions(
     ui: &mut Ui,
     snapshot: &Snapshot,
@@ -184,7 +191,7 @@ fn session(ui: &mut Ui, snapshot: &Snapshot, session: &SessionView) {
 }
 
 fn log(ui: &mut Ui, cx: &ViewContext, host: &HostView) {
-    let is_own = |entry: &&Arc<Entry>| match &entry.event {
+    let is_of_broker = |entry: &&Arc<Entry>| match &entry.event {
         Event::Broker { board, .. }
         | Event::EngineSays { board, .. }
         | Event::EngineDrops { board, .. } => {
@@ -192,7 +199,7 @@ fn log(ui: &mut Ui, cx: &ViewContext, host: &HostView) {
         }
         _ => false,
     };
-    let last: Vec<_> = cx.trace.iter().rev().filter(is_own).take(MAX_LOG).collect();
+    let last: Vec<_> = cx.trace.iter().rev().filter(is_of_broker).take(MAX_LOG).collect();
     for entry in last.into_iter().rev() {
         ui.horizontal_wrapped(|ui| event_text::show(ui, cx, entry));
     }

@@ -1,4 +1,9 @@
-//! A cable: its faults, the packets that it holds, and the bridge that uses it.
+//! What the inspector (the panel for the selected part) shows of a cable: the network path through
+//! which one bridge or client connects.
+//!
+//! Its buttons set faults. A cut closes the connection, a silent cut only lets nothing pass, and a
+//! hold keeps each packet until the user releases it. *Mend* removes all faults. If a bridge uses
+//! the cable, its state, its rules and its counts follow.
 
 use std::time::Duration;
 
@@ -40,7 +45,8 @@ const KINDS: [PacketKind; 5] = [
     PacketKind::PUBCOMP,
 ];
 
-/// Two peers have a bridge in each direction. One button cuts or mends both.
+/// Shows one button that cuts or mends both cables between two peers: brokers that have a bridge in
+/// each direction.
 pub(super) fn show_pair(ui: &mut Ui, cx: &ViewContext, cables: [&CableName; 2], outbox: &Outbox) {
     let bridges = cables.into_iter().filter_map(|cable| cx.bridge_of(cable));
     let name = bridges.clone().map(|(host, _)| &*host.title).collect::<Vec<_>>().join(" and ");
@@ -155,7 +161,7 @@ pub(super) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &O
         )
     };
     let what = format!("the cable of {}", cx.name_of(name.as_str()));
-    // Some buttons change their texts. They have a least width, so that no button moves then.
+    // Some buttons change their texts. Their least `width`, in font sizes, keeps the row still.
     let show = |ui: &mut Ui, (button, command): (Button<'_>, CableCommand), width: f32| {
         let response = button.of(&what).min_width(width * theme::sizes(ui).text).show(ui);
         if response.clicked() && !response.double_clicked() {
@@ -235,9 +241,9 @@ fn notice_times(ui: &mut Ui, cx: &ViewContext, name: &CableName) {
     };
     let Some((_, last)) = packets().next() else { return };
     let connection = &last.connection;
-    let is_own = |event: &PacketEvent| event.connection.number == connection.number;
+    let is_on_connection = |event: &PacketEvent| event.connection.number == connection.number;
     let keep_alive = packets().find_map(|(_, event)| match event.packet() {
-        Some(Packet::Connect(connect)) if is_own(event) => Some(connect.keep_alive_s),
+        Some(Packet::Connect(connect)) if is_on_connection(event) => Some(connect.keep_alive_s),
         _ => None,
     });
     let Some(keep_alive) = keep_alive.filter(|seconds| *seconds > 0) else { return };
@@ -249,7 +255,7 @@ fn notice_times(ui: &mut Ui, cx: &ViewContext, name: &CableName) {
         (&connection.dialer, Direction::In, keep_alive * 2),
     ] {
         let arrived = |(_, event): &(Duration, &PacketEvent)| {
-            event.direction == direction && event.outcome.arrived() && is_own(event)
+            event.direction == direction && event.outcome.arrived() && is_on_connection(event)
         };
         let Some((at, _)) = packets().find(arrived) else { continue };
         let left = cx.clock.until(at + wait);

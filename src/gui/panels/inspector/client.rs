@@ -1,4 +1,8 @@
-//! The details of the user's own clients: what their packets show, their mistakes, and the output of a program.
+//! What the inspector (the panel for the selected part) shows of MQTT clients that the user brings
+//! along: outside clients at a broker's public port, the user's programs, and those of the console.
+//!
+//! The lab knows such a client from its packets: its session, its last messages, and its mistakes,
+//! which are wrong uses of MQTT. The switch that opens a broker to the network is here, too.
 
 use egui::{Label, RichText, ScrollArea, Ui};
 use lucide_icons::Icon;
@@ -103,8 +107,8 @@ pub(super) fn show_program(
     for remark in snapshot.remarks_on(program) {
         controls::remark(ui, visible(names::unquoted(&snapshot.system, &remark)) + ".");
     }
-    let is_own = |client: &Client| client.belongs_to(&program.name);
-    for mistake in clients::mistakes(snapshot, is_own) {
+    let is_of_program = |client: &Client| client.belongs_to(&program.name);
+    for mistake in clients::mistakes(snapshot, is_of_program) {
         show_mistake(ui, snapshot, mistake);
     }
     if let Some(client) = snapshot.lab.client_of(&program.name) {
@@ -112,6 +116,7 @@ pub(super) fn show_program(
     }
 }
 
+/// Shows what the client's CONNECT said, and its subscriptions.
 fn session(ui: &mut Ui, client: &Client) {
     let connect = &client.connect;
     let id = if client.is_anonymous() {

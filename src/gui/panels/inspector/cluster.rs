@@ -1,4 +1,8 @@
-//! A node of a cluster: the members that it knows, their subscriptions, and where a message would go.
+//! What the inspector (the panel for the selected part) shows of a broker that is a node of a
+//! cluster: the other nodes that it knows (the members), and their subscriptions.
+//!
+//! A node forwards a message only to the members whose clients subscribe to it, unless it is
+//! retained. The user can type a topic to see where it would go, and cut the link to each member.
 
 use egui::{Label, Ui};
 
@@ -12,7 +16,7 @@ use crate::text::{joined, visible};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 
-/// Shows nothing for any other broker, or while the node does not run.
+/// Shows the members and the field for a topic, if the host's broker is a running cluster node.
 pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, host: &HostView, outbox: &Outbox) {
     let runs = host.broker().is_some_and(|broker| broker.run.is_alive());
     if !runs || !cluster::is_node(&snapshot.system, &host.name) {

@@ -1,4 +1,8 @@
-//! An HTTP listener: its address, a form that sends a request to it, and its last requests.
+//! What the inspector (the panel for the selected part) shows of a broker's HTTP listener, through
+//! which clients publish without MQTT: its address, a form for a request, and the last requests.
+//!
+//! The window opens no socket. The running system sends the request, and the answer comes back in a
+//! later snapshot. The request can also be copied as a `curl` line.
 
 use egui::{ComboBox, Label, RichText, Role, TextEdit, Ui, WidgetInfo};
 use lucide_icons::Icon;
@@ -31,11 +35,12 @@ struct Form {
     /// The index in [`ROUTES`].
     route: usize,
     body: String,
+    /// `user:password`, or else a bearer token; empty for no login.
     login: String,
 }
 
 impl Form {
-    /// It begins with the topic and the login of a program that sends requests to this board.
+    /// A form with the topic and the login of a program that sends requests to this board, if any.
     fn new(system: &System, board: &HostName) -> Self {
         let program = system.programs().map(|(.., program)| program).find(|program| {
             program.link.http
@@ -99,7 +104,7 @@ impl Form {
     }
 }
 
-/// The same request for a POSIX shell.
+/// The request as a `curl` command line for a POSIX shell.
 ///
 /// # Errors
 /// When a text has a null character, which no argument can have.

@@ -1,4 +1,10 @@
-//! The inspector: the state of the part that is selected on the map, and the buttons that change it. It is one column.
+//! The inspector: the state of the part that is selected on the map, and the buttons that change
+//! it. It is one column.
+//!
+//! A part is a board (a computer), a node on it (a broker, a program or a balancer), a cable (a
+//! connection that can be given faults), an outside client or an HTTP listener. `show` hands each
+//! kind to its submodule; boards and built-in programs are shown here. The inspector reads a
+//! snapshot, and its buttons put commands into the `Outbox`.
 
 mod balancer;
 mod broker;
@@ -81,6 +87,7 @@ pub(crate) fn show(
             client::messages(ui, cx.clock, OutsideClient::find(cx, session)?.seen?);
         }
         (Selection::Cable(name), Section::More) => {
+            // The cable with the name of a broker is that of its public port: list its clients.
             let (host, NodeView::Broker(_)) = cx.node(&NodeName::new(name.as_str()))? else {
                 return None;
             };

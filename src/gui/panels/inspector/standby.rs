@@ -1,4 +1,8 @@
-//! A broker with a standby: the role of each machine, and the link between them.
+//! What the inspector (the panel for the selected part) shows of a broker that runs on two
+//! machines. The primary serves the clients and copies its state to the standby, which takes over
+//! when the primary falls silent.
+//!
+//! The same section appears for either machine, and for the cable (the link) between them.
 
 use std::time::Duration;
 
@@ -12,7 +16,7 @@ use crate::gui::widgets::controls;
 use crate::system::CableName;
 use crate::world::snapshot::HostView;
 
-/// Shows nothing for a broker that is neither a primary nor a standby.
+/// Shows the section if the host's broker is a primary or a standby.
 pub(super) fn show(ui: &mut Ui, cx: &ViewContext, host: &HostView) {
     let Some(broker) = parts::broker(&cx.system, &host.name) else { return };
     let Some(options) = &broker.settings.standby else { return };
@@ -25,7 +29,7 @@ pub(super) fn show(ui: &mut Ui, cx: &ViewContext, host: &HostView) {
 /// Shows the roles of the two brokers on this cable, and whether the standby is in sync.
 pub(super) fn show_link(ui: &mut Ui, cx: &ViewContext, cable: &str, replication: Replication) {
     super::subheading(ui, "Primary and standby");
-    let mut limit = None;
+    let mut takeover_after_s = None;
     for host in &cx.hosts {
         if let Some(broker) = parts::broker(&cx.system, &host.name)
             && let Some(options) = &broker.settings.standby
@@ -33,7 +37,7 @@ pub(super) fn show_link(ui: &mut Ui, cx: &ViewContext, cable: &str, replication:
             && let Some((texts, level)) = standby::role(cx, host)
         {
             super::row(ui, &host.title, (texts.last().map_or("", |text| text), level));
-            limit = Some(options.takeover_after_s);
+            takeover_after_s = Some(options.takeover_after_s);
         }
     }
     let level = if replication == Replication::InSync { Level::Good } else { Level::Bad };
@@ -44,11 +48,11 @@ pub(super) fn show_link(ui: &mut Ui, cx: &ViewContext, cable: &str, replication:
             ui.ctx().request_repaint_after(Duration::from_secs(1));
         }
     }
-    if let Some(limit) = limit {
+    if let Some(takeover_after_s) = takeover_after_s {
         controls::remark(
             ui,
             format!(
-                "While the link works, the standby gets a copy of each change before a client gets its acknowledgement. It takes over when the primary has been silent for {limit} s."
+                "While the link works, the standby gets a copy of each change before a client gets its acknowledgement. It takes over when the primary has been silent for {takeover_after_s} s."
             ),
         );
     }

@@ -1,5 +1,8 @@
-//! Draws the ladder: the names of the columns, and one row for each entry. It knows nothing of
-//! scrolling or selection.
+//! Draws the ladder, the sequence diagram in the tab *Packets*, with a column for each broker and
+//! client and a row for each entry of the trace.
+//!
+//! A packet is an arrow between two columns, an event is a ring on its column, and a command is a
+//! line across all columns. `LadderView` does the scrolling and the selection.
 
 use egui::{
     Align2, Color32, FontId, Label, Painter, Pos2, Rangef, Rect, Stroke, Ui, UiBuilder, pos2, vec2,
@@ -99,7 +102,8 @@ impl<'a> Diagram<'a> {
         }
     }
 
-    /// Draws the mark of a commit on the column of its broker, between two rows. Returns its place.
+    /// Draws the mark of a commit (a write to the disk) on the column of its broker, between two
+    /// rows. Returns its place, or `None` if the broker has no column.
     pub(crate) fn draw_commit(
         &self,
         painter: &Painter,
@@ -117,6 +121,7 @@ impl<'a> Diagram<'a> {
         Some(mark)
     }
 
+    /// Draws the time of an entry and its arrow, ring or line; on a phone, its text instead.
     pub(super) fn draw_row(&self, ui: &Ui, system: &System, row: &ShownRow<'_>) {
         let ShownRow { rect, left, fill, time, entry, http, is_will } = *row;
         let painter = ui.painter();

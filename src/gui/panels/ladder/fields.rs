@@ -1,4 +1,6 @@
-//! The fields of a packet, each with what it means. It knows no window.
+//! Lists the fields of an MQTT packet, each with a sentence that explains it to a learner.
+//!
+//! The tab *Packets* shows this list for the selected packet. This file only makes the texts.
 
 use super::payload;
 use crate::mqtt::packet::{Connect, ProtocolLevel, Publish, Subscribe};
@@ -11,7 +13,7 @@ pub(crate) type Field = (&'static str, String, &'static str);
 const ID: &str = "Matches a packet with its acknowledgements. It belongs to the session, \
                   also after a reconnection.";
 
-/// `topic` is that of a PUBLISH, which may have only an alias for it.
+/// All fields of a packet. `topic` is the full topic of a PUBLISH, which may carry only an alias.
 pub(crate) fn of(packet: &Packet, topic: Option<&Topic>) -> Vec<Field> {
     let mut fields = vec![("Type", packet.name().to_owned(), purpose(packet))];
     let properties = match packet {
@@ -102,7 +104,7 @@ fn purpose(packet: &Packet) -> &'static str {
     }
 }
 
-/// `meanings` are those of 0 and 1.
+/// The field for a flag. `meanings` explain the values 0 and 1.
 fn flag(name: &'static str, is_set: bool, meanings: [&'static str; 2]) -> Field {
     (name, u8::from(is_set).to_string(), meanings[usize::from(is_set)])
 }

@@ -1,4 +1,8 @@
-//! Which entries of the trace have a row in the ladder. This file knows no window.
+//! Decides which entries of the trace (the log of all packets and events) have a row in the ladder,
+//! the sequence diagram in the tab *Packets*. This file draws nothing.
+//!
+//! The user sets switches and types words. For example, `PUBLISH sensors/# -board2` keeps the
+//! PUBLISH packets on these topics that `board2` has neither sent nor received.
 
 use std::collections::BTreeSet;
 
@@ -23,10 +27,11 @@ pub(crate) struct RowFilter {
     pub mqtt_of_http: bool,
 }
 
+/// One word of the typed filter.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Word {
     text: String,
-    /// The same as a topic filter, if it has wildcards.
+    /// The word as a topic filter, if it has wildcards and is valid.
     topics: Option<Filter>,
     /// Whether rows with this word are hidden.
     is_excluded: bool,
@@ -71,6 +76,7 @@ impl RowFilter {
         is_shown && self.has_words(event)
     }
 
+    /// Whether the event has all wanted words, and none of the excluded ones.
     pub(crate) fn has_words(&self, event: &Event) -> bool {
         self.words.iter().all(|word| word.is_in(event) != word.is_excluded)
     }

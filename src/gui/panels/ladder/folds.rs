@@ -1,5 +1,9 @@
-//! Groups the packets of one message, so that they can share a row: its PUBLISH packets on all cables, and their
-//! acknowledgements.
+//! Groups the packets of one message, so that they fold into one row of the tab *Packets*: its
+//! PUBLISH packets on all connections, and their acknowledgements.
+//!
+//! Packets are known by their entry numbers in the trace. PUBLISH packets belong together if they
+//! have the same journey, which is the record of one message's way through the brokers. An
+//! acknowledgement joins the group by its handshake: sender, receiver and packet id.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,7 +15,7 @@ use crate::verdict::journey::{JourneyKey, Journeys};
 /// A message that goes on after a longer pause, from a queue or as a retained message, begins another group.
 const MAX_PAUSE: Duration = Duration::from_secs(1);
 
-/// A group is known by the number of its first entry, its head.
+/// All groups so far. A group is known by the number of its first entry, its head.
 #[derive(Debug, Default)]
 pub(super) struct Folds {
     /// The head of each packet that is not a head itself.
@@ -46,6 +50,8 @@ impl Folds {
         Some(head)
     }
 
+    /// The head of the group for a PUBLISH of this journey. After a pause, it is the PUBLISH
+    /// itself.
     fn head_for(&mut self, key: JourneyKey, publish: &Entry) -> u64 {
         let (head, last_at) = self.of_journey.entry(key).or_insert((publish.number, publish.at));
         if publish.at > *last_at + MAX_PAUSE {

@@ -1,4 +1,8 @@
-//! Shows an HTTP request as two arrows: the request and its answer. The MQTT packets that carry it have no rows.
+//! Shows an HTTP request as two arrows in the ladder, the sequence diagram in the tab *Packets*.
+//!
+//! A request to a broker's HTTP listener is translated into MQTT, so the trace has it as MQTT
+//! packets. This file recognizes their connections, and picks one entry to stand for the request
+//! and one for the answer. The other packets get no rows.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +31,8 @@ pub(super) enum Part {
 pub(super) struct Connections(BTreeMap<u64, Carries>);
 
 impl Connections {
-    /// None if the event is not about HTTP. It must see all events, in their order.
+    /// The part that an event plays in a request; `None` if it is not about HTTP. Call this for all
+    /// events, in their order.
     pub(super) fn part_of(&mut self, event: &Event) -> Option<Part> {
         let packet = match event {
             Event::Packet(packet) => packet,
@@ -68,6 +73,7 @@ pub(super) struct Arrow {
 }
 
 impl Arrow {
+    /// The arrow for an entry that `part_of` has called a request or an answer.
     pub(super) fn of(snapshot: &Snapshot, entry: &Entry, part: Part) -> Option<Self> {
         let (connection, packet) = match &entry.event {
             Event::Packet(packet) => (&packet.connection, Some(packet)),
@@ -75,10 +81,11 @@ impl Arrow {
             _ => return None,
         };
         let requests = &snapshot.lab.history.requests.all;
-        let known = requests.iter().rfind(|request| request.connection == Some(connection.number));
+        let recorded =
+            requests.iter().rfind(|request| request.connection == Some(connection.number));
         let is_answer = part == Part::Answer;
         let decoded = packet.and_then(|event| Some((event.packet()?, event)));
-        let (text, level) = match (decoded, known) {
+        let (text, level) = match (decoded, recorded) {
             (Some((Packet::Publish(publish), _)), _) => (
                 format!(
                     "{PUBLISH} {}: {}",

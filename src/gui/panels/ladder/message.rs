@@ -1,4 +1,9 @@
-//! All packets of one message: the PUBLISH packets of its journey, and the handshake of each.
+//! Finds all packets of the message that is selected in the tab *Packets*, so that their rows and
+//! their cables (connections) on the map can be highlighted.
+//!
+//! The journey of a message is its way from the publisher over the brokers to the subscribers, with
+//! a hop for each connection. It tells which PUBLISH packets belong to the message. This file adds
+//! the acknowledgements of each PUBLISH, its handshake, by reading the entries of the trace.
 
 use std::collections::BTreeSet;
 
@@ -12,6 +17,10 @@ use crate::verdict::journey::{Journey, JourneyKey};
 /// connection, so the connection is not part of it.
 pub(super) type Handshake = (Endpoint, Endpoint, PacketId);
 
+/// So many packets of one handshake are listed. With repetitions, it can have more than four.
+const MAX_HANDSHAKE_PACKETS: usize = 8;
+
+/// The packets of one message that the trace has so far.
 #[derive(Debug)]
 pub(crate) struct MessagePackets {
     key: JourneyKey,
@@ -68,7 +77,7 @@ impl MessagePackets {
             self.numbers.iter().filter_map(|number| Some((*number, part(log.get(*number)?)?)));
         all.filter(|(_, (handshake, _))| *handshake == wanted)
             .map(|(number, (_, name))| (number, name))
-            .take(8)
+            .take(MAX_HANDSHAKE_PACKETS)
             .collect()
     }
 

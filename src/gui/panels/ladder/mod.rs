@@ -1,4 +1,9 @@
-//! The ladder, a sequence diagram of the packets: a column for each node, and an arrow for each message, which unfolds to all its packets.
+//! The tab *Packets*, called the ladder: a sequence diagram with a column for each broker and
+//! client, and an arrow for each message, which unfolds to all its packets.
+//!
+//! Each row is an entry of the trace, the numbered log of all packets and events. Selecting a row
+//! shows the packet's fields, and the journey of its message: the way from publisher to
+//! subscribers.
 //!
 //! ```text
 //! EntryLog --- RowFilter ---> RowList ---> the visible rows ---> Diagram
@@ -88,6 +93,7 @@ pub(crate) struct LadderView {
     height: f32,
     /// The height of a row: a line of text above an arrow.
     row_height: f32,
+    /// The number of the selected entry.
     selected: Option<u64>,
     /// Whether `message` is still that of an earlier selection.
     is_new_selection: bool,
@@ -382,6 +388,7 @@ impl LadderView {
             });
             let is_related =
                 self.message.as_ref().is_some_and(|message| message.contains(entry.number));
+            // How much of the accent colour is mixed into the row's background.
             let strength = match (is_selected, is_related, response.hovered()) {
                 (true, ..) => 0.28,
                 (_, true, _) => 0.12,

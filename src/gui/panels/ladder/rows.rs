@@ -1,5 +1,9 @@
-//! The rows of the ladder: the numbers of all entries that the filter lets through. A frame reads
-//! only entries that are new.
+//! Keeps the list of rows for the ladder, the sequence diagram in the tab *Packets*. A row is the
+//! number of an entry in the trace, the log of all packets and events.
+//!
+//! An entry has no row if the filter hides it, if it is folded into the row of its message, or if
+//! it is a fence (a marker that a program publishes to itself). A frame reads only the new entries,
+//! unless the filter has changed or a simulated run has gone back in time.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,6 +18,7 @@ use crate::world::Snapshot;
 /// The greatest number of commits that are marked between two rows.
 const MAX_COMMITS: usize = 20;
 
+/// The rows for one filter.
 #[derive(Debug, Default)]
 pub(crate) struct RowList {
     filter: RowFilter,
@@ -24,7 +29,7 @@ pub(crate) struct RowList {
     pub http: BTreeMap<u64, Part>,
     /// The numbers of the entries, oldest first.
     numbers: VecDeque<u64>,
-    /// The numbers of the commits, which are marks between the rows.
+    /// The numbers of the commits (the brokers' disk writes), which are marks between the rows.
     commits: VecDeque<u64>,
     /// The log at the last update.
     log: EntryLog,
@@ -38,6 +43,7 @@ impl RowList {
     /// whether the run went back in time.
     pub(crate) fn update(&mut self, snapshot: &Snapshot, filter: &RowFilter) -> bool {
         let log = &snapshot.entries;
+        // The rows up to this entry stay valid.
         let mut shared = log.last_shared(&self.log);
         let went_back = shared < self.log.last_number();
         // The groups cannot be taken back to an earlier entry.

@@ -1,4 +1,6 @@
-//! Tests of the ladder with small traces, by accessible names and with pointer and keyboard.
+//! Tests the ladder, the sequence diagram in the tab *Packets*: its rows and columns, its filter,
+//! scrolling, selection and folding. The tests show it small traces (logs of packets) without a
+//! display, and use it by accessible names, with pointer and keyboard.
 
 use std::time::Duration;
 

@@ -1,4 +1,9 @@
-//! When a bridge or a node ran, was connected or was down.
+//! Computes the timeline's bars for a part: a bridge, a broker, a program or a balancer.
+//!
+//! The history of a run has the changes of each part, such as commands and new connections.
+//! `conditions` replays them, and begins a new span (a bar) whenever the state changes, as in
+//! "connected", "cut", "connected". The power of the part's board (its computer) and the faults of
+//! its cable (its network path) count, too.
 
 use std::time::Duration;
 
@@ -33,8 +38,9 @@ pub(super) fn changes<'a>(
 /// What is known of a part after some changes.
 #[derive(Default)]
 struct Condition {
+    /// Whether the part is on a spare board, for which it is normal to have no power.
     is_spare: bool,
-    /// How the part looks while it does not run.
+    /// How the part looks while it does not run. `None` while it runs.
     down: Option<(SpanKind, &'static str)>,
     cables: CableFaults,
     /// How the worst fault of its cable looks.
@@ -99,6 +105,7 @@ impl Condition {
         false
     }
 
+    /// The kind and the words of the span for the present state.
     fn look(&self) -> (SpanKind, &str) {
         match (self.down, &self.fault, self.is_connected) {
             (Some(look), ..) => look,

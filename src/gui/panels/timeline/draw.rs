@@ -1,4 +1,9 @@
-//! Paints the time axis and the lanes. It knows nothing of clicks.
+//! Paints the lanes of the tab *Timeline*, and converts between times and screen positions.
+//!
+//! A lane is the row of one sensor, bridge, broker or client. Its spans (times with one state)
+//! become bars, or a line chart if they have numbers, and its marks (commands and problems) become
+//! pins. A difference is a span in which a display disagrees with its sensor; it lies over the
+//! other bars. The parent module handles the clicks.
 
 use std::time::Duration;
 
@@ -120,6 +125,7 @@ impl<'a> Canvas<'a> {
                 .map_or(self.painter.clip_rect().right(), |(next, _)| self.axis.x(next.from));
             let outside =
                 Rangef::new(rect.right(), if may_be_outside { next } else { rect.right() });
+            // The words go into the bar, or else after it, or else their first clause goes into it.
             if !self.label(inside, &span.text, *colour)
                 && !self.label(outside, &span.text, self.palette.text)
             {
@@ -194,6 +200,7 @@ impl<'a> Canvas<'a> {
         self.label(after, &last.text, self.palette.text);
     }
 
+    /// The y of a value in a chart, where `part` is 0 for the lowest value and 1 for the highest.
     fn height(&self, part: f32) -> f32 {
         self.bar.max - 2.0 - part * (self.bar.span() - 4.0)
     }

@@ -1,4 +1,8 @@
-//! The explanation of a mark of the timeline: what happened, what that means, and the messages that followed.
+//! The panel that explains a mark of the timeline after a click on it. A mark is one event in the
+//! lane (the row) of a part: a command, a problem, or a new value of a sensor.
+//!
+//! The panel says what happened and what that means in MQTT. It then tells what followed in the
+//! trace until the next command, as scenes: one sentence for each step of a message.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -30,6 +34,7 @@ const MAX_SCENES: usize = 20;
 /// The packet that brings a state is reported at most so many entries before the state.
 const BEFORE: u64 = 12;
 
+/// The open panel for one mark.
 #[derive(Debug)]
 pub(super) struct Explanation {
     /// The name of its lane.
@@ -45,6 +50,7 @@ pub(super) enum Choice {
     Close,
     /// The earlier or the later mark of the same lane.
     Step(isize),
+    /// Asks to see the packet with this entry number.
     Packet(u64),
 }
 
@@ -78,6 +84,7 @@ impl Explanation {
         let at = self.change.at;
         let is_kept = cx.entries.get(self.change.number).is_some();
         let begin = at.saturating_sub(Duration::from_millis(5));
+        // The scenes are made again only when the range has changed, and the trace still has it.
         if self.read.replace(numbers.end) != Some(numbers.end) && is_kept {
             self.scenes = tell_part(cx, numbers.clone(), begin, &Focus::default());
         }

@@ -1,4 +1,9 @@
-//! The lanes of the timeline, made from the history of a snapshot. It knows no window.
+//! Decides which lanes (rows) the tab *Timeline* has, in which order, and what is in each. It reads
+//! the history in a snapshot, and draws nothing.
+//!
+//! A lane has spans (times with one state) and marks (single events). A sensor has one lane for the
+//! truth, its state at the source, and one for each tile: the same sensor as another program
+//! displays it. Where a tile lags behind the truth, it gets a span "out of date".
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,7 +27,8 @@ use crate::world::snapshot::{HostView, NodeView, ProgramView};
 /// A tile that follows its sensor within this time is not out of date.
 const USUAL_DELAY: Duration = Duration::from_millis(300);
 
-/// The lanes of more programs that count would push those of the brokers out of view.
+/// So many tallies (subscribers that count numbered messages) have their lanes above the brokers.
+/// More would push the brokers out of view.
 const FEW_TALLIES: usize = 2;
 
 /// What a lane shows.
@@ -169,6 +175,7 @@ fn device_lanes<'a>(cx: &'a ViewContext, focus: Option<&Subject>) -> Vec<Source<
 }
 
 impl<'a> Source<'a> {
+    /// Whether anything has happened in the lane until this time. Such lanes come first.
     fn has_events(self, snapshot: &'a Snapshot, until: Duration) -> bool {
         let marks = || self.marks(snapshot).into_iter().filter(|mark| mark.at <= until);
         match self {

@@ -1,5 +1,10 @@
-//! The timeline: a lane for each sensor, tile, bridge, broker and program, and some special lanes.
-//! A click on a mark explains it. In simulated time, a click anywhere else goes to that moment.
+//! The tab *Timeline*: a horizontal lane for each sensor, bridge, broker and program, and for each
+//! tile, which is a sensor as another program displays it.
+//!
+//! A lane has spans (bars for its states) and marks (commands, problems and changes of value).
+//! `lanes` makes them from the history of the run, `draw` paints them, and this file handles the
+//! time axis and the clicks. A click on a mark explains it. In simulated time, a click anywhere
+//! else takes the run to that moment.
 
 mod condition;
 mod draw;
@@ -45,6 +50,7 @@ const EXPLANATION: f32 = 420.0;
 /// How near to a mark a click must be, in points.
 const REACH: f32 = 14.0;
 
+/// What the tab remembers between frames.
 #[derive(Debug, Default)]
 pub(crate) struct Timeline {
     /// The index in [`LENGTHS`].
@@ -134,6 +140,7 @@ impl Timeline {
         Some(Explanation::new(source.name(snapshot), Change::clone(marks.get(index)?)))
     }
 
+    /// Chooses the times that are shown between the screen positions of `range`.
     fn axis(&mut self, snapshot: &Snapshot, now: Duration, range: Rangef) -> Axis {
         let start = snapshot.lab.history.start.map_or(now, |(_, at)| at);
         let known = snapshot.run_status.as_ref().map_or(now, |run| run.known_until.max(now));
@@ -198,6 +205,7 @@ impl Timeline {
         });
     }
 
+    /// Paints one lane in `row`, and handles a click on it.
     fn show_lane(
         &mut self,
         ui: &Ui,
@@ -284,6 +292,7 @@ impl Timeline {
     }
 }
 
+/// The least distance between two times on the axis: room for "12:03:04" and a gap, in points.
 fn tick_gap(ui: &Ui) -> f32 {
     theme::sizes(ui).small * 7.0
 }

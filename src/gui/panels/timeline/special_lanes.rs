@@ -1,5 +1,6 @@
-//! The spans of the lanes that only some systems have: the numbers that a tally has received,
-//! the nodes of a cluster, and HTTP requests.
+//! Computes the spans (bars) for the lanes of the timeline that only some systems have: the
+//! numbered messages that a test subscriber has received, the number of running nodes in a cluster,
+//! and the HTTP requests to a broker. `lanes` decides which of them are shown.
 
 use std::time::Duration;
 

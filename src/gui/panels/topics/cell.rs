@@ -1,4 +1,9 @@
-//! One topic at one broker: its last value, where and when that came from, and a chart of numbers.
+//! Lays out and paints one cell of the table in the tab *Topics*: one topic at one broker (a
+//! place).
+//!
+//! The cell has the last payload, where and when that came from, the messages that are queued on
+//! the topic, and a small chart if the payloads are numbers. If the broker across a bridge has
+//! another value, the cell is tinted and the differing parts are underlined.
 
 use std::sync::Arc;
 
@@ -25,6 +30,7 @@ const PADDING: f32 = 4.0;
 /// A longer value is cut off here; in characters.
 const MAX_VALUE: usize = 120;
 
+/// A cell that is laid out, so that its height is known before it is painted.
 pub(crate) struct Cell {
     pub text: Arc<Galley>,
     numbers: Vec<f64>,
@@ -32,7 +38,7 @@ pub(crate) struct Cell {
 }
 
 impl Cell {
-    /// `title` is the name of its board, if no column has that.
+    /// Lays out the cell. `title` names its board, for a narrow table without column headings.
     pub(crate) fn new(
         ui: &Ui,
         cx: &ViewContext,
@@ -117,6 +123,7 @@ impl Cell {
     }
 }
 
+/// What a broker has on a topic. `None` if its table does not have the topic.
 pub(crate) fn state<'a>(snapshot: &'a Snapshot, (host, topic): &Place) -> Option<&'a TopicState> {
     snapshot.lab.topics.get(host)?.get(topic)
 }

@@ -1,4 +1,8 @@
-//! The topics of all brokers, side by side: a row for each topic, a column for each broker.
+//! The tab *Topics* shows the last messages of all brokers side by side: a row for each topic, and
+//! a column for each broker. It marks where brokers differ that a bridge should keep equal.
+//!
+//! A place is one topic at one broker. A click on a place shows the payload, and the hops (packets)
+//! by which the message came. From there, the user can put a value on a display, as a new tile.
 //!
 //! ```text
 //! Snapshot ---> Tree ---> the rows that the user has opened ---> a Cell for each visible place
@@ -51,9 +55,12 @@ const MIN_CELL_WIDTH: f32 = 160.0;
 const LINE: f32 = 20.0;
 const INDENT: f32 = 12.0;
 const SELECTED_WIDTH: f32 = 380.0;
+/// The names of topics get a column only if each cell keeps this width, in points.
+const CELL_WIDTH_BESIDE_NAME: f32 = 220.0;
 /// The pause before the tree is made again, for each topic at each broker. 10,000 topics at two brokers make one second.
 const TIME_PER_TOPIC: Duration = Duration::from_micros(50);
 
+/// What the tab remembers between frames.
 #[derive(Debug, Default)]
 pub(crate) struct Topics {
     tree: Tree,
@@ -94,7 +101,8 @@ impl<'a> Columns<'a> {
             map::shown_hosts(snapshot).into_iter().filter_map(|host| Some((host, host.broker()?)));
         let brokers: Vec<_> = brokers.collect();
         let count = u16::try_from(brokers.len().max(1)).map_or(1.0, f32::from);
-        let name_width = if width < NAME_WIDTH + count * 220.0 { 0.0 } else { NAME_WIDTH };
+        let name_width =
+            if width < NAME_WIDTH + count * CELL_WIDTH_BESIDE_NAME { 0.0 } else { NAME_WIDTH };
         let is_stacked = width < NARROW && width < count * MIN_CELL_WIDTH;
         let cell_width = if is_stacked { width } else { ((width - name_width) / count).floor() };
         Self { brokers, name_width, cell_width: cell_width.max(MIN_CELL_WIDTH), is_stacked }
@@ -487,6 +495,7 @@ fn show_queues(ui: &mut Ui, snapshot: &Snapshot, columns: &Columns<'_>) {
     }
 }
 
+/// Shows the button that deletes a retained message, by letting a client publish an empty one.
 fn delete_button(ui: &mut Ui, snapshot: &Snapshot, (host, topic): &Place, outbox: &Outbox) {
     let mut programs = snapshot.programs().map(|(_, program)| program);
     let publisher = programs.find(|program| {

@@ -1,4 +1,8 @@
-//! The payload of the selected message: JSON as a tree, and anything else as text. Each single value is a button.
+//! Shows the payload of the message that is selected in the tab *Topics*: JSON as a tree that
+//! folds, and anything else as text.
+//!
+//! Each single value is a button. The caller attaches a menu to it, with which the user puts the
+//! value on a display program, as a tile.
 
 use bytes::Bytes;
 use egui::{CursorIcon, Label, Response, RichText, Sense, Ui};
@@ -28,6 +32,7 @@ pub(super) fn json(payload: &[u8]) -> Option<Value> {
     serde_json::from_slice(payload).ok()
 }
 
+/// One key of the JSON tree. A branch is an object or an array.
 #[derive(Debug, PartialEq, Eq)]
 struct Row {
     depth: u8,
@@ -38,13 +43,14 @@ struct Row {
     is_branch: bool,
 }
 
+/// The parsed payload, which is kept between frames.
 #[derive(Debug, Default)]
 pub(super) struct Payload {
     /// The first bytes, which the broker's table of topics has.
     beginning: Bytes,
     /// All bytes, if they are still known.
     bytes: Bytes,
-    /// Whether a tile can show it as it is.
+    /// Whether the whole payload is a text that a tile can show.
     is_value: bool,
     /// Empty unless it is a JSON object or array.
     rows: Vec<Row>,
@@ -83,7 +89,8 @@ impl Payload {
         }
     }
 
-    /// `menu` gets the button of each value and its key, which is none for the whole payload. Without it, values are text.
+    /// Shows the payload. `menu` is called with the button and the key of each value; the key is
+    /// `None` for the whole payload. Without `menu`, the values are plain text.
     pub(super) fn show(&self, ui: &mut Ui, mut menu: Option<impl FnMut(&Response, Option<&str>)>) {
         ui.spacing_mut().item_spacing.y = 0.0;
         if self.rows.is_empty() {

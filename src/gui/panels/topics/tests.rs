@@ -1,4 +1,5 @@
-//! The tree of topics, with the snapshots of simulated worlds.
+//! Tests the tab *Topics* with systems in simulated time: which topics differ between two brokers
+//! while their bridge is cut, what a cell says, and how very many topics are grouped and filtered.
 
 use super::*;
 use crate::gui::app::test_app::TestApp;

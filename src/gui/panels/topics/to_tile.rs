@@ -1,4 +1,8 @@
-//! The menu that puts a value on a display.
+//! The menu "Show this value on", which opens from a value in the tab *Topics*.
+//!
+//! A display is a program that subscribes to topics and shows each value as a tile. The menu lists
+//! the displays of each board (computer), and returns the choice as a `NewTile`; it changes no file
+//! itself. Bridges may add prefixes, so the tile gets the topic that the message has at its board.
 
 use egui::Ui;
 
@@ -12,7 +16,7 @@ use crate::mqtt::Topic;
 use crate::system::{HostName, NodeName};
 use crate::trace::Endpoint;
 
-/// In points.
+/// The width of the menu, in points.
 pub(super) const MENU_WIDTH: f32 = 300.0;
 
 /// Lists the displays of all boards, and a new one for each board that has none. Returns the tile that the user wants.
@@ -53,7 +57,7 @@ fn tile(
     display: Option<&NodeName>,
 ) -> NewTile {
     let (source, topic) = source(cx, place).unwrap_or_else(|| place.clone());
-    let topic = cx.crossings().route((&source, &topic), board).map_or(topic, |route| route.topic);
+    let topic = cx.crossings().route(&source, &topic, board).map_or(topic, |route| route.topic);
     NewTile {
         source: source.to_string(),
         topic,

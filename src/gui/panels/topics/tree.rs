@@ -1,4 +1,8 @@
-//! The topics of all brokers as one tree, and where brokers differ. It knows no window.
+//! Merges the topics of all brokers into one tree for the tab *Topics*, and finds where the brokers
+//! differ. It draws nothing.
+//!
+//! Brokers are compared along each crossing, which is one direction of a bridge. They differ in a
+//! topic if a rule forwards it, but the receiving broker lacks the message, as after a cut.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,6 +21,7 @@ const MAX_DEPTH: u8 = 6;
 /// A topic at a broker.
 pub(crate) type Place = (HostName, Topic);
 
+/// All topics of one snapshot, with their differences.
 #[derive(Debug, Default)]
 pub(crate) struct Tree {
     /// The topics of all brokers, sorted, and whether brokers differ in each.
@@ -91,6 +96,7 @@ impl Tree {
         (self.topics.len(), differing.len())
     }
 
+    /// The rows that pass the user's filter and are not inside a closed branch.
     pub(crate) fn rows(&self, choice: &Choice) -> Vec<Row> {
         let words = choice.filter.trim().to_lowercase();
         let filter = crate::mqtt::Filter::parse(choice.filter.trim()).ok();
