@@ -1,4 +1,6 @@
-//! Decodes the fields after the fixed header of a packet.
+//! A cursor over the bytes after the fixed header of a packet. The decoders in `read` and `connect`
+//! take one field after the other from it. Each method checks the length and the encoding of its
+//! field, so a short or malformed packet is an error and never a panic.
 
 use bytes::{Buf, Bytes};
 

@@ -1,4 +1,6 @@
-//! Decodes packets.
+//! Decodes the packets of MQTT 3.1, 3.1.1 and 5, and refuses malformed ones. [`Reader`] takes them
+//! from the stream of a connection, and [`decode`] reads a single complete packet. CONNECT and
+//! CONNACK are left to `connect`.
 
 use bytes::{Buf, Bytes, BytesMut};
 
@@ -130,7 +132,8 @@ pub fn lengths(buffer: &[u8]) -> Result<Option<(usize, usize)>, DecodeError> {
     if buffer.len() > 4 { Err(DecodeError::Length) } else { Ok(None) }
 }
 
-/// [MQTT 5.0, table 2.2]
+/// Checks the packet type and its reserved flags. A PUBLISH must not have both QoS bits set. [MQTT
+/// 5.0, table 2.2]
 fn check_first_byte(first: u8, level: ProtocolLevel) -> Result<(), DecodeError> {
     let kind = PacketKind::of(first);
     let valid = match kind {

@@ -1,4 +1,6 @@
-//! Encodes packets.
+//! Encodes packets for the MQTT version of their connection. All versions share one [`Packet`]
+//! type, so what only MQTT 5 has is left out for the older ones. [`publish_size`] gives the size of
+//! a PUBLISH without encoding it.
 
 use bytes::{BufMut, BytesMut};
 
@@ -95,6 +97,7 @@ fn write_publish(publish: &Publish, level: ProtocolLevel, buffer: &mut BytesMut)
     let properties_len = publish.properties.as_bytes().len();
     let body_len =
         publish_body_len(topic.len(), properties_len, publish.payload.len(), publish.qos, level);
+    // The fixed header has at most five bytes.
     buffer.reserve(5 + body_len);
     buffer.put_u8(PacketKind::PUBLISH.first_byte() | flags);
     put_length(buffer, body_len);
