@@ -27,9 +27,11 @@ impl<'a> Frame<'a> {
     /// The packet as its sender would resend it: a PUBLISH of QoS 1 or 2 with DUP, a PUBREL
     /// unchanged. `None` for packets that are never resent. [MQTT-3.3.1-1, MQTT-4.4.0-1]
     pub fn to_retransmission(self) -> Option<Bytes> {
+        const QOS_BITS: u8 = 0x06;
+        const DUP_BIT: u8 = 0x08;
         let mut bytes = self.0.to_vec();
         match self.kind() {
-            PacketKind::PUBLISH if bytes[0] & 0x06 != 0 => bytes[0] |= 0x08,
+            PacketKind::PUBLISH if bytes[0] & QOS_BITS != 0 => bytes[0] |= DUP_BIT,
             PacketKind::PUBREL => {}
             _ => return None,
         }

@@ -1,5 +1,7 @@
-//! A cable between two endpoints, and its faults. Faults happen nowhere else. The live world sends
-//! the bytes of its sockets through this code, and the simulated world sends its packets.
+//! A *cable* is the lab's model of the network between a client or bridge and its broker. It
+//! forwards packets, unless a *fault* that was set on it drops, delays or repeats them, or ends the
+//! connection. Network faults happen nowhere else. A run in real time sends the bytes of its
+//! sockets through this code, and a simulated run sends its packets.
 //!
 //! ```text
 //! bytes ---> frame::first ---> PacketQueue::push

@@ -1,4 +1,7 @@
 //! Selects the packets that a fault applies to: by type, topic, client and number.
+//!
+//! In the network fault `drop = { packet = "PUBREC", nth = 2 }`, the table is a [`PacketSelector`].
+//! It counts the matching packets that pass, and selects only the second one.
 
 use std::fmt;
 

@@ -1,4 +1,8 @@
 //! A cable: its faults, the commands that change them, and the decision about each packet.
+//!
+//! A cable is the lab's link between a client and its broker. Users and scripts disturb it with a
+//! [`CableCommand`]. The packets wait in the queues of their connections, which ask
+//! [`Cable::decide`] whether and when each one passes.
 
 use std::fmt;
 use std::time::Duration;
@@ -62,6 +66,7 @@ pub struct Decision {
     /// The packet does not leave before this time.
     pub not_before: Duration,
     pub outcome: PacketOutcome,
+    /// The packets that are sent again after this one.
     pub repeats: Vec<Bytes>,
     /// The names of the faults that caused this.
     pub faults: Vec<&'static str>,
@@ -89,6 +94,7 @@ impl PacketOutcome {
     }
 }
 
+/// The faults of one cable, which all connections through it share.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Cable {
     faults: Vec<Fault>,

@@ -1,4 +1,8 @@
-//! The kinds of faults: each has its settings, its memory and its effect.
+//! The network faults that can be set on a cable, the lab's link between a client and its broker.
+//!
+//! Each fault is a struct. Its serialized fields are the settings that a user writes, as in
+//! `delay = { ms = 20 }`, and the skipped fields are what it remembers between packets. Its
+//! [`FaultEffect`] tells the cable what to do with each packet.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

@@ -1,5 +1,6 @@
-//! The faults of a cable. In a scenario, in a schedule and on the command line a fault is written
-//! like this:
+//! The list of faults that can be set on a cable, the lab's link between a client and its broker,
+//! with their names and descriptions. `kinds.rs` has their effects. In a scenario, in a schedule
+//! and on the command line a fault is written like this:
 //!
 //! ```toml
 //! direction = "in"                              # as the dialer sees it; both, if left out
@@ -18,6 +19,7 @@ pub use kinds::*;
 use crate::cable::effect::{Direction, FaultEffect};
 use crate::cable::selector::PacketSelector;
 
+/// A fault as it is set on a cable.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Fault {
     /// The direction of the packets it applies to; `None` is both.

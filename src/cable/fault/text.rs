@@ -1,5 +1,8 @@
 //! How a fault is written in TOML and JSON: a map with the name of one kind, and `direction` if the
 //! fault applies to one direction only.
+//!
+//! For example, `{ direction = "in", delay = { ms = 20 } }` delays the packets that a client
+//! receives. The reader is written by hand, so that its errors can list the kinds of faults.
 
 use std::fmt;
 

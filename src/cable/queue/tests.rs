@@ -1,4 +1,5 @@
-//! Tests of each fault alone and of some faults together.
+//! Tests what the network faults of a cable (drop, delay, hold and so on) do to the packets in a
+//! queue: each fault alone, and some faults together.
 
 use std::time::Duration;
 
