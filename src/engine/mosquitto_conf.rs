@@ -1,4 +1,6 @@
-//! Derives the conf for a mosquitto of the lab from the conf of its board. The text stays the same,
+//! Derives the config file for a real mosquitto that the lab starts from the file that the user
+//! wrote. The lab must see and disturb all traffic, so its proxies (the *cables*) take the public
+//! ports, and mosquitto's listeners and bridges get private addresses. The text stays the same,
 //! except for a few lines that are changed or removed, each with a comment.
 //!
 //! ```text
@@ -74,6 +76,7 @@ pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
     }
     let mut addresses = Vec::new();
     let mut is_socket = false;
+    // The closure returns the lines that replace an entry, or `None` to keep the entry.
     document.edit(|entry| {
         let line = entry.line;
         if entry.name() == "listener" {

@@ -1,4 +1,7 @@
-//! A program of the user that runs as a process: its input, its output and its end. It knows no MQTT.
+//! Runs a program that the user has written (the kind `command` in `scenario.toml`) as a child
+//! process. The lab can write lines to its standard input, show the last part of its output, and
+//! stop, kill or freeze it together with its children. This file knows no MQTT: the program
+//! connects to its broker by itself.
 
 use std::collections::VecDeque;
 use std::io::{self, PipeReader, Read as _, Write as _};
@@ -39,7 +42,7 @@ struct Tail {
     line_breaks: usize,
     /// `bytes` as a text, until more is printed.
     text: Option<Arc<str>>,
-    /// False while it has only lines of the lab.
+    /// Whether the program itself has printed anything. The lab adds lines to the output, too.
     has_printed: bool,
 }
 
@@ -91,7 +94,7 @@ pub(crate) struct OwnProgramOptions<'a> {
     pub on_change: Box<dyn Fn() + Send>,
 }
 
-/// Dropping it kills the program and its children.
+/// A running program of the user. Dropping this value kills the program and its children.
 #[derive(Debug)]
 pub(crate) struct OwnProgram {
     child: Child,

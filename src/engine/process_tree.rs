@@ -114,6 +114,7 @@ pub(super) fn has_socket(supervisor: Pid, port: u16) -> bool {
         .map(|name| std::fs::read_to_string(format!("/proc/net/{name}")).unwrap_or_default());
     let suffix = format!(":{port:04X}");
     let sockets = tables.iter().flat_map(|table| table.lines()).filter_map(|line| {
+        // Counted from 0, column 1 is the local address, and column 9 the socket's inode.
         let mut columns = line.split_whitespace();
         columns.nth(1).filter(|local| local.ends_with(&suffix))?;
         Some(std::path::PathBuf::from(format!("socket:[{}]", columns.nth(7)?)))
@@ -154,7 +155,7 @@ fn send(supervisor: Pid, signal: Signal) {
     }
 }
 
-/// Parents come before their children. [proc_pid_stat(5)]
+/// All processes below `root`, parents before their children. [proc_pid_stat(5)]
 #[cfg(target_os = "linux")]
 fn descendants(root: Pid) -> Vec<Pid> {
     let number = |text: &str| Pid::from_raw(text.parse().ok().filter(|number| *number > 0)?);

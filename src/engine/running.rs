@@ -1,4 +1,9 @@
-//! One type for a running broker of any engine. Does not depend on cables and worlds.
+//! One handle for a running broker, so that the lab can stop, kill and freeze it whatever its
+//! *engine* is: Twinboard's own (*native*) broker, a child process such as mosquitto, or a remote
+//! broker. What an engine cannot do is an error that says so.
+//!
+//! Clients reach a broker through the lab's proxies, the *cables*. This file only tells them where
+//! to forward to.
 
 use std::net::SocketAddr;
 

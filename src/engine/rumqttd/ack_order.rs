@@ -1,10 +1,14 @@
 //! Keeps acknowledgements in the order of their packets, because rumqttd closes a connection
-//! otherwise. Whoever keeps a packet from its receiver, and answers it instead, must wait for the
-//! receiver's earlier answers.
+//! otherwise.
+//!
+//! `bridge_flag` and the relays that run bridges for rumqttd stand between a sender and a receiver,
+//! and answer some packets themselves. If packet 1 was passed on and packet 2 was not, their answer
+//! to 2 must wait here until the receiver has answered 1.
 
 use std::collections::VecDeque;
 
-/// The ids of the unanswered packets, oldest first. Those that were not passed on have their answers.
+/// The ids of the unanswered packets, oldest first. Each has our own answer, or `None` if it was
+/// passed on and the receiver must answer.
 #[derive(Debug, Clone)]
 pub(crate) struct AckOrder<P>(VecDeque<(u16, Option<P>)>);
 

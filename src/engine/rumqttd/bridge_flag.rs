@@ -3,6 +3,9 @@
 //!
 //! rumqttd's router clears the retain flag and does not remember the publisher, but it keeps the properties of MQTT 5. So
 //! these two facts pass through it as user properties, which no client gets.
+//!
+//! rumqttd has no bridges like mosquitto's. A *relay* is the pair of clients with which the lab
+//! runs such a bridge for it.
 
 use std::cell::RefCell;
 
@@ -21,7 +24,7 @@ const FROM_BRIDGE: &str = "bridge";
 /// How the body of a bridge's CONNECT begins: the protocol name, and level 4 with the highest bit set.
 const BRIDGE_PROTOCOL: &[u8] = b"\0\x04MQTT\x84";
 
-/// MQTT 3.1.1. rumqttd makes a copy for each connection.
+/// rumqttd's codec for MQTT 3.1.1, extended by the flag. rumqttd makes a copy for each connection.
 #[derive(Debug, Clone, Default)]
 pub(super) struct WithBridgeFlag {
     has_flag: bool,
