@@ -1,4 +1,8 @@
-//! The failures of a system: their names, their steps in a world, and their outcomes.
+//! The failures that a user can ask about, such as "broker `hub` is killed".
+//!
+//! A [`Failure`] can be examined in two ways. [`Failure::outcome`] quickly counts what it does to
+//! test messages, the *probes*. [`Failure::steps`] gives the script steps that cause and repair it
+//! in a *world*, a run of the whole system with its programs.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,7 +14,7 @@ use crate::conf::Engine;
 use crate::conf::scenario::{StepAction, StepTarget};
 use crate::system::{BridgeName, Broker, NodeName, Role, System};
 
-/// Brokers are named by their boards.
+/// One failure, with the name of the part that fails. A broker has the name of its board.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Failure {
     /// A broker stops properly, and starts again.

@@ -1,5 +1,9 @@
 //! A small network of broker cores, joined by wires, on which the linter and the experiments send
 //! their test messages. No time passes, packets keep their order, and each commit is durable at once.
+//!
+//! A *core* is a broker's state machine without I/O, a *site* is a core with its simulated disk,
+//! and a *wire* stands for one TCP connection. A call such as [`Net::publish`] passes packets
+//! between the cores until none is left, and the caller then reads `events` and `received`.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -36,7 +40,7 @@ struct Site {
     settings: Settings,
     broker: Broker,
     disk: StoredState,
-    /// For each of its bridges.
+    /// Where each of the broker's bridges connects.
     targets: Vec<Target>,
 }
 
@@ -51,9 +55,10 @@ pub(crate) struct Target {
     pub is_trusted: bool,
 }
 
+/// A connection from a bridge or a client to a broker.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Wire {
-    /// None for a client.
+    /// The site whose bridge has opened the connection; `None` if a client has.
     pub dialer: Option<usize>,
     pub target: Target,
     level: ProtocolLevel,
@@ -187,6 +192,7 @@ impl Net {
         }
     }
 
+    /// The site at this end of a wire; `None` if a client is there.
     fn site_of(&self, conn: ConnId) -> Option<usize> {
         let wire = self.wire(conn);
         if Self::direction(conn) == Direction::Out { wire.dialer } else { Some(wire.target.site) }
@@ -243,6 +249,7 @@ impl Net {
         }
     }
 
+    /// Commits a broker's records to its disk, and carries out its outputs.
     fn apply(&mut self, site: usize, outputs: &mut Vec<Output>) {
         let Site { broker, disk, .. } = &mut self.sites[site];
         while let Some(commit) = broker.take_commit() {
@@ -279,6 +286,7 @@ fn wire_of(conn: ConnId) -> usize {
     usize::try_from(conn.0 / 2).expect("the index of a wire")
 }
 
+/// The other end of the same wire.
 fn other(conn: ConnId) -> ConnId {
     ConnId(conn.0 ^ 1)
 }

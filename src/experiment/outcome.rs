@@ -1,4 +1,6 @@
-//! What became of the probes of an experiment, and why.
+//! The result of an experiment that sends test messages through one failure, such as the kill of a
+//! broker or the cut of a bridge. `probes` fills in an [`Outcome`]: what became of queued, retained
+//! and in-flight messages, and why. The linter and the windows show its text.
 
 use std::fmt;
 
@@ -7,9 +9,10 @@ use crate::broker::event::DropReason;
 /// How many messages are queued when a failure ends.
 pub(crate) const QUEUED: usize = 50;
 
+/// What one failure loses. Outcomes are ordered so that the worst is the greatest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Outcome {
-    /// How many of [`QUEUED`] messages never arrive. The order of outcomes begins with this.
+    /// How many of the [`QUEUED`] messages never arrive.
     pub lost: usize,
     /// None if no message is retained, with or without the failure.
     pub retained: Option<Retained>,
@@ -19,6 +22,7 @@ pub(crate) struct Outcome {
     pub cause: Option<Cause>,
 }
 
+/// What became of the retained test message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Retained {
     Kept,
@@ -35,6 +39,7 @@ pub(crate) enum InFlight {
     Lost,
 }
 
+/// Why messages were lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Cause {
     NoPersistence,

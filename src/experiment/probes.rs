@@ -1,6 +1,10 @@
 //! Sends test messages (the probes) through one failure, and counts what arrives. [`of_broker`]
 //! restarts a single broker, and [`of_bridge`] cuts a bridge between two brokers. The rest of the
 //! system is left out, and the results are cached by the settings that matter.
+//!
+//! The linter and the windows use the results to say what a configuration loses. The brokers run in
+//! memory, in a [`Net`], where a *site* is the index of a broker. A *service* is a hosted MQTT
+//! broker whose restrictions are imitated.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -49,12 +53,13 @@ pub(crate) enum Ending {
 pub(crate) struct Way {
     pub direction: Direction,
     pub qos: QoS,
+    /// The indexes of these rules among the bridge's `topic` lines.
     pub rules: Vec<usize>,
     /// For messages with the highest QoS that the receiving broker accepts.
     pub outcome: Outcome,
     /// Whether a message that is published with QoS 0 during the cut is lost.
     pub loses_qos_0: bool,
-    /// The same for the deletion of a retained message.
+    /// Whether the deletion of a retained message during the cut is lost.
     pub loses_deletion: bool,
     /// Whether a retained message arrives without its flag while the bridge is connected.
     pub loses_retain_flag: bool,
@@ -225,6 +230,7 @@ fn first_drop(net: &Net) -> Option<Cause> {
     })
 }
 
+/// Runs the experiment of [`of_broker`].
 fn restart(settings: &Settings, ending: Ending) -> Outcome {
     let mut net = Net::default();
     let qos = settings.limits.max_qos.min(QoS::AtLeastOnce);
@@ -259,6 +265,7 @@ fn restart(settings: &Settings, ending: Ending) -> Outcome {
         None => Retained::Lost,
     });
     let cause = match ending {
+        // The restart itself has lost nothing: any missing message was dropped before it.
         _ if lost <= dropped && retained != Some(Retained::Lost) => first_drop(&net),
         _ if !settings.persistence => Some(Cause::NoPersistence),
         Ending::StoreRemoved => Some(Cause::EmptyStore),
@@ -322,6 +329,7 @@ fn cut([local, remote]: &[Settings; 2], direction: Direction, qos: QoS) -> Optio
 
     let queued = published_in_cut(&connected, vec![message("queued", best_qos, false); QUEUED]);
     let lost = QUEUED.saturating_sub(arrived(&queued));
+    // The cause of a loss for which no broker reports another reason.
     let unqueued = if sender == REMOTE
         && service.is_some_and(|service| service.max_qos() == QoS::AtMostOnce)
     {
