@@ -1,4 +1,7 @@
-//! What a user or a script has done, in words: for the trace, the Lab and reports. It knows no titles and no colours.
+//! Puts into words what a user or a script has done to a system, such as killing a broker or
+//! cutting a network link (a *cable*). Each action has three texts: a short one for the trace, a
+//! long one for the main window (the *Lab*), and a *mark* on the timeline of a report. The callers
+//! choose display names and colours.
 
 use serde::Serialize;
 

@@ -1,6 +1,10 @@
 //! Makes trace entries from what cables report: it splits the bytes into packets, decodes them, and
 //! adds the connection that each belongs to. It works the same for simulated, live and watched
 //! systems.
+//!
+//! A *cable* is the lab's link between a *dialer*, which opens connections, and its target. Behind
+//! a load balancer, a packet passes two cables. It is recorded once, at the balancer's cable to the
+//! broker, but under the name of the client.
 
 use std::collections::{BTreeMap, BTreeSet};
 #[cfg(feature = "live")]

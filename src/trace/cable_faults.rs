@@ -1,5 +1,6 @@
-//! The faults that each cable has at some point of a trace. Whoever reads a trace asks this type, because a cable can
-//! have several faults, and the end of one is not the end of all.
+//! Follows a trace, the record of a run, and knows which faults each cable (a network link of the
+//! lab) has at that point. Readers of a trace ask [`CableFaults`] instead of looking at the last
+//! command, because a cable can have several faults, and some end by themselves.
 //!
 //! The commands go to a copy of the real [`Cable`], so the rules of `cable` are not repeated here.
 

@@ -1,4 +1,6 @@
-//! Connections through cables, and their endpoints.
+//! Says who talks to whom in a trace. Each recorded packet refers to a [`Connection`] between two
+//! [`Endpoint`]s: the *dialer*, which has opened it, and the *target*. The connection runs through
+//! a *cable*, the lab's network link at which packets are observed and disturbed.
 
 use std::fmt;
 
@@ -23,7 +25,7 @@ pub struct Connection {
     pub balancer: Option<(NodeName, CableName)>,
 }
 
-/// A sender or receiver of packets. It is a column of a ladder.
+/// A sender or receiver of packets. It is a column of a sequence diagram.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Endpoint {

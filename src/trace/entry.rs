@@ -1,4 +1,5 @@
-//! An entry of a trace, and how it is read from a file.
+//! An entry of a trace, the record of all that happened in a run. Most of this file is a
+//! hand-written `Deserialize`, which exists only to read long trace files faster.
 //!
 //! `{"number":7,"at":{…},"note":"text"}`: the event is the key that is left. serde's `flatten` reads the same, but
 //! copies each event first, which takes a third of the time.
@@ -120,6 +121,7 @@ impl<'de, A: MapAccess<'de>> VariantAccess<'de> for NextEvent<'_, A> {
     }
 }
 
+/// Reads the fields of a struct variant from the value of a map.
 struct StructSeed<V> {
     fields: &'static [&'static str],
     visitor: V,

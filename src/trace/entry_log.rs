@@ -1,4 +1,6 @@
-//! The last entries of a trace, for ladders and excerpts. A copy is cheap, so every snapshot has one.
+//! The last entries of a trace, the record of a run, for sequence diagrams and excerpts. Every
+//! snapshot that is sent to the windows has a copy of this log. To make that cheap, the entries are
+//! kept in blocks that the copies share, and are forgotten a block at a time.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -17,6 +19,7 @@ const MAX_BYTES: usize = 64 << 20;
 pub struct EntryLog {
     /// All full blocks, each with the size of its packets in bytes.
     full: VecDeque<(Arc<Vec<Arc<Entry>>>, usize)>,
+    /// The block that is being filled.
     last: Arc<Vec<Arc<Entry>>>,
     /// The size of all packets in full blocks.
     bytes: usize,

@@ -1,4 +1,7 @@
-//! The events of a trace.
+//! The kinds of events in a *trace*, the record of a running system (a *world*), and a sentence for
+//! each. Events are packets seen at the lab's network links (*cables*), reports of brokers and
+//! programs, and the user's commands. Trace files store this enum, so its serialized names must
+//! stay.
 
 use std::sync::Arc;
 
@@ -63,7 +66,7 @@ pub enum Event {
 }
 
 impl Event {
-    /// Whether there are many such events for each message, packet or subscription. Ladders and
+    /// Whether there are many such events for each message, packet or subscription. Diagrams and
     /// message paths need them, but lists for people leave them out. A `Published` event is a
     /// detail only for an internal message.
     pub fn is_detail(&self) -> bool {

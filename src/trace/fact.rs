@@ -1,5 +1,9 @@
-//! What the verdict needs to know, and no packet or [`Event`](super::Event) says. `compat/facts.rs` carries facts in the
-//! released `Event`, so a saved trace has them, too. Lists for people leave them out.
+//! Facts that the *verdict*, the judgment of what a run has lost, needs and no packet shows: for
+//! example, that a broker has crashed or a disk was erased. They are recorded in the trace, so that
+//! a saved trace gives the same verdict. Lists for people leave them out.
+//!
+//! The public [`Event`](super::Event) cannot get new variants without breaking its users, so
+//! `compat/facts.rs` carries each fact in a note.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -69,12 +73,12 @@ pub(crate) enum Fact {
     ProgramStarted {
         program: NodeName,
     },
-    /// It has ended by itself. If a step ends it, the trace has that step.
+    /// One of the user's programs has ended by itself, and not by a step of the script.
     ProgramEnded {
         program: NodeName,
         is_success: bool,
     },
-    /// The user has changed one of its sensors.
+    /// The user has changed a sensor of one of their own programs.
     Click {
         program: NodeName,
     },
@@ -82,6 +86,7 @@ pub(crate) enum Fact {
     Concluded(Conclusion),
 }
 
+/// What the verdict must know about the configuration of a system.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SystemFacts {
     /// The user's own programs, and the clients of the console.
@@ -98,7 +103,7 @@ pub(crate) struct SystemFacts {
     pub remote: BTreeSet<HostName>,
 }
 
-/// What a relay has not brought across.
+/// What a relay, the pair of clients that runs a bridge for rumqttd, has not brought across.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum RelayGap {

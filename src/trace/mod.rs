@@ -1,5 +1,9 @@
-//! The trace: the ordered list of everything that happened in a world. Windows, ladders, message
-//! paths, verdicts, reports and exports read only the trace and the snapshots.
+//! The trace: the ordered list of everything that happened in a running system (a *world*).
+//! Windows, sequence diagrams (*ladders*), message paths, verdicts, reports and exports read only
+//! the trace and the world's snapshots.
+//!
+//! Most entries are *details*, such as single packets: see [`Event::is_detail`]. The others are
+//! *notable*, and are listed for people.
 
 pub(crate) mod action_text;
 mod bridge;

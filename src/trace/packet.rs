@@ -1,5 +1,7 @@
-//! A packet in the trace: decoded, with its connection and how it ended at its cable; and as short
-//! text, for ladders and lists.
+//! An MQTT packet in the trace, the record of a run. Packets are observed at *cables*, the lab's
+//! network links, so a [`PacketEvent`] also says whether the cable delivered or lost its packet.
+//! This file has that type, its format in trace files, and its one-line text for sequence diagrams
+//! and lists.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
