@@ -1,4 +1,9 @@
-//! The state of the terminal program, and the effects of its keys.
+//! The state of the terminal interface, and the effects of its keys.
+//!
+//! The interface is a player for a simulated run, a [`Timeline`]. The user steps forward and back,
+//! and can cause a fault at any position. The *known* part of the run is what has been simulated so
+//! far, and may reach beyond the current position. A *branch* copies the run, to compare two
+//! versions of it.
 
 use std::io;
 use std::path::PathBuf;
@@ -36,6 +41,7 @@ pub(crate) struct App {
     pub(super) should_quit: bool,
     /// Whether the user changed the run.
     is_changed: bool,
+    /// The columns of the sequence diagram: one for each sender or receiver.
     columns: Columns,
     /// The number of entries that were added to the columns.
     entries_seen: usize,
@@ -118,6 +124,7 @@ impl App {
         }
     }
 
+    /// Handles a key. Returns a file to write if the user has asked to save the run.
     pub(crate) fn handle_key(&mut self, key: KeyEvent) -> Option<NewFile> {
         if key.modifiers.contains(KeyModifiers::CONTROL) && key.code == KeyCode::Char('c') {
             self.should_quit = true;

@@ -1,4 +1,7 @@
-//! Draws the screen: boards on the left, the ladder on the right, time and verdict at the bottom.
+//! Draws the terminal interface of a simulated run with ratatui. On the left are the *boards*, the
+//! simulated computers with their brokers and programs. On the right is the *ladder*, a sequence
+//! diagram of the packets. At the bottom are the time and the *verdict*, which says whether a
+//! delivery guarantee was broken.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -84,6 +87,7 @@ impl App {
     /// Draws the entries around the current position: past ones, and known later ones dimmed.
     fn draw_ladder(&mut self, frame: &mut Frame<'_>, area: Rect) {
         let columns = self.columns();
+        // The border takes two rows, and the names of the columns take one.
         let rows = usize::from(area.height.saturating_sub(3));
         let (shown, past) = self.visible_rows(&columns, rows);
         let ladder = Ladder { columns, rows: shown };
@@ -111,6 +115,7 @@ impl App {
             let has_row = !entry.event.is_detail() || matches!(entry.event, Event::Packet(_));
             if has_row { Row::of(columns, entry, Duration::ZERO) } else { None }
         };
+        // The future gets at most a quarter of the rows.
         let later: Vec<_> = later.iter().filter_map(row).take(rows / 4).collect();
         let room = rows - later.len();
         let mut shown: Vec<_> = past.iter().rev().filter_map(row).take(room).collect();
@@ -328,6 +333,7 @@ fn draw_menu(frame: &mut Frame<'_>, menu: &Menu) {
 fn popup(frame: &mut Frame<'_>, title: &str, text: Text<'_>) {
     let all = frame.area();
     let text_width = u16::try_from(text.width()).unwrap_or(u16::MAX);
+    // Border and padding take four columns, and four more stay free around the box.
     let width = text_width.saturating_add(4).clamp(1, all.width.saturating_sub(4).max(1));
     let inner = width.saturating_sub(4).max(1);
     let wrapped = |line: &Line<'_>| {

@@ -1,4 +1,6 @@
-//! Menus with the commands for cables, boards, brokers, bridges and programs.
+//! The menus with which the user of the terminal interface breaks and repairs a simulated system:
+//! its network links (*cables*), computers (*boards*), brokers, bridges and programs. They are
+//! built from a snapshot of the system. `app` carries out the chosen command.
 
 use crate::cable::fault::{Delay, Drop, Hold};
 use crate::cable::{CableCommand, Fault, PacketSelector};

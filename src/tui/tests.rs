@@ -1,4 +1,5 @@
-//! Tests that press keys and read the screen.
+//! Tests of the terminal interface for simulated runs. They press keys and read the drawn screen,
+//! without a real terminal.
 
 use std::sync::Arc;
 use std::time::Duration;
