@@ -1,5 +1,7 @@
-//! Freezes a node: its tasks are not polled, but its sockets stay open, and the system accepts bytes until its buffers are
-//! full. Time passes.
+//! Imitates SIGSTOP for a *node*, such as a broker or a client, that runs as tasks inside this
+//! process. While the node is frozen, its tasks are not polled. Its sockets stay open, the system
+//! accepts bytes until its buffers are full, and time passes. So its peers see a process that
+//! hangs.
 
 use std::future::{Future, poll_fn};
 use std::pin::pin;
