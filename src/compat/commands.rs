@@ -1,4 +1,6 @@
-//! The released channel of a running world, which takes [`Command`]s. The world itself reads only [`Request`]s.
+//! Keeps the public channel of a running system (a *world*) working. Users of the library send
+//! [`Command`]s, but the world reads only the wider, private type [`Request`]. A thread converts
+//! the one into the other.
 
 use std::{io, thread};
 

@@ -1,4 +1,5 @@
-//! Carries a [`Fact`] in the released type [`Event`], which has no variant for it.
+//! Carries a [`Fact`], such as "this broker has crashed", in an [`Event`] of the trace. `Event` is
+//! public, so a new variant would break the users of the library.
 //!
 //! The fact is written as a note that begins with `$fact `, and goes on in JSON. So the format of traces stays the same, and
 //! older versions still read them.

@@ -1,5 +1,7 @@
-//! Facts that are stored in the text of a released type, because it cannot get a field for them. Only this file writes
-//! and reads these markers, so their words can change.
+//! Marks some messages with fixed words, and recognizes them later. For example, a note that begins
+//! with `cause: ` is shown first in a report. A field would be cleaner, but the types that hold
+//! these messages are public, and a new field would break the users of the library. Only this file
+//! writes and reads the markers, so their words can change.
 
 use std::fmt::Display;
 

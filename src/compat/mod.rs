@@ -3,6 +3,8 @@
 //!
 //! A released struct or enum cannot get a field or a variant. So the rest of the crate uses private types, and this module
 //! translates between them and the released ones. It may import every module, and every module may import it.
+//!
+//! *Released* means part of the public Rust API, or of a file format, of a published version.
 
 #[cfg(feature = "live")]
 pub(crate) mod commands;

@@ -1,5 +1,6 @@
-//! The released paths in `conf` of items that are now in modules above it: folders, their editing and their saving. The
-//! crate's own code uses those modules directly.
+//! Keeps old import paths such as `twinboard::conf::Folder` working for users of the library. These
+//! items have moved, most of them to `files`, which `conf` must not import. So `conf` re-exports
+//! them from here. The crate's own code uses the new paths.
 
 pub use crate::files::discover::{KnownAddress, UnclearAddress};
 pub use crate::files::folder::{CheckedScenario, Folder, PartialScenario};

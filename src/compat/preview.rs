@@ -2,6 +2,9 @@
 //! the experiment that `check` and the windows show.
 //!
 //! Brokers of other engines than mosquitto are simulated as native ones.
+//!
+//! The crate itself uses `experiment`. This wrapper keeps the API of a published version working
+//! for users of the library, which is why some of its methods do nothing.
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -1,4 +1,6 @@
-//! Carries a [`PrivateStep`] in the released types [`StepAction`] and [`Command`], which have no variant for it.
+//! Carries a [`PrivateStep`], a newer kind of script step such as a line of the console, in
+//! [`StepAction`] and [`Command`]. These enums are public, so a new variant would break the users
+//! of the library.
 //!
 //! The step is written as the start of a program whose name is `$ ` and the step in JSON. No name in a scenario has a space,
 //! so no real program can be mistaken for a step.
