@@ -1,11 +1,13 @@
-//! Helpers for the tests of all modules.
+//! Helpers for the tests of all modules: they compare generated text with the manual, run a system
+//! on real mosquitto, shorten long searches, and find free ports.
 
 pub(crate) mod manual;
 #[cfg(all(feature = "live", target_os = "linux"))]
 pub(crate) mod real_mosquitto;
 pub(crate) mod sample;
 
-/// A free port on the loopback that no other test gets while it is closed. The system may give away one of its own choice at once.
+/// A free port on the loopback that no other test gets while it is closed. A port found by binding
+/// to port 0 would not do: the system may hand it out again at once.
 #[cfg(feature = "live")]
 pub(crate) fn free_address() -> std::net::SocketAddr {
     (std::net::Ipv4Addr::LOCALHOST, crate::engine::free_ports(1).expect("a free port")[0]).into()

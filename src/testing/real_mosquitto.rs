@@ -1,4 +1,6 @@
-//! A live world whose brokers are the mosquitto that `TWINBOARD_MOSQUITTO` names.
+//! Lets a test play a script against real mosquitto processes. [`RealMosquitto`] runs a system in
+//! real time, with free ports and a temporary folder, and ends it when it is dropped. The
+//! environment variable `TWINBOARD_MOSQUITTO` names the executable.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -13,13 +15,14 @@ use crate::world::live::{self, Options};
 use crate::world::{RunningWorld, Snapshot};
 
 pub(crate) struct RealMosquitto {
+    /// `None` only while this value is dropped.
     world: Option<RunningWorld>,
     started: Instant,
     _data: TempDir,
 }
 
 impl RealMosquitto {
-    /// The boards of `system` have the engine mosquitto.
+    /// Starts `system`, whose brokers must already be set to the engine mosquitto.
     pub(crate) fn start(system: System) -> Self {
         let data = tempfile::tempdir().expect("a folder");
         let options = Options {

@@ -1,7 +1,10 @@
-//! How much of a long search the tests try. The library's tests and the integration tests both use this file.
+//! Keeps `cargo test` fast: tests that go through very many cases try only a fixed sample, unless
+//! `TWINBOARD_FULL` is set. The library's tests and the integration tests both use this file.
 
 /// `cargo test` tries one of so many cases. It is a prime, so that the sample has all values of short inner loops.
 const STEP: usize = 13;
+/// `cargo test` tries one of so many random cases.
+const RANDOM_STEP: u32 = 6;
 
 /// Whether searches run in full, as in `.ci/run`.
 pub(crate) fn is_full() -> bool {
@@ -15,5 +18,5 @@ pub(crate) fn of<T>(cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = 
 
 /// The number of random cases, of `all` in a full search.
 pub(crate) fn count(all: u32) -> u32 {
-    if is_full() { all } else { all.div_ceil(6) }
+    if is_full() { all } else { all.div_ceil(RANDOM_STEP) }
 }
