@@ -1,4 +1,5 @@
-//! A problem that the linter has found. A system carries its findings, so this is below both.
+//! A problem that the linter (`twinboard check`) has found in a user's files. The type is not in
+//! `lint`, because a `System` carries its findings, and `system` must not import `lint`.
 
 use std::fmt;
 

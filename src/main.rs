@@ -1,4 +1,4 @@
-//! The program: what it does is in the library.
+//! The `twinboard` executable. It only chooses the allocator: the commands are in `cli`.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,7 @@
 //! Random numbers that can be repeated: the same seed gives the same numbers on every machine.
+//!
+//! Simulated runs draw their latencies and faults from these generators. A saved run is replayed
+//! from its seed, so the sequences must never change.
 
 use std::fmt;
 

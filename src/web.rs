@@ -1,4 +1,6 @@
-//! The lab as a web page. `assets/web.sh` builds it.
+//! The entry point of the web version, which `assets/web.sh` compiles to WebAssembly. It starts the
+//! lab's user interface on the canvas of `assets/web/index.html`, and gives it callbacks for what
+//! only the browser can do, such as downloading a file. All ids of elements refer to that page.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
