@@ -1,4 +1,7 @@
-//! The events that a broker reports: its part of the trace.
+//! The events by which a broker reports its decisions, and the sentence that each is shown as.
+//!
+//! They go into the broker's log and into the trace, the record of a run that windows and reports
+//! read. They tell what packets do not show, such as why a message was queued or dropped.
 
 use std::fmt;
 
@@ -214,8 +217,11 @@ pub enum DropReason {
     Service,
     /// Its Message Expiry Interval has passed.
     Expired,
+    /// The receiver has answered with an error code.
     Refused,
+    /// The store fails, or its disk is full.
     Store,
+    /// `memory_limit` is reached.
     Memory,
     /// A bridge or a peer is to get it, and their queue is full.
     BridgeFull,

@@ -1,4 +1,6 @@
-//! The inputs and outputs of a broker.
+//! The inputs and outputs of a broker, which does no I/O itself. Its caller owns the sockets, the
+//! clock and the store, real or simulated. A commit is a batch of state changes that the store
+//! writes to disk together. To dial is to open the connection of a bridge.
 //!
 //! ```text
 //! caller: Input ---> Broker::handle ---> Output ---> caller
@@ -35,9 +37,9 @@ pub enum Input {
     Closed { conn: ConnId, reason: String },
     /// Too many bytes wait to be written to this connection.
     Stalled { conn: ConnId },
-    /// Some of these bytes were written.
+    /// Some of the bytes that wait on a stalled connection were written.
     Written { conn: ConnId },
-    /// Most of these bytes were written.
+    /// Most of the bytes that waited were written: the connection is not stalled any more.
     Drained { conn: ConnId },
     /// A bridge's connection is open.
     Dialled { bridge: BridgeNumber, conn: ConnId },
@@ -64,6 +66,7 @@ pub enum Input {
     Shutdown,
 }
 
+/// Starts or stops one bridge while its broker runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BridgeCommand {
     /// Dial, and dial again after each failure.

@@ -1,5 +1,10 @@
 //! The broker: sessions, subscriptions, retained messages, wills and bridges, as a state machine
-//! without I/O. It uses no sockets, clocks, threads or system randomness.
+//! without I/O. It uses no sockets, clocks, threads or system randomness, so the same code runs on
+//! a real network and in simulated time.
+//!
+//! The caller passes each [`Input`] to [`Broker::handle`], and carries out the [`Output`]s. It also
+//! writes each [`Commit`], a batch of state changes, to the store on disk. An acknowledgement
+//! leaves only after the commit behind it is durable.
 //!
 //! ```text
 //!  Input ---> connections/ (CONNECT) ---> access/         bridges/ (remote brokers)
@@ -98,12 +103,14 @@ fn is_handled_in_order(packet: &Packet) -> bool {
 /// A broker. The same inputs at the same times give the same outputs.
 #[derive(Debug, Clone, Default)]
 pub struct Broker {
-    /// The sessions that the broker has ended without an event. They are only noted once somebody asks for them.
+    /// The sessions that the broker has ended without an event. `None`, so that nothing is
+    /// collected, until the first call of `take_ended_sessions`.
     ended_sessions: Option<Vec<crate::mqtt::ClientId>>,
     settings: Arc<Settings>,
     now: Duration,
     /// Outputs of the input that is being handled.
     outputs: Vec<Output>,
+    /// The state changes that wait for the store.
     journal: Journal,
     /// Since when [`MAX_UNCOMMITTED`] records or more wait for the store.
     store_overloaded_since: Option<Duration>,
@@ -119,6 +126,7 @@ pub struct Broker {
     subscribers: Tree<Subscribers>,
     retained: Retained,
     bridges: Vec<Bridge>,
+    /// The publishers that wait for congested subscribers.
     flow: Flow,
     timers: Timers,
     /// After this time, the clients that were connected before a restart are not expected back any more.
@@ -137,7 +145,7 @@ pub struct Broker {
     has_peers: bool,
     /// Whether the queue of a bridge or a peer was full when it was last looked at.
     has_full_link: bool,
-    /// The time of the newest version: see [`peer::Version`].
+    /// The time of the newest version of any retained message: see [`peer::Version`].
     newest_version_us: u64,
     /// What the other nodes of its cluster are asked for.
     interest: Interest,
@@ -218,6 +226,7 @@ impl Broker {
         self.finish_input(outputs);
     }
 
+    /// Does the work that any input can make due, and hands the outputs to the caller.
     fn finish_input(&mut self, outputs: &mut Vec<Output>) {
         self.try_to_join();
         if self.flow.ready {
@@ -296,6 +305,7 @@ impl Broker {
         self.limit_held_packets(conn);
     }
 
+    /// Counts a packet and handles it, unless flow control makes it wait.
     fn packet_received(&mut self, conn: ConnId, mut packet: Packet) {
         // A closed connection can have blocked packets. What came after them is ignored.
         let connection = self.connections.get_mut(&conn);
@@ -328,6 +338,7 @@ impl Broker {
         }
     }
 
+    /// Notes that the disk is full for this reason, or has space again (`None`).
     fn store_full(&mut self, reason: Option<String>) {
         let event = match &reason {
             Some(reason) => Event::StoreFails { reason: reason.clone() },
@@ -339,6 +350,7 @@ impl Broker {
         }
     }
 
+    /// The session that uses a connection; `None` before CONNECT, and for an unknown connection.
     fn session_of(&self, conn: ConnId) -> Option<SessionKey> {
         match self.connections.get(&conn)?.peer {
             PeerKind::Unidentified => None,
@@ -369,7 +381,7 @@ impl Broker {
                     }
                 }
                 Timer::Granted(conn) => self.stop_awaiting_nodes(conn),
-                // Done after each input.
+                // This timer only wakes the broker: `finish_input` tries to join after each input.
                 Timer::Joined => {}
                 Timer::Statistics => self.publish_statistics(),
                 Timer::Autosave => {

@@ -1,4 +1,9 @@
-//! The start of a broker from its stored state.
+//! Starts a broker from what its store has kept: restores the retained messages and the sessions,
+//! restarts their timers, and makes the bridges that the settings name.
+//!
+//! The store has each message once, and sessions refer to it by its number. The journal counts
+//! these references, so each is counted again here. `limits.has(Difference::X)` is true only in a
+//! broker that imitates mosquitto (`like_mosquitto`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -132,6 +137,7 @@ impl Broker {
         }
     }
 
+    /// Counts what has come from disk, for display.
     fn count_restored(&self, stored: &StoredState) -> FromDisk {
         let is_shown =
             |delivery: &&StoredDelivery| !stored.messages[&delivery.id].topic.is_dollar();

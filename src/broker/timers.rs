@@ -1,4 +1,7 @@
 //! The times at which the broker must act although no input came.
+//!
+//! The broker has no clock. It gives the earliest of these times to its caller as
+//! `Broker::deadline`, and handles the due timers when the caller reports `Input::DeadlineReached`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -35,6 +38,7 @@ pub(crate) enum Timer {
     Probe(BridgeNumber),
 }
 
+/// The timers that are set, earliest first.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Timers(BTreeSet<(Duration, Timer)>);
 

@@ -46,15 +46,19 @@ pub struct Rule {
     pub filter: Filter,
 }
 
+/// The rules of one `acl_file`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Acl {
     /// The rules for clients without a user name.
     pub anonymous: Vec<Rule>,
+    /// The rules for each user name.
     pub users: BTreeMap<String, Vec<Rule>>,
+    /// The rules for all clients.
     pub patterns: Vec<Rule>,
 }
 
 impl Acl {
+    /// Whether a client may do `action` on `topic`. `user` is `None` for an anonymous client.
     pub fn allows(
         &self,
         action: Action,

@@ -1,4 +1,8 @@
-//! Applies the access rules to the connections and sessions of a running broker.
+//! Applies the access rules (`allow_anonymous`, `password_file`, `acl_file`) in a running broker:
+//! at each CONNECT, for each message, and to the connected clients after the settings were
+//! reloaded.
+//!
+//! The other brokers of a cluster, its nodes, are exempt if they know the cluster's secret.
 
 use std::sync::Arc;
 
@@ -27,6 +31,7 @@ impl Broker {
             && cluster.is_some_and(|cluster| cluster.has_secret(connect))
     }
 
+    /// Whether the rules of the connection's listener accept the login in this CONNECT.
     pub(in crate::broker) fn accepts_login(&self, conn: ConnId, connect: &Connect) -> bool {
         let Some(connection) = self.connections.get(&conn) else { return false };
         let access = self.settings.access.at(connection.port);

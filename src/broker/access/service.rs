@@ -1,5 +1,9 @@
-//! What public MQTT services accept from their clients. Each service is a file in `assets/services`, which names its
-//! source. `twinboard check` knows them by their host names, and a broker can stand for one: see `service_limits.rs`.
+//! What public MQTT services, such as Azure IoT Hub, accept from their clients: protocol versions,
+//! logins, QoS and topics. Each service is a TOML file in `assets/services`, which names its
+//! source.
+//!
+//! `twinboard check` recognizes a service by a bridge's host name or topics, and reports what the
+//! service would reject. A broker can also imitate a service: see `service_limits.rs`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -41,8 +45,9 @@ pub struct Service {
     pub above_max_qos: Option<Reaction>,
     /// What it does if `try_private` is true; none if it accepts that.
     pub bridge_bit: Option<Reaction>,
+    /// The login that it demands; `None` if it demands none.
     pub login: Option<Login>,
-    /// A login that it accepts in place of that one, if the account is set up for it.
+    /// A login that it accepts in place of `login`, if the account is set up for that.
     other_login: Option<Login>,
     /// The port at which a client with a certificate needs a `bridge_alpn`, and its value.
     pub(crate) certificate_alpn: Option<(u16, String)>,
@@ -60,7 +65,7 @@ pub struct Service {
     /// The only topics to which it lets a client publish; empty if there is no such limit. `%c` stands for the client id.
     #[serde(default)]
     publish: Vec<String>,
-    /// The same for subscriptions.
+    /// The only filters to which it lets a client subscribe, in the form of `publish`.
     #[serde(default)]
     subscribe: Vec<String>,
     /// The topic or filter that `check` advises for a rule that sends to the service, and for one that receives from it.
@@ -220,7 +225,7 @@ impl Service {
         Some((self.other_topics?, "other_topics"))
     }
 
-    /// The levels of the service's own topics, which begin with `$`, do not count.
+    /// Whether a topic has more than `max_slashes`. Topics that begin with `$` are exempt.
     pub(crate) fn is_too_deep(&self, topic: &str) -> bool {
         !topic.starts_with('$')
             && self.max_slashes.is_some_and(|most| topic.matches('/').count() > most)
@@ -302,6 +307,7 @@ pub fn version_name(level: ProtocolLevel) -> &'static str {
     }
 }
 
+/// Parses filters in which `%c` stands for the client id. Invalid ones are left out.
 fn filters(texts: &[String], client: &str) -> Vec<Filter> {
     // At Azure IoT Hub, a module has the client id DEVICE/MODULE.
     let client = &client.replacen('/', "/modules/", 1);
@@ -338,7 +344,7 @@ static SERVICES: LazyLock<Vec<Service>> = LazyLock::new(|| {
     read.collect()
 });
 
-/// Whether a host name has all parts of a pattern between the `*`, in their order.
+/// Whether a host name or a topic matches a pattern in which `*` stands for any characters.
 fn fits(pattern: &str, host: &str) -> bool {
     let Some((first, rest)) = pattern.split_once('*') else { return pattern == host };
     let Some(mut left) = host.strip_prefix(first) else { return false };

@@ -1,5 +1,8 @@
-//! A broker that stands for a public service: it refuses, closes, drops or ignores what the service would.
-//! `assets/services` has the limits.
+//! Lets the broker imitate a public MQTT service, such as Azure IoT Hub, so that users can try
+//! their clients and bridges against its limits, which are in `assets/services`.
+//!
+//! The handlers of CONNECT, PUBLISH and SUBSCRIBE ask here whether the service would refuse, close,
+//! drop or ignore. Without the option `service`, everything is accepted.
 
 use std::time::Duration;
 
@@ -11,7 +14,8 @@ use crate::mqtt::packet::{Connect, Publish};
 use crate::mqtt::{Filter, QoS, Reason, Topic, TopicSet};
 
 impl Broker {
-    /// Why the service does not accept this CONNECT, and what it does.
+    /// The service's reaction to a CONNECT, with the reason code and an explanation; `None` if the
+    /// service accepts the client.
     pub(in crate::broker) fn service_refusal(
         &self,
         connect: &Connect,
@@ -146,7 +150,7 @@ impl Broker {
         holds.then_some(*service)
     }
 
-    /// The number of messages that a client has sent in this second.
+    /// Counts one more message of a connection, and returns the count of the current second.
     fn count_in_second(&mut self, conn: ConnId) -> u32 {
         let second = Duration::from_secs(self.now.as_secs());
         let Some(connection) = self.connections.get_mut(&conn) else { return 0 };

@@ -11,6 +11,7 @@ use crate::broker::ids::{ConnId, SessionKey};
 use crate::broker::storage::durable::Subscription;
 use crate::mqtt::{Filter, PacketId};
 
+/// What changes in a bridge while the broker runs. Its options are in `BridgeSettings`.
 #[derive(Debug, Clone)]
 pub(crate) struct Bridge {
     pub session: SessionKey,
@@ -21,14 +22,15 @@ pub(crate) struct Bridge {
     pub address_index: usize,
     /// When [`Timer::Probe`](crate::broker::timers::Timer::Probe) is due.
     pub probe_at: Option<Duration>,
-    /// The connection that only tests the first address.
+    /// While the bridge uses a fallback address: a connection that only tests the first address.
     pub probe: Option<ConnId>,
     pub has_dialled: bool,
     /// The last wait between two dials. The next wait grows from it.
     pub last_wait: Duration,
     /// Whether the bridge dials again at once if the present try fails.
     pub retries_at_once: bool,
-    /// False once the remote broker has refused the bridge bit.
+    /// False once the remote broker has refused the bridge bit, by which a CONNECT with
+    /// `try_private` says that it comes from a bridge.
     pub accepts_bridge_bit: bool,
     /// False once the remote broker has refused MQTT 5.
     pub accepts_v5: bool,
@@ -50,6 +52,7 @@ pub(crate) struct Bridge {
     pub received: u64,
 }
 
+/// The state of a bridge's connection. To dial is to open the connection: see `dial.rs`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Link {
     /// The bridge does not dial until it is started.

@@ -1,5 +1,5 @@
-//! The nodes of a cluster: [peers](super::peer) that come and go, and that get only what their
-//! clients want.
+//! The state of a broker that is a node of a cluster. Nodes are [peers](super::peer), brokers that
+//! share their messages. Unlike other peers they come and go, and get only what their clients want.
 //!
 //! ```text
 //! client ---SUBSCRIBE a---> node 1 ---SUBSCRIBE a---> node 2, node 3
@@ -84,7 +84,7 @@ impl Cluster {
 pub struct Interest {
     /// The number of subscribers of each filter.
     pub(super) subscribers: BTreeMap<Filter, usize>,
-    /// The number of filters that are no shared subscriptions.
+    /// The number of filters that are not shared subscriptions.
     single: usize,
     /// Whether the other nodes are asked for everything.
     wants_all: bool,
@@ -101,7 +101,7 @@ pub struct Joining {
     pub(super) held: BTreeMap<ConnId, Vec<Packet>>,
     /// When they are handled at the latest.
     pub(super) until: Duration,
-    /// When all other nodes are known, if any is.
+    /// From when all other nodes count as found; `None` until the first one is found.
     pub(super) known_at: Option<Duration>,
 }
 
@@ -151,7 +151,7 @@ impl Interest {
         Changes { subscribe: vec![filter.clone()], unsubscribe: Vec::new() }
     }
 
-    /// Counts `count` subscribers of a filter less.
+    /// Subtracts `count` subscribers of a filter.
     pub(super) fn remove(&mut self, filter: &Filter, count: usize) -> Changes {
         let Some(subscribers) = self.subscribers.get_mut(filter) else { return Changes::default() };
         *subscribers = subscribers.saturating_sub(count);
@@ -162,7 +162,7 @@ impl Interest {
         if filter.group().is_none() {
             self.single -= 1;
             if self.wants_all {
-                // Not at the same number as above, so that one client cannot cause many changes.
+                // The way back is at half the limit, so that one client cannot cause many switches.
                 if self.single > MAX_FILTERS / 2 {
                     return Changes::default();
                 }
@@ -221,7 +221,7 @@ pub(in crate::broker) fn with_known_nodes(
     let Some(cluster) = &settings.cluster else { return settings };
     for node in cluster.known_nodes(stored) {
         let bridge = cluster.bridge_to(&node, Address { host: node.clone(), port: 1883 });
-        if !settings.bridges.iter().any(|known| known.name == bridge.name) {
+        if !settings.bridges.iter().any(|existing| existing.name == bridge.name) {
             settings.bridges.push(bridge);
         }
     }

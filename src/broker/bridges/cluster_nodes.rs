@@ -1,4 +1,10 @@
-//! What a node of a [cluster](super::cluster) does: it joins, subscribes at the other nodes, and announces its clients.
+//! What a broker does as a node of a [cluster](super::cluster), in which each node has a bridge to
+//! every other one, and a client may connect to any of them.
+//!
+//! A node that starts holds its clients back until it has joined: it and the others have subscribed
+//! at each other. It then repeats its clients' subscriptions at the other nodes. It also announces
+//! each client that connects, so that the others end their older sessions of that client. A session
+//! with `for_peer` belongs to another node's bridge.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -107,9 +113,9 @@ impl Broker {
         }
         let new = cluster.bridge_to(node, address);
         let settings = Arc::make_mut(&mut self.settings);
-        let known = settings.bridges.iter_mut().position(|known| known.name == new.name);
-        let index = known.unwrap_or(settings.bridges.len());
-        if known.is_none() {
+        let existing = settings.bridges.iter_mut().position(|bridge| bridge.name == new.name);
+        let index = existing.unwrap_or(settings.bridges.len());
+        if existing.is_none() {
             settings.bridges.push(new);
             self.make_bridge(BridgeNumber(index));
         } else if settings.bridges[index].addresses != new.addresses {
@@ -200,13 +206,15 @@ impl Broker {
         }
     }
 
-    /// Topics that begin with `$` stay at their node.
+    /// Whether a subscription must be repeated at the other nodes. That excludes the subscriptions
+    /// of those nodes themselves, and topics that begin with `$`, which stay at their node.
     fn is_of_interest(&self, filter: &Filter, session: SessionKey) -> bool {
         self.settings.cluster.is_some()
             && !self.sessions[session].outgoing.for_peer
             && !filter.levels().next().is_some_and(|first| first.starts_with('$'))
     }
 
+    /// Changes this node's subscriptions at each connected node.
     fn ask_nodes(&mut self, changes: &Changes) {
         for index in 0..self.bridges.len() {
             if let Link::Up { conn, .. } = self.bridges[index].link
@@ -229,6 +237,8 @@ impl Broker {
         self.unsubscribe_remote(bridge, conn, stale);
     }
 
+    /// Subscribes at another node. Each shared subscription gets its own SUBSCRIBE and identifier,
+    /// by which `publish_from_node` finds the group of a message.
     pub(super) fn subscribe_at_node(
         &mut self,
         bridge: BridgeNumber,
@@ -244,10 +254,10 @@ impl Broker {
         }
         for filter in shared {
             let granted = || self.granted_by_node(bridge);
-            let known = granted().find(|(granted, _)| **granted == filter);
-            let used = granted().filter_map(|(_, options)| options.identifier).max();
-            let identifier = known.and_then(|(_, options)| options.identifier);
-            let identifier = identifier.or(Some(used.unwrap_or(0) + 1));
+            let existing = granted().find(|(granted, _)| **granted == filter);
+            let highest_used = granted().filter_map(|(_, options)| options.identifier).max();
+            let identifier = existing.and_then(|(_, options)| options.identifier);
+            let identifier = identifier.or(Some(highest_used.unwrap_or(0) + 1));
             self.send_node_subscribe(
                 bridge,
                 conn,
@@ -331,7 +341,7 @@ impl Broker {
         self.send_held();
     }
 
-    /// The nodes had time enough to answer.
+    /// Sends a client's SUBACK after [`GRANT_TIMEOUT`], even if some nodes have not answered.
     pub(in crate::broker) fn stop_awaiting_nodes(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.get_mut(&conn) {
             connection.awaited_nodes.clear();
@@ -369,8 +379,8 @@ impl Broker {
         });
     }
 
-    /// Handles a message from another node that is not for all subscribers. Returns whether it was
-    /// one.
+    /// Delivers a message that another node has sent for one shared subscription. Returns `false`,
+    /// and does nothing, for an ordinary message, which has no subscription identifier.
     pub(super) fn publish_from_node(
         &mut self,
         bridge: BridgeNumber,

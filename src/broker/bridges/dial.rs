@@ -1,10 +1,15 @@
-//! When a bridge dials and when it gives up a connection: commands, waits, addresses, keep-alive.
+//! Decides when a bridge dials (opens a connection to its remote broker), which of its addresses it
+//! uses, how long it waits after a failure, and when it gives up a silent connection.
 //!
 //! ```text
 //! Waiting --deadline--> Dialling --> AwaitingConnack --CONNACK--> Up
 //!    ^                     |                |                     |
 //!    +---------------------+----------------+---------------------+      Stop: --> Stopped
 //! ```
+//!
+//! A bridge that uses a fallback address probes its first address now and then, in order to return
+//! to it. `limits.has(Difference::X)` is true only in a broker that imitates mosquitto
+//! (`like_mosquitto`).
 
 use std::time::Duration;
 
@@ -38,6 +43,7 @@ const MOSQUITTO_PROBE_WAIT: Duration = Duration::from_secs(1);
 const LAZY_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Broker {
+    /// Starts, stops or retries a bridge. A command that does not fit its state is ignored.
     pub(in crate::broker) fn command_bridge(
         &mut self,
         bridge: BridgeNumber,
@@ -74,6 +80,7 @@ impl Broker {
         }
     }
 
+    /// Asks the caller to open a connection to the bridge's current address.
     fn dial(&mut self, bridge: BridgeNumber) {
         self.bridges[bridge.0].link = Link::Dialling;
         self.set_link_timer(bridge, None);
@@ -98,6 +105,7 @@ impl Broker {
         self.outputs.push(Output::Dial { bridge, address, level });
     }
 
+    /// Handles a connection that the caller has opened: sends CONNECT if the bridge is to use it.
     pub(in crate::broker) fn dialled(&mut self, bridge: BridgeNumber, conn: ConnId) {
         match self.bridges[bridge.0].link {
             Link::Dialling => {}
@@ -203,6 +211,7 @@ impl Broker {
         self.bridges[bridge.0].server_keep_alive.unwrap_or(default)
     }
 
+    /// Handles a connection that could not be opened. If the link is up, that was only a probe.
     pub(in crate::broker) fn dial_failed(&mut self, bridge: BridgeNumber, reason: &str) {
         let failure = ConnectFailure::parse(reason);
         match &mut self.bridges[bridge.0].link {
@@ -269,6 +278,7 @@ impl Broker {
         self.timers.reset(&mut self.bridges[bridge.0].deadline, at, Timer::Link(bridge));
     }
 
+    /// Dials again, gives up waiting for CONNACK, or checks the keep-alive, by the link's state.
     pub(in crate::broker) fn link_timer_due(&mut self, bridge: BridgeNumber) {
         let state = &self.bridges[bridge.0];
         if state.deadline.is_none_or(|at| at > self.now) {
@@ -336,6 +346,8 @@ impl Broker {
         self.timers.reset(&mut state.probe_at, at, Timer::Probe(bridge));
     }
 
+    /// Probes as mosquitto does: the first call dials the first address, and the second one returns
+    /// to that address, unless it has refused meanwhile.
     pub(in crate::broker) fn probe_timer_due(&mut self, bridge: BridgeNumber) {
         self.end_probe(bridge);
         let settings = &self.settings.bridges[bridge.0];
@@ -359,7 +371,8 @@ impl Broker {
         });
     }
 
-    /// Takes the end of a connection that tested an address for a refusal: a cable of the lab refuses by closing.
+    /// Treats the end of a probe's connection as a refusal, because a cable (the lab's proxy
+    /// between two brokers) refuses by closing. Ignores other connections.
     pub(in crate::broker) fn probe_closed(&mut self, conn: ConnId) {
         let Some(at) = self.bridges.iter().position(|bridge| bridge.probe == Some(conn)) else {
             return;
@@ -377,6 +390,7 @@ impl Broker {
         }
     }
 
+    /// Dials the first address if the bridge has used another one for [`PROBE_INTERVAL`].
     fn probe_first_address(&mut self, bridge: BridgeNumber) {
         let round_robin = self.bridge_settings(bridge).round_robin;
         let address = self.bridge_settings(bridge).addresses[0].clone();

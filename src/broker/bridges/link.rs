@@ -1,4 +1,11 @@
-//! A bridge's link to the remote broker: CONNACK, the session on each side, and the end of the connection.
+//! A bridge's link is its connection to the remote broker, on which this broker is the client.
+//! `dial.rs` opens the link. This file handles the packets that arrive on it, and its end.
+//!
+//! After CONNACK, the bridge resumes its session, or starts anew if the remote broker has lost it.
+//! If CONNACK refuses a feature, such as MQTT 5, the next attempt goes without that feature.
+//!
+//! `limits.has(Difference::X)` is true only in a broker that imitates mosquitto (`like_mosquitto`).
+//! A planted `Defect` is a deliberate bug that only tests switch on.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +24,7 @@ use crate::mqtt::packet::{Ack, ConnAck, Notice, ProtocolLevel, Publish};
 use crate::mqtt::{Message, Packet, Properties, QoS, Reason};
 
 impl Broker {
+    /// Handles a packet from the remote broker. Any packet counts as an answer to PINGREQ.
     pub(in crate::broker) fn link_packet(
         &mut self,
         conn: ConnId,
@@ -125,6 +133,8 @@ impl Broker {
         }
     }
 
+    /// Begins to use an accepted connection: sends what is unfinished or queued, subscribes, and
+    /// exchanges the retained messages if that is needed.
     fn link_up(&mut self, bridge: BridgeNumber, conn: ConnId, answer: &ConnAck) {
         let settings = Arc::clone(&self.settings);
         let settings = &settings.bridges[bridge.0];
@@ -196,13 +206,13 @@ impl Broker {
     fn remote_session_lost(&mut self, bridge: BridgeNumber, accepts: Accepts) {
         let key = self.bridges[bridge.0].session;
         let session = &self.sessions[key];
-        let known = session.retained_sent_for.is_some() || !session.subscriptions.is_empty();
+        let had_session = session.retained_sent_for.is_some() || !session.subscriptions.is_empty();
         // Mosquitto does not look at Session Present.
-        let goes_on = self.settings.limits.has(Difference::Packets);
+        let resumes_anyway = self.settings.limits.has(Difference::Packets);
         let received =
-            if goes_on { 0 } else { self.sessions[key].forget_received(&mut self.journal) };
+            if resumes_anyway { 0 } else { self.sessions[key].forget_received(&mut self.journal) };
         let (outgoing, mut journal) = self.sessions[key].outgoing_and_journal(&mut self.journal);
-        let (done, again) = if goes_on {
+        let (done, again) = if resumes_anyway {
             outgoing.resume(accepts, &mut journal);
             (Vec::new(), outgoing.items().filter(|item| item.packet_id().is_some()).count())
         } else {
@@ -217,7 +227,7 @@ impl Broker {
         }
         self.forget_granted(key);
         let settings = self.bridge_settings(bridge);
-        if known && !settings.cleansession {
+        if had_session && !settings.cleansession {
             let in_flight = received + done.len() + again;
             let bridge = settings.name.clone();
             self.emit_event(Event::RemoteForgot { bridge, in_flight });

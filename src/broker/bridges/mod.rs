@@ -1,6 +1,9 @@
-//! Connections that the broker dials: bridges, peers and the nodes of a cluster.
+//! The connections that this broker opens to other brokers.
 //!
-//! It owns their links. Their queues are in `sessions`, and what they bring goes to `routing`.
+//! A bridge forwards the topics that its rules name, as in mosquitto. Peers are brokers that share
+//! all messages by bridges. The nodes of a cluster are peers that come and go, and get only what
+//! their clients want. The queue of a bridge is in `sessions`, and what it receives goes to
+//! `routing`.
 
 pub(super) mod bridge;
 pub mod cluster;

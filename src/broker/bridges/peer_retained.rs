@@ -1,4 +1,8 @@
-//! What a broker does with the retained messages of its [peers](super::peer): the newest version wins.
+//! Keeps the retained messages equal among [peers](super::peer), brokers that share all messages.
+//!
+//! Two peers can each accept a retained message for the same topic, for example while they are cut
+//! off from each other. So each such message gets a version, a timestamp, and the newest one wins
+//! everywhere. A deletion has a version, too, and is remembered until all peers have it.
 
 use std::time::Duration;
 
@@ -57,9 +61,9 @@ impl Broker {
         }
     }
 
-    /// Publishes a message from a peer. `is_repeat` says that it was sent because this broker
-    /// subscribed. If the broker has a newer one for the topic, subscribers get that again after
-    /// it.
+    /// Publishes a message from a peer. `is_repeat` says that the peer sent it only because this
+    /// broker subscribed. An outdated repeat is ignored. Any other outdated message is delivered,
+    /// followed by the newest one, so that subscribers end with the right value.
     pub(super) fn publish_from_peer(
         &mut self,
         mut message: Message,
@@ -75,24 +79,24 @@ impl Broker {
             self.publish_message(message, Some(origin));
             return;
         }
-        let known = self.retained.newest(&message.topic).cloned();
-        let Some(RetainedMessage { numbered: known, .. }) = known else {
+        let current = self.retained.newest(&message.topic).cloned();
+        let Some(RetainedMessage { numbered: current, .. }) = current else {
             return self.publish_newest(message, origin);
         };
         // The payloads decide if two brokers have the same name.
-        let known_rank = (Version::of(&known.message.properties), &known.message.payload);
+        let current_rank = (Version::of(&current.message.properties), &current.message.payload);
         let rank = (version, &message.payload);
-        let is_older = rank < known_rank;
-        if rank == known_rank || is_older && is_repeat {
+        let is_older = rank < current_rank;
+        if rank == current_rank || is_older && is_repeat {
             return self.emit_outdated(origin, &message, None);
         }
         if !is_older {
             return self.publish_newest(message, origin);
         }
-        self.emit_outdated(origin, &message, Some(known.id));
+        self.emit_outdated(origin, &message, Some(current.id));
         let properties = without_version(&message.properties);
         self.publish_message(Message { retain: false, properties, ..message }, Some(origin));
-        let again = self.assign_id(Message::clone(&known.message));
+        let again = self.assign_id(Message::clone(&current.message));
         self.emit_published(&again, None);
         self.deliver_to_subscribers(&again, Some(origin));
     }

@@ -1,4 +1,11 @@
-//! A bridge's subscriptions at its remote broker: which it needs, which were granted, and which it must repeat.
+//! Keeps a bridge's subscriptions at its remote broker in line with its `in` rules.
+//!
+//! The bridge's local session stores the filters that the remote broker has granted. After a
+//! reconnection, the bridge subscribes only to what is missing, because each SUBSCRIBE would bring
+//! the retained messages again. A refused filter is tried again later.
+//!
+//! A peer is another broker that shares all messages with this one, and a node is a peer in a
+//! cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -61,14 +68,14 @@ impl Broker {
             .filter(|(filter, qos)| granted.get(filter).is_none_or(|options| options.qos != *qos))
             .cloned()
             .collect();
-        let mut known: Vec<&Filter> = granted.keys().collect();
-        if known.is_empty() && session_present {
+        let mut maybe_subscribed: Vec<&Filter> = granted.keys().collect();
+        if maybe_subscribed.is_empty() && session_present {
             // A broker without a store does not know what an earlier start has subscribed to.
             let rules = settings.rules.iter().filter(|rule| !rule.goes(Direction::In));
-            known.extend(rules.map(BridgeRule::remote_filter));
+            maybe_subscribed.extend(rules.map(BridgeRule::remote_filter));
         }
         let is_stale = |filter: &&Filter| !wanted.iter().any(|(wanted, _)| wanted == *filter);
-        let stale: Vec<Filter> = known.into_iter().filter(is_stale).cloned().collect();
+        let stale: Vec<Filter> = maybe_subscribed.into_iter().filter(is_stale).cloned().collect();
         if settings.attempt_unsubscribe {
             self.unsubscribe_remote(bridge, conn, stale);
         }
@@ -134,6 +141,7 @@ impl Broker {
         }
     }
 
+    /// Stores the filters that a SUBACK grants, and handles those that it refuses.
     pub(super) fn remote_suback(&mut self, bridge: BridgeNumber, answers: &FilterAck) {
         let key = self.bridges[bridge.0].session;
         let pending = &mut self.bridges[bridge.0].pending_subscribes;

@@ -1,5 +1,10 @@
-//! New connections: CONNECT, takeover of sessions, and the limits that both sides tell each other.
-//! [MQTT 5.0, sections 3.1 and 3.2]
+//! Accepts or refuses new clients. `first_packet` checks the CONNECT and closes an older connection
+//! with the same client id. `connect` then opens or resumes the session, and answers with a CONNACK
+//! that has the broker's limits. [MQTT 5.0, sections 3.1 and 3.2]
+//!
+//! A peer is another broker that shares all messages with this one. The journal collects the
+//! changes that must be written to disk. `limits.has(Difference::X)` is true only in a broker that
+//! imitates mosquitto (`like_mosquitto`).
 
 use std::time::Duration;
 
@@ -32,8 +37,11 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Size of a CONNACK without its properties, if these are short.
 const CONNACK_FIXED_BYTES: usize = 5;
+/// A client may be silent for one and a half times its keep-alive.
+const TIMEOUT_MS_PER_KEEP_ALIVE_S: u64 = 1500;
 
 impl Broker {
+    /// Begins to wait for the CONNECT of a new connection, unless `max_connections` is reached.
     pub(in crate::broker) fn accepted(&mut self, conn: ConnId) {
         self.counters.sockets += 1;
         let limit = self.settings.limits.max_connections;
@@ -269,7 +277,7 @@ impl Broker {
         self.set_session_timer(key);
         self.sessions[key].login = self.login_of(conn, connect);
         let will = connect.will.as_ref().filter(|will| {
-            // After a restart, the login is not known.
+            // The ACL is checked now, because the login is not known after a restart.
             self.is_allowed(key, Action::Write, &will.message.topic)
         });
         let will = will.map(|will| self.will_of(will));
@@ -326,13 +334,16 @@ impl Broker {
         }
     }
 
+    /// Binds a connection to its session, and sets the limits that hold for it.
     fn set_up_connection(&mut self, conn: ConnId, key: SessionKey, connect: &Connect) {
         let limits = self.limits_of(conn).clone();
         let limits = &limits;
         // [MQTT-3.1.2-21, -22; 3.1.1: MQTT-3.1.2-24]
         let timeout = match keep_alive_s(limits, connect) {
             0 => None,
-            seconds => Some(Duration::from_millis(u64::from(seconds) * 1500)),
+            seconds => {
+                Some(Duration::from_millis(u64::from(seconds) * TIMEOUT_MS_PER_KEEP_ALIVE_S))
+            }
         };
         let properties = &connect.properties;
         let incoming = if connect.level == ProtocolLevel::V5 { limits.max_topic_alias } else { 0 };
@@ -342,7 +353,8 @@ impl Broker {
         connection.inactivity_timeout = timeout;
         connection.bridge_bit = connect.bridge;
         connection.set_max_packet_size(properties);
-        // Its state message makes mosquitto's bridge send one message too many, on each connection.
+        // Mosquitto's bridge, recognized by its will `0`, is exempt from the Receive Maximum: its
+        // notification makes it send one message too many on each connection.
         let is_bridge = connect.will.as_ref().is_some_and(|will| will.message.payload == "0");
         let is_checked = !is_bridge && !limits.has(Difference::ReceiveMaximum);
         connection.receive_maximum = if is_checked { limits.max_inflight_messages } else { 0 };
@@ -465,6 +477,7 @@ fn place_in_connack(property: &Property<'_>) -> Option<u8> {
     })
 }
 
+/// How long the client asks its session to outlive the connection.
 fn expiry_of(connect: &Connect) -> Expiry {
     match (connect.level, connect.clean_start) {
         (ProtocolLevel::V5, _) => {

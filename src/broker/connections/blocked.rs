@@ -1,4 +1,8 @@
-//! The state of flow control: congested subscribers, and the packets that wait for them.
+//! The state of flow control, which slows publishers down so that subscribers lose no messages.
+//!
+//! A subscriber is congested while its queue is long or its connection takes no more. A PUBLISH for
+//! it is blocked: the broker keeps the packet, and handles it later. `flow_control.rs` has the
+//! rules.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

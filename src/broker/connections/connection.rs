@@ -1,4 +1,9 @@
-//! The broker's state of one connection, and its packets that wait for a commit.
+//! The broker's state of one network connection: who is at the other end (here called the peer),
+//! the limits that both sides have agreed on, and the outgoing packets that are held back.
+//!
+//! A commit is a batch of state changes that the store writes to disk together. A packet that
+//! confirms a change is held until its commit is durable, so that a crash loses nothing that was
+//! acknowledged.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -43,6 +48,8 @@ pub(crate) struct Backlog {
     messages_behind: usize,
 }
 
+/// A connection with a client, or with the remote broker of a bridge. What outlives the connection
+/// is in its session.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Connection {
     pub peer: PeerKind,

@@ -1,4 +1,9 @@
-//! The end of connections, and of the broker. [MQTT 5.0, section 3.14]
+//! Ends connections: when the broker closes one, when it breaks, when the client sends DISCONNECT,
+//! and when the broker shuts down. [MQTT 5.0, section 3.14]
+//!
+//! All these ways lead to `connection_closed`, which starts the session's expiry and the will's
+//! delay. If flow control still blocks packets of the client, the connection stays in the table as
+//! `closed` until those packets are handled.
 
 use super::connection::PeerKind;
 use crate::broker::Broker;

@@ -17,6 +17,9 @@
 //!
 //! Publishers cannot block each other for ever. A subscriber makes progress by its acknowledgements
 //! and the bytes it reads, and the connection of a congested subscriber is always read.
+//!
+//! A connection is stalled while its socket takes no more bytes, and paused while the broker does
+//! not read it. Held packets are outgoing ones that wait until the store has written a commit.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -40,7 +43,7 @@ const MAX_WAIT: Duration = Duration::from_secs(30);
 
 /// A connection with more bytes of blocked packets than this is not read.
 const READ_AHEAD_BYTES: usize = 16 * 1024;
-/// The same limit for a congested subscriber, whose acknowledgements are needed.
+/// Replaces [`READ_AHEAD_BYTES`] for a congested subscriber, whose acknowledgements are needed.
 const READ_AHEAD_OF_CONGESTED_BYTES: usize = 16 << 20;
 /// A stalled connection is not read after this many packets were sent to it.
 const MAX_SENT_WHILE_STALLED: usize = 10_000;
@@ -52,6 +55,8 @@ const TURN_BYTES: usize = 64 * 1024;
 
 /// The most packets of one publisher that are handled before it is the turn of the next.
 const MAX_TURN_PACKETS: usize = 32;
+/// A turn has one packet for every so many other publishers that wait.
+const PUBLISHERS_PER_TURN_PACKET: usize = 4;
 /// Approximate size of a packet without its payload.
 const PACKET_BYTES: usize = size_of::<Packet>();
 
@@ -153,7 +158,8 @@ impl Broker {
             }
             let Some(conn) = self.flow.blocked.pop_front() else { return };
             // With many publishers, a single packet for each would cost a write to a socket for each acknowledgement.
-            let most = (self.flow.blocked.len() / 4).clamp(1, MAX_TURN_PACKETS);
+            let most =
+                (self.flow.blocked.len() / PUBLISHERS_PER_TURN_PACKET).clamp(1, MAX_TURN_PACKETS);
             let mut size = None;
             for _ in 0..most {
                 let Some(more) = self.unblock_one(conn) else { break };
@@ -225,6 +231,7 @@ impl Broker {
         let limits = &self.settings.limits;
         let session = &self.sessions[key];
         let was_congested = self.flow.congested.contains_key(&key);
+        // `None` if the session has no connection.
         let writable = session.conn.map(|conn| self.is_writable(conn));
         // Congestion begins at half of the queue's limit, and ends below a quarter.
         let is_full = session.outgoing.is_filled_to(limits, if was_congested { 4 } else { 2 });
@@ -275,7 +282,7 @@ impl Broker {
 
     fn waits_too_long(&self, conn: ConnId, key: SessionKey) -> bool {
         let Some(connection) = self.connections.get(&conn) else { return false };
-        // The timeout is one and a half times the keep-alive.
+        // The timeout is 1.5 times the keep-alive, so a third of it is half the keep-alive.
         let max_wait = connection.inactivity_timeout.map_or(MAX_WAIT, |timeout| timeout / 3);
         let Some(blocked) = &connection.blocked else { return false };
         blocked.subscriber == key && blocked.since + max_wait <= self.now
@@ -330,6 +337,7 @@ impl Broker {
         {
             return self.mark_slow(key);
         }
+        // Reading resumes at half the limit, so that it does not switch with each packet.
         let limit = if connection.paused { READ_AHEAD_BYTES / 2 } else { READ_AHEAD_BYTES };
         let awaits_session =
             connection.peer == PeerKind::Unidentified && connection.blocked.is_some();

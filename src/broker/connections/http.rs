@@ -1,5 +1,6 @@
-//! The clients that stand for HTTP requests. `net::http` makes one for each request. They can publish to
-//! the remote broker of one bridge, whatever its `topic` lines say.
+//! The conventions between the broker and its HTTP listener. `net::http` turns each HTTP request
+//! into a short-lived MQTT client, which a user property marks. Such a client can publish to the
+//! remote broker of one bridge, whatever the bridge's `topic` lines say.
 //!
 //! ```text
 //! client ---PUBLISH $bridge/cloud/a---> broker ---PUBLISH a---> remote broker of the bridge `cloud`

@@ -1,4 +1,9 @@
-//! What the broker does for the [clients of HTTP requests](super::http): it publishes to a bridge, and tells its health.
+//! The broker's side of HTTP requests, each of which arrives as a
+//! [marked MQTT client](super::http).
+//!
+//! Such a client can publish to `$bridge/NAME/TOPIC`: the bridge `NAME` sends the message as
+//! `TOPIC`, and the acknowledgement waits for that of the remote broker. It can also ask for the
+//! broker's health, which comes as a user property in CONNACK.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -56,6 +61,7 @@ impl Broker {
         }
         self.awaited_deliveries.insert(renamed.id, conn);
         self.deliver(key, &renamed, options);
+        // If `deliver` has dropped the message, `delivery_ended` has removed the entry.
         if !self.awaited_deliveries.contains_key(&renamed.id) {
             return Reason::QuotaExceeded;
         }

@@ -1,6 +1,8 @@
-//! Connections from CONNECT to their end.
+//! The broker's network connections, from CONNECT to their end.
 //!
-//! It owns what CONNECT has agreed, and the packets that wait to be read or sent. It asks `access`, and opens `sessions`.
+//! This folder owns the limits that both sides have agreed on, and the packets that wait to be
+//! handled or sent. It asks `access` whether a client may connect, and opens its session in
+//! `sessions`.
 
 pub(super) mod accept;
 pub(super) mod blocked;

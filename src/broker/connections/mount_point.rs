@@ -1,5 +1,7 @@
 //! `mount_point`: in the broker, the topics of a listener's clients begin with a text that these clients do not see.
 //! [mosquitto.conf manual]
+//!
+//! With `mount_point site1/`, a client's `temp` is `site1/temp` to the clients of other listeners.
 
 use crate::mqtt::packet::Publish;
 use crate::mqtt::topic::TopicError;
@@ -8,7 +10,7 @@ use crate::mqtt::{Filter, Packet, Topic};
 /// Puts the mount point before the topics in a client's packet.
 ///
 /// # Errors
-/// If one is too long then, or no topic.
+/// If a topic or a filter is too long or invalid with the mount point.
 pub(crate) fn mount(packet: &mut Packet, mount_point: &str) -> Result<(), TopicError> {
     let mounted_topic = |topic: &Topic| Topic::parse(&format!("{mount_point}{topic}"));
     let mounted_filter = |filter: &Filter| Filter::parse(&format!("{mount_point}{filter}"));

@@ -1,4 +1,8 @@
-//! Packets on their way out. One that depends on a commit is held back until that commit is durable.
+//! Sends the broker's packets, or holds them back until what they confirm is on disk.
+//!
+//! A commit is a batch of state changes that the store writes to disk together. A PUBACK, for
+//! example, waits for the commit that has its message, so that a crash loses nothing that was
+//! acknowledged. Later packets of the connection wait behind it, to keep their order.
 
 use super::connection::{Backlog, TracedPacket};
 use super::mount_point;
@@ -66,6 +70,7 @@ impl Broker {
         self.outputs.push(Output::Send { conn, packet });
     }
 
+    /// Handles the store's report that commit `number` is durable, and sends what waited for it.
     pub(in crate::broker) fn committed(&mut self, number: u64) {
         let (records, works_again) = self.journal.committed(number);
         if self.settings.trace && records > 0 {
@@ -107,6 +112,7 @@ impl Broker {
         self.connections.get_mut(&conn)?.pop_durable(|commit| journal.is_durable(commit))
     }
 
+    /// Notes that a connection's socket takes no more bytes (`stalled`), or takes them again.
     pub(in crate::broker) fn set_stalled(&mut self, conn: ConnId, stalled: bool) {
         let Some(connection) = self.connections.get_mut(&conn) else { return };
         connection.stalled = stalled;

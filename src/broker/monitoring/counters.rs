@@ -1,4 +1,6 @@
-//! The counters of a broker, for statistics and snapshots. No decision depends on them.
+//! Counts a broker's connections, packets and subscriptions, for the statistics under `$SYS` and
+//! for the status that windows show. The broker updates the counters at each change, so that
+//! reading them needs no walk over its sessions.
 
 use std::ops::AddAssign;
 
@@ -34,7 +36,9 @@ pub(crate) struct Counters {
     pub bytes: Traffic,
     /// Messages that a subscribed session did not get.
     pub dropped: u64,
+    /// Sessions that have expired.
     pub expired: u64,
+    /// Clients that are connected now.
     pub connected: usize,
     /// Clients that stand for HTTP requests. Nothing else counts them, or what they are sent.
     pub for_http: usize,

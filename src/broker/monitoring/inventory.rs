@@ -1,11 +1,15 @@
-//! A bounded list of what a broker holds, for the trace. It has digests in place of payloads, and no user names.
+//! An inventory lists the persistent sessions and the retained messages that a broker holds.
+//!
+//! It goes into the trace, the record of a run, when a broker starts or its standby has copied its
+//! state: no packet shows what has survived a restart. Traces are saved, so the lists are bounded,
+//! and have checksums in place of payloads, and no user names.
 
 use serde::{Deserialize, Serialize};
 
 use crate::broker::storage::durable::MessageId;
 use crate::mqtt::{ClientId, Filter, PacketId, QoS, Topic};
 
-/// The default is that of a broker without any state.
+/// What a broker holds at one moment. The default is the inventory of an empty broker.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Inventory {
     pub sessions: Listed<SessionInventory>,
@@ -45,6 +49,7 @@ pub(crate) struct ListedSubscription {
     pub retain_as_published: bool,
 }
 
+/// Identifies a message without its payload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MessageDigest {
     pub number: MessageId,

@@ -1,4 +1,7 @@
-//! Makes the [`Inventory`] of a running broker, and keeps it within its limits.
+//! Makes the [`Inventory`] of a running broker: the list of its persistent sessions and retained
+//! messages, by which the trace of a run shows what has survived a restart.
+//!
+//! A broker may hold millions of messages, so each list has a limit, and only counts the rest.
 
 use super::inventory::{
     Inventory, Listed, ListedSubscription, MessageDigest, PayloadDigest, SessionInventory,
@@ -27,7 +30,7 @@ impl MessageDigest {
     }
 }
 
-/// What is left of a limit.
+/// How many more items, and bytes of their text, may be listed.
 struct Room {
     items: usize,
     text_bytes: usize,
@@ -97,6 +100,7 @@ impl Broker {
                 retain_as_published: options.retain_as_published,
             });
         }
+        // A released message has arrived: only its PUBCOMP is missing.
         let queue =
             session.outgoing.items().filter(|item| !matches!(item.stage, Stage::Released(_)));
         let queue = queue.map(|item| (item.numbered.message.topic.as_str(), item));

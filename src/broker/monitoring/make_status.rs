@@ -1,4 +1,5 @@
-//! Makes the [`Status`] of a running broker.
+//! Read-only views of a running broker. The main one is its [`Status`], the summary of sessions,
+//! queues, bridges and retained messages that the windows show.
 
 use std::collections::BTreeMap;
 
@@ -25,6 +26,7 @@ impl Broker {
         sessions.flat_map(|session| session.outgoing.items().map(move |item| (session, item)))
     }
 
+    /// The broker's state now. `role` is left to the module `standby`, which alone knows it.
     pub fn status(&self) -> Status {
         let clients = self.sessions.iter().filter(|session| session.bridge.is_none());
         let mut sessions: Vec<_> = clients

@@ -1,6 +1,8 @@
-//! What the broker tells about itself: `$SYS`, its status, and events for the trace.
+//! What the broker tells about itself: statistics under `$SYS` for its clients, a status for the
+//! windows, and events and inventories for the trace, the record of a run.
 //!
-//! It owns counters. It may read all other folders, and decides about no client's message.
+//! This folder owns the counters. It may read all other state, but never decides what happens to a
+//! client's message.
 
 pub(super) mod counters;
 pub(crate) mod inventory;

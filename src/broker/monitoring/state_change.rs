@@ -1,5 +1,9 @@
-//! What the trace needs to know of a broker besides its events. [`Event`](crate::broker::Event) is released, so it cannot
-//! have these.
+//! Changes of a broker's state that no packet shows, such as what it has restored from disk.
+//! `standby::StateObserver` notices them for the trace, the record by which a run is judged.
+//!
+//! They are not variants of [`Event`](crate::broker::Event), because that enum is public, and a new
+//! variant would break its users. A standby is a second machine that copies the state of a broker,
+//! its primary, in order to take over.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,11 +13,11 @@ use crate::mqtt::ClientId;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum StateChange {
-    /// It begins to serve clients, with this state from its disk or from its primary.
+    /// The broker begins to serve clients, with this state from its disk or from its primary.
     Restored(Inventory),
-    /// Its standby has replaced its own state with this one.
+    /// The broker's standby has replaced its own state with this one.
     Copied(Inventory),
-    /// It serves no clients any more: it has ended, or has stepped down.
+    /// The broker serves no clients any more: it has ended, or is no longer the primary.
     Stopped,
     /// A node of a cluster has ended this session: the client has moved, or the other node has left.
     SessionEnded(ClientId),

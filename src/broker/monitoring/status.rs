@@ -1,4 +1,7 @@
-//! The state of a broker for snapshots. The broker's decisions must not depend on it.
+//! A summary of a broker's state for display: its sessions, queues, bridges and retained messages.
+//!
+//! `Broker::status` makes it, and the windows get it in their snapshots of the running system. The
+//! lists of messages are cut short. The broker's decisions must not depend on it.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,6 +17,7 @@ pub(in crate::broker) const MAX_RETAINED: usize = 200;
 /// How many waiting messages a status has for each session.
 pub(in crate::broker) const MAX_WAITING: usize = 20;
 
+/// A broker at one moment.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Status {
     /// Retained messages outside `$SYS`.
@@ -57,6 +61,7 @@ impl fmt::Display for Role {
     }
 }
 
+/// The session of one client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SessionStatus {
     pub client: ClientId,
@@ -82,6 +87,7 @@ pub struct WaitingMessage {
     pub stage: Stage,
 }
 
+/// One of the broker's own bridges.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BridgeStatus {
     pub name: String,

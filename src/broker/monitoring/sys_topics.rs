@@ -10,7 +10,7 @@
 //! changes no value.
 //!
 //! The statistics are not stored, make no events and do not appear in [`Status`](crate::broker::Status):
-//! only subscribers get them. A bridge's `connection/NAME/state` is in `bridge.rs`.
+//! only subscribers get them. A bridge's `connection/NAME/state` is in `bridges/forward.rs`.
 
 use std::fmt::Display;
 

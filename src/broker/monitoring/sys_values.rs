@@ -1,4 +1,7 @@
-//! What the broker remembers of `$SYS`: the last values, the averages of its load, and which topics are its own.
+//! The state behind the statistics that `sys_topics.rs` publishes under `$SYS/broker`: the last
+//! value of each topic, so that only changes are published, and the moving averages under `load/`.
+//!
+//! This file also says which topics are reserved for the broker.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -38,8 +41,8 @@ impl Load {
         #[expect(clippy::cast_precision_loss, reason = "53 bits are enough for two decimals")]
         let rate = count as f64 / minutes;
         for (average, span) in self.0.iter_mut().zip(SPANS_MINUTES) {
-            let left = (-minutes / f64::from(span)).exp();
-            *average = rate + left * (*average - rate);
+            let decay = (-minutes / f64::from(span)).exp();
+            *average = rate + decay * (*average - rate);
         }
     }
 }

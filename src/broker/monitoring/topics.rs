@@ -1,5 +1,8 @@
-//! The last message and the retained message of each topic, for snapshots. The broker's decisions must not depend on
-//! them. A copy of the table costs the same with any number of topics.
+//! The table from which the windows show a broker's topics: for each topic the last message, the
+//! retained message, and some recent payloads for a chart.
+//!
+//! Each status of the broker has a copy of the table. It is a persistent tree, so that a copy costs
+//! the same with any number of topics. The broker's decisions must not depend on it.
 
 use std::collections::VecDeque;
 use std::time::Duration;

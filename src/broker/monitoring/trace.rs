@@ -1,4 +1,8 @@
-//! The events about messages that are made only if the trace is on. It changes no message and no session.
+//! Makes the events that follow a single message through the broker: it is queued, sent, missed, or
+//! taken out by a bridge. They go into the trace, the record of a run.
+//!
+//! There are several for each message, so they are made only if `Settings::trace` is on. Nothing
+//! here changes a message or a session.
 
 use crate::broker::Broker;
 use crate::broker::connections::http;
@@ -78,6 +82,7 @@ impl Broker {
         }
     }
 
+    /// Reports that a message waits in a session's queue. `behind` says why.
     pub(in crate::broker) fn emit_queued(
         &mut self,
         key: SessionKey,

@@ -1,6 +1,8 @@
-//! Who gets a message.
+//! Handles PUBLISH and SUBSCRIBE, and decides who gets each message.
 //!
-//! It owns the tree of subscriptions and the retained messages. It asks `access`, and gives copies to `sessions`.
+//! This folder owns the tree of subscriptions and the retained messages. It asks `access` whether a
+//! client may publish, and gives a copy for each subscriber to `sessions`, which sends or queues
+//! it.
 
 pub(super) mod pending_retained;
 pub(super) mod publish;

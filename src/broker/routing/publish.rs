@@ -1,5 +1,11 @@
-//! Packets from clients, and messages from the remote brokers of bridges. [MQTT 5.0, sections 3.3
-//! to 3.7, 4.3 and 4.9]
+//! Receives messages: checks a PUBLISH against the limits and the ACL, passes it to `route.rs`, and
+//! acknowledges it. This file also dispatches the other packets of a connected client, and handles
+//! acknowledgements. Bridges share most of it. [MQTT 5.0, sections 3.3 to 3.7, 4.3 and 4.9]
+//!
+//! A message is refused if it cannot be kept: the store fails, memory is full, or the queue of a
+//! link (a bridge, or a peer broker that shares all messages) is full. `send(.., true)` holds a
+//! packet back until the changes so far are on disk. `limits.has(Difference::X)` is true only in a
+//! broker that imitates mosquitto (`like_mosquitto`).
 
 use std::time::Duration;
 
@@ -26,6 +32,7 @@ use crate::mqtt::{Message, Packet, PacketId, QoS, Reason, Topic};
 const MAX_COPY_BYTES: usize = 16 * 1024;
 
 impl Broker {
+    /// Handles a packet of a client whose CONNECT was accepted.
     pub(in crate::broker) fn client_packet(
         &mut self,
         conn: ConnId,
@@ -61,6 +68,8 @@ impl Broker {
         }
     }
 
+    /// Handles a client's PUBLISH. A protocol violation closes the connection. A message that is
+    /// only too large or not allowed is answered and dropped.
     fn client_publish(&mut self, conn: ConnId, key: SessionKey, mut publish: Publish) {
         let limits = self.limits_of(conn);
         if publish.qos > limits.max_qos {
@@ -82,6 +91,7 @@ impl Broker {
         if !self.check_incoming_publish(conn, &mut publish) {
             return;
         }
+        // Set if the broker imitates a public service that would not accept this message.
         let beyond_service = self.limit_to_service(conn, key, &mut publish);
         if let Some((Reaction::Closes | Reaction::Refuses, text)) = beyond_service {
             self.emit_not_accepted(key, &publish, DropReason::Service);
@@ -153,12 +163,12 @@ impl Broker {
             packet: self.incoming_packet(conn, publish, None),
             ..Publisher::of(key, self.sessions[key].client.clone())
         };
-        let refused = self.refused_copies;
+        let refused_before = self.refused_copies;
         if is_for_bridge(&publish.topic) && self.is_for_http(conn) {
             self.publish_to_bridge(conn, message, &origin)
         } else if !self.publish_message(message, Some(&origin)) {
             Reason::NoMatchingSubscribers
-        } else if self.refused_copies > refused && self.is_for_http(conn) {
+        } else if self.refused_copies > refused_before && self.is_for_http(conn) {
             Reason::QuotaExceeded
         } else {
             Reason::Success
@@ -346,15 +356,16 @@ impl Broker {
         if let Packet::PubRel(ack) = packet {
             self.publish_held(conn, key, ack.id);
         }
-        let (outgoing, mut log) = self.sessions[key].outgoing_and_journal(&mut self.journal);
+        let (outgoing, mut journal) = self.sessions[key].outgoing_and_journal(&mut self.journal);
         let result = match packet {
-            Packet::PubAck(ack) => outgoing.puback_received(ack, &mut log),
-            Packet::PubRec(ack) => outgoing.pubrec_received(ack, &mut log),
-            Packet::PubComp(ack) => outgoing.pubcomp_received(ack.id, &mut log),
+            Packet::PubAck(ack) => outgoing.puback_received(ack, &mut journal),
+            Packet::PubRec(ack) => outgoing.pubrec_received(ack, &mut journal),
+            Packet::PubComp(ack) => outgoing.pubcomp_received(ack.id, &mut journal),
             Packet::PubRel(ack) => {
-                let known = self.sessions[key].release(ack.id, &mut self.journal);
+                let was_received = self.sessions[key].release(ack.id, &mut self.journal);
                 // Also for an unknown id: the other side waits for the answer. [MQTT-4.3.3-11]
-                let reason = if known { Reason::Success } else { Reason::PacketIdentifierNotFound };
+                let reason =
+                    if was_received { Reason::Success } else { Reason::PacketIdentifierNotFound };
                 let ack = self.ack_with_reason(conn, ack.id, reason);
                 return self.send(conn, Packet::PubComp(ack), true);
             }

@@ -1,4 +1,10 @@
-//! The retained message of each topic. [MQTT 3.1.1, section 3.3.1.3]
+//! Holds the retained message of each topic, finds them for new subscriptions, and lets them
+//! expire. Changes are recorded in the journal, from which they are written to disk.
+//! [MQTT 3.1.1, section 3.3.1.3]
+//!
+//! A broker with peers (brokers that share all messages) also remembers deletions, so that a peer's
+//! older message cannot bring a topic back. A planted `Defect` is a deliberate bug that only tests
+//! switch on.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -22,6 +28,7 @@ pub(crate) struct RetainedMessage {
     pub origin: Option<ClientId>,
 }
 
+/// All retained messages of a broker.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Retained {
     tree: Tree<RetainedMessage>,
@@ -127,6 +134,7 @@ impl Retained {
         }
     }
 
+    /// Removes the message of a topic, without remembering the deletion.
     pub(crate) fn clear(&mut self, topic: &Topic, journal: &mut Journal) {
         let previous = self.tree.remove(topic.levels());
         if let Some(expiry) = previous.as_ref().and_then(RetainedMessage::expiry) {
@@ -144,6 +152,7 @@ impl Retained {
         }
     }
 
+    /// When the next message expires or old deletions are forgotten, whichever comes first.
     pub(crate) fn next_expiry(&self) -> Option<Duration> {
         self.expiring.first().map(|(at, _)| *at).into_iter().chain(self.forget_at).min()
     }

@@ -1,5 +1,11 @@
-//! Routes a message to the retained messages and to its subscribers.
+//! Routes an accepted message: gives it a number, retains it if it has the retain flag, finds the
+//! matching subscriptions, and hands a copy for each to its session.
 //! [MQTT 5.0, sections 3.3.1.3, 3.3.4 and 4.8.2]
+//!
+//! `origin` is `None` for the broker's own messages. A peer is another broker that shares all
+//! messages with this one, and a node is a peer in a cluster. `limits.has(Difference::X)` is true
+//! only in a broker that imitates mosquitto (`like_mosquitto`). A planted `Defect` is a deliberate
+//! bug that only tests switch on.
 
 use smallvec::SmallVec;
 
@@ -17,6 +23,7 @@ use crate::defect;
 use crate::defect::Defect;
 use crate::mqtt::{ClientId, Message, QoS};
 
+/// The client or bridge that a message came from.
 #[derive(Debug, Clone)]
 pub(crate) struct Publisher {
     pub session: SessionKey,
@@ -86,7 +93,7 @@ impl Broker {
         self.deliver_to_subscribers(numbered, origin)
     }
 
-    /// Returns whether there are subscribers.
+    /// Delivers a message to all matching subscriptions. Returns whether there are any.
     pub(in crate::broker) fn deliver_to_subscribers(
         &mut self,
         numbered: &NumberedMessage,
@@ -116,6 +123,7 @@ impl Broker {
             && (is_retained || self.sessions[copy.session].is_v5)
     }
 
+    /// Delivers a message with the QoS and the retain flag that one subscription asks for.
     pub(in crate::broker) fn deliver_copy(
         &mut self,
         to: Subscriber,

@@ -1,4 +1,10 @@
-//! SUBSCRIBE and UNSUBSCRIBE. [MQTT 5.0, sections 3.8 to 3.11]
+//! Handles SUBSCRIBE and UNSUBSCRIBE, and sends the retained messages to a new subscription.
+//! [MQTT 5.0, sections 3.8 to 3.11]
+//!
+//! A subscription is kept twice: in its session, and in the topic tree by which messages are
+//! routed. For a persistent session it also goes through the journal to disk, before the answer
+//! leaves. A peer is another broker that shares all messages with this one. A planted `Defect` is a
+//! deliberate bug that only tests switch on.
 
 use std::collections::VecDeque;
 
@@ -17,6 +23,7 @@ use crate::mqtt::packet::{FilterAck, RetainHandling, Subscribe, SubscribeOptions
 use crate::mqtt::{Filter, Packet, QoS, Reason, Topic};
 
 impl Broker {
+    /// Grants or refuses each filter, sends SUBACK, and then the retained messages.
     pub(in crate::broker) fn subscribe(
         &mut self,
         conn: ConnId,
@@ -197,6 +204,8 @@ impl Broker {
         rest
     }
 
+    /// Enters a subscription in the topic tree. `rule` is the index of a bridge's `topic` line, and
+    /// 0 for a client.
     pub(in crate::broker) fn add_subscriber(
         &mut self,
         filter: &Filter,

@@ -1,5 +1,8 @@
 //! The subscribers of one filter: single ones, and the groups of shared subscriptions. [MQTT 5.0,
 //! sections 4.7 and 4.8.2]
+//!
+//! The broker's topic tree has one [`Subscribers`] for each filter. `a/#` and `$share/g/a/#` are in
+//! the same entry: each single subscriber gets a message, but only one member of the group `g`.
 
 use std::collections::BTreeMap;
 
@@ -82,7 +85,8 @@ impl Subscribers {
         self.groups.values_mut().map(Group::rotate)
     }
 
-    /// The same for one group; `None` if it does not exist.
+    /// The members of one group, beginning with the next in turn, and advances the turn. `None` if
+    /// the group does not exist.
     pub(crate) fn rotate_group(&mut self, group: &str) -> Option<Vec<Subscriber>> {
         self.groups.get_mut(group).map(Group::rotate)
     }

@@ -97,6 +97,7 @@ impl<V> Tree<V> {
         {
             index = self.remove_leaf(index);
         }
+        // Compacting visits all nodes, so it waits until three quarters of them are free.
         if self.free.len() > MAX_FREE_NODES && self.free.len() > self.nodes.len() / 4 * 3 {
             self.compact();
         }

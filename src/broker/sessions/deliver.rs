@@ -1,4 +1,11 @@
-//! Delivery of messages to sessions. [MQTT 5.0, sections 4.3 and 4.6]
+//! Delivers a routed message to one session: sends it at once, queues it, or drops it and reports
+//! why. `send_waiting` sends from the queue when there is room again.
+//! [MQTT 5.0, sections 4.3 and 4.6]
+//!
+//! A connection is `ready`, or writable, while it takes more packets. A client pauses if it is
+//! connected but does not read for a while. `for_peer` marks the session of another broker that
+//! shares all messages. `limits.has(Difference::X)` is true only in a broker that imitates
+//! mosquitto (`like_mosquitto`).
 
 use super::pending_delivery::{DeliveryOptions, TraceInfo, make_publish, publish_properties};
 use super::queue::{NextPacket, OfferResult};
@@ -23,7 +30,7 @@ use crate::mqtt::{Packet, QoS};
 
 /// A connection with this many packets waiting for a commit counts as a slow reader.
 const SLOW_READER_PACKETS: usize = 10_000;
-/// The same limit, in bytes of payload.
+/// A connection also counts as a slow reader if such packets have this many bytes of payload.
 const SLOW_READER_BYTES: usize = 64 << 20;
 
 impl Broker {
@@ -79,6 +86,7 @@ impl Broker {
         }
         match self.offer(key, numbered, options, ready) {
             OfferResult::Send(packet) => {
+                // A broker that stops could not complete a QoS 2 handshake.
                 let has_time = !self.is_stopping || qos < QoS::ExactlyOnce;
                 if let Some(conn) = conn
                     && has_time
@@ -269,7 +277,7 @@ impl Broker {
         size <= max_packet_size(connection)
     }
 
-    /// Whether the peer reads fast enough to be sent more.
+    /// Whether the other side reads fast enough to be sent more.
     pub(in crate::broker) fn is_writable(&self, conn: ConnId) -> bool {
         let connection = self.connections.get(&conn);
         connection.is_some_and(|connection| {
@@ -295,6 +303,7 @@ impl Broker {
         self.send_with_event(conn, packet, event, after_commit);
     }
 
+    /// Reports that the receiver has acknowledged a message.
     pub(in crate::broker) fn message_delivered(&mut self, key: SessionKey, message: MessageId) {
         self.delivery_ended(message, true);
         if self.settings.trace {

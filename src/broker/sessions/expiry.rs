@@ -1,4 +1,9 @@
-//! The expiry and the end of sessions. [MQTT 5.0, section 3.1.2.11.2]
+//! What happens to a session after its connection has ended: its will is published after the Will
+//! Delay Interval, and the session is removed after its Session Expiry Interval. One timer for each
+//! session serves both. [MQTT 5.0, section 3.1.2.11.2]
+//!
+//! The journal collects the changes that must be written to disk. `limits.has(Difference::X)` is
+//! true only in a broker that imitates mosquitto (`like_mosquitto`).
 
 use std::time::Duration;
 
@@ -75,7 +80,8 @@ impl Broker {
         }
     }
 
-    /// Removes a session whose time is over.
+    /// Removes a session whose time is over. If it belonged to another node of the cluster, that
+    /// node counts as having left.
     pub(in crate::broker) fn end_old_session(&mut self, key: SessionKey) {
         let session = &self.sessions[key];
         let node = if session.outgoing.for_peer { Some(session.client.clone()) } else { None };

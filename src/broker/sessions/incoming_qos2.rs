@@ -1,4 +1,8 @@
 //! A session's QoS 2 messages from its client, from PUBLISH to PUBREL: each is passed on once. [MQTT-4.3.3-2]
+//!
+//! The session remembers the packet id and a digest (a hash of the content) of each message until
+//! PUBREL releases the id. Both go through the journal to disk, so that a repeat is recognized
+//! after a restart, too. A planted `Defect` is a deliberate bug that only tests switch on.
 
 use super::session::{ReceivedQos2, Session};
 use crate::broker::storage::durable::{Digest, Record};
@@ -61,11 +65,11 @@ impl Session {
 
     /// Ends the handshake of a received QoS 2 message. Returns whether there was one with that id.
     pub(crate) fn release(&mut self, id: PacketId, journal: &mut Journal) -> bool {
-        let known = self.received.remove(&id).is_some();
-        if known {
+        let was_received = self.received.remove(&id).is_some();
+        if was_received {
             self.journal(journal).record(|client| Record::Release { client, packet_id: id });
         }
-        known
+        was_received
     }
 
     /// Forgets all received packet ids, because the other side forgot them. Returns their number.

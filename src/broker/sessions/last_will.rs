@@ -1,4 +1,6 @@
 //! Wills: which ones the broker accepts, and how it publishes them. [MQTT 5.0, section 3.1.2.5]
+//!
+//! `expiry.rs` decides when a will is due.
 
 use super::session::Will;
 use crate::broker::Broker;
@@ -55,6 +57,7 @@ impl Broker {
         Ok(())
     }
 
+    /// The will of a CONNECT as its session keeps it: with a message number, and not due yet.
     pub(in crate::broker) fn will_of(&mut self, will: &packet::Will) -> Will {
         let numbered = self.assign_id(will.message.clone());
         let packet::Will { delay_s, expiry_s, .. } = *will;

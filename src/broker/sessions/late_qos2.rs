@@ -1,4 +1,6 @@
-//! Messages of QoS 2 that wait for their publisher's PUBREL: see [`Difference::LateQos2`].
+//! Imitates how mosquitto receives QoS 2: it holds a message until the publisher's PUBREL, while
+//! Twinboard's own broker passes it on at PUBLISH. Only a broker with `like_mosquitto` does this:
+//! see [`Difference::LateQos2`].
 //!
 //! The store has such a message without a reference to it. Its session finds it again by the digest in
 //! [`Record::Receive`](crate::broker::Record::Receive).
@@ -89,14 +91,15 @@ pub(in crate::broker) fn by_digest(stored: &StoredState) -> HashMap<Digest, Vec<
     if stored.sessions.values().all(|session| session.received.is_empty()) {
         return all;
     }
-    let mut used: BTreeSet<_> = stored.retained.values().map(|retained| retained.id).collect();
+    let mut referenced: BTreeSet<_> =
+        stored.retained.values().map(|retained| retained.id).collect();
     for session in stored.sessions.values() {
-        used.extend(session.deliveries.values().map(|delivery| delivery.id));
+        referenced.extend(session.deliveries.values().map(|delivery| delivery.id));
         if let Some(will) = session.will {
-            used.insert(will.id);
+            referenced.insert(will.id);
         }
     }
-    for (id, message) in stored.messages.iter().rev().filter(|(id, _)| !used.contains(id)) {
+    for (id, message) in stored.messages.iter().rev().filter(|(id, _)| !referenced.contains(id)) {
         let numbered = NumberedMessage { id: *id, message: Arc::clone(message) };
         all.entry(Digest::of(&Publish::of(message, None))).or_default().push(numbered);
     }

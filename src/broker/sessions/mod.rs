@@ -1,6 +1,7 @@
-//! Sessions, which can outlive their connections.
+//! Sessions: what the broker keeps for a client or a bridge, possibly beyond its connection.
 //!
-//! It owns their queues, handshakes and wills. It records changes in `storage`, and sends through `connections`.
+//! This folder owns their queues, QoS handshakes and wills. It gets messages from `routing`,
+//! records changes in `storage`, and sends packets through `connections`.
 
 pub(super) mod deliver;
 mod expiry;

@@ -1,4 +1,9 @@
-//! One message on its way to one session, and the packets made from it.
+//! One message on its way to one session, and the PUBLISH or PUBREL that is made from it. All
+//! subscribers share the message itself, but each has its own QoS, retain flag and handshake stage.
+//!
+//! `for_peer` says that the receiver is another broker that shares all messages. Only such a broker
+//! sees the version (a timestamp) of a retained message. A planted `Defect` is a deliberate bug
+//! that only tests switch on.
 
 use std::time::Duration;
 
@@ -11,6 +16,7 @@ use crate::defect::Defect;
 use crate::mqtt::packet::Publish;
 use crate::mqtt::{Packet, PacketId, Properties, Property, QoS};
 
+/// How one subscriber is to get a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct DeliveryOptions {
     pub qos: QoS,
@@ -38,6 +44,7 @@ pub(crate) struct TraceInfo {
     pub cause: Cause,
 }
 
+/// An entry of a session's outgoing queue: a message that is queued or in flight.
 #[derive(Debug, Clone)]
 pub(crate) struct PendingDelivery {
     /// Position in the session's order.

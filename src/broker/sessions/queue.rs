@@ -7,6 +7,15 @@
 //!              |            +---PUBREC---> Released ---PUBCOMP---> done   (QoS 2)
 //!              +---> dropped: expired, or too large for the other side
 //! ```
+//!
+//! The window is the number of messages that may be in flight. A link is the session of a bridge or
+//! of a peer (a broker that shares all messages), and has a longer queue. A client pauses if it is
+//! connected but does not read for a while. `log` collects the changes that must be written
+//! to disk.
+//!
+//! `limits.has(Difference::X)` is true only in a broker that imitates mosquitto (`like_mosquitto`).
+//! `Staged` and `miscounted` exist only for that. A planted `Defect` is a deliberate bug that only
+//! tests switch on.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
@@ -37,7 +46,7 @@ const MAX_IN_FLIGHT: usize = u16::MAX as usize - 15;
 
 /// How many times as much may wait for a bridge or a peer if other brokers have sent it.
 const LINK_RESERVE: usize = 2;
-/// The queue of a connected client, unless the conf file sets a limit.
+/// The size limit for the queue of a connected client, unless the config file sets a limit.
 const PAUSE_BYTES: usize = 64 << 20;
 /// What a message in that queue needs besides its topic and its payload, about.
 const MESSAGE_BYTES: usize = 256;
@@ -271,7 +280,7 @@ impl Outgoing {
 
     /// Whether `max_queued_messages` or `max_queued_bytes` leaves no room for `more_bytes`.
     pub(crate) fn is_full(&self, limits: &Limits, more_bytes: usize) -> bool {
-        let (messages, bytes) = if self.awaits_backlog {
+        let (max_messages, max_bytes) = if self.awaits_backlog {
             (peer::MAX_QUEUED, 0)
         } else if let Some(limit) = self.limit_of_link(limits) {
             (limit * LINK_RESERVE, limits.max_queued_bytes)
@@ -282,15 +291,16 @@ impl Outgoing {
         } else {
             (limits.max_queued_messages, limits.max_queued_bytes)
         };
-        let (queued, more) = if limits.has(Difference::ShortQueues) {
+        let (queued, extra_places) = if limits.has(Difference::ShortQueues) {
             // Messages of QoS 0 do not count, and a connected client has room for a window more.
-            let more = if self.is_connected { self.window(limits) } else { self.staged.with_ack };
-            (self.queued.len() - self.queue_size.of_qos_0, more)
+            let extra_places =
+                if self.is_connected { self.window(limits) } else { self.staged.with_ack };
+            (self.queued.len() - self.queue_size.of_qos_0, extra_places)
         } else {
             (self.queued.len(), 0)
         };
-        (messages > 0 && queued >= messages + more)
-            || (bytes > 0 && self.queue_size.bytes + more_bytes > bytes)
+        (max_messages > 0 && queued >= max_messages + extra_places)
+            || (max_bytes > 0 && self.queue_size.bytes + more_bytes > max_bytes)
     }
 
     /// Whether a client that pauses has no room for a message of QoS 0. Half of its queue is kept for the others.
@@ -298,6 +308,7 @@ impl Outgoing {
         self.pause_bytes() + more_bytes > PAUSE_BYTES / 2
     }
 
+    /// The estimated memory of the queue, which [`PAUSE_BYTES`] limits.
     fn pause_bytes(&self) -> usize {
         self.queue_size.bytes + self.queued.len() * MESSAGE_BYTES
     }
@@ -679,6 +690,7 @@ impl Outgoing {
         usize::from(messages).min(MAX_IN_FLIGHT)
     }
 
+    /// Whether one more message, of `more_bytes`, may be in flight.
     fn has_window(&self, limits: &Limits, more_bytes: usize) -> bool {
         let has_place = self.sent().saturating_add_signed(self.miscounted) < self.window(limits)
             && self.sent() < MAX_IN_FLIGHT;

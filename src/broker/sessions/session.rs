@@ -1,4 +1,8 @@
 //! A session: the broker's state for one client, or for one of its own bridges.
+//!
+//! It has the subscriptions, the outgoing queue, the open QoS 2 handshakes and the will. The
+//! setters also record each change of a persistent session in the journal, from which it is written
+//! to disk. `Session::restore` builds the session again after a restart.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,7 +23,7 @@ use crate::mqtt::{ClientId, Filter, PacketId};
 /// How long wills wait at least after a restart or a takeover, so that clients can come back first.
 pub(crate) const WILL_WAIT: Duration = Duration::from_secs(5);
 
-/// A received QoS 2 message that is not released yet.
+/// A received QoS 2 message whose PUBREL has not come.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ReceivedQos2 {
     pub(super) digest: Digest,
@@ -127,6 +131,7 @@ impl Session {
         }
     }
 
+    /// Borrows the outgoing queue together with the journal that its methods need.
     pub(crate) fn outgoing_and_journal<'a>(
         &'a mut self,
         journal: &'a mut Journal,
@@ -185,6 +190,7 @@ impl Session {
             journal.add_ref(&will.numbered, is_stored);
         }
         let client = || self.client.clone();
+        // The store keeps wills only in sessions, so it gets a session that expires at once.
         if is_stored && !was_stored {
             journal.record(Record::OpenSession { client: client(), kind: SessionKind::Client });
             let expiry = Expiry::Seconds(0);
@@ -207,6 +213,7 @@ impl Session {
         self.connection_number == 0
     }
 
+    /// Drops the QoS 2 messages that were to be passed on at their PUBREL.
     pub(crate) fn drop_held(&mut self, journal: &mut Journal) {
         for held in std::mem::take(&mut self.held).values() {
             journal.remove_ref(held, self.persistent);
@@ -244,7 +251,9 @@ impl Digest {
 
     /// The 64-bit FNV-1a hash, by Fowler, Noll and Vo.
     fn of_parts<const N: usize>(parts: [&[u8]; N]) -> Self {
-        let add = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
-        Self(parts.into_iter().flatten().fold(0xcbf2_9ce4_8422_2325, add))
+        const OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+        const PRIME: u64 = 0x0100_0000_01b3;
+        let add = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(PRIME);
+        Self(parts.into_iter().flatten().fold(OFFSET_BASIS, add))
     }
 }

@@ -1,4 +1,7 @@
 //! All sessions of a broker, by key and by client id.
+//!
+//! Subscriptions, connections and timers name a session by its [`SessionKey`], an index into this
+//! table, so that delivering a message hashes no client id. The key of a removed session is reused.
 
 use std::collections::HashMap;
 use std::ops::{Index, IndexMut};

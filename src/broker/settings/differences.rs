@@ -12,6 +12,8 @@ pub enum MosquittoVersion {
     V2_1,
 }
 
+/// Declares `Difference` from rows of the form
+/// `Name in versions => "what mosquitto does", "what Twinboard's broker does";`.
 macro_rules! differences {
     ($($name:ident in $versions:pat => $mosquitto:literal, $twinboard:literal;)*) => {
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]

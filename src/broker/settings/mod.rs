@@ -23,6 +23,7 @@ use crate::mqtt::{BridgeRules, ClientId, QoS, Topic};
 
 pub use self::address::{Address, is_loopback};
 
+/// All options of one broker. The module `conf` reads them from a config file.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Settings {
     pub limits: Limits,
@@ -98,10 +99,11 @@ pub struct Standby {
     pub refuse_alone: bool,
     /// `takeover_after`: how long the primary may be silent, in seconds.
     pub takeover_after_s: u32,
-    /// In the lab, the cable between the two machines.
+    /// The name of the cable between the two machines: the connection on which the lab sets faults.
     pub cable: String,
 }
 
+/// The options that limit clients and their messages, for a whole broker or for one listener.
 #[derive(Debug, Clone, PartialEq)]
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of mosquitto's")]
 pub struct Limits {
@@ -119,7 +121,7 @@ pub struct Limits {
     pub max_queued_messages: usize,
     /// Messages queued for one bridge. If `max_queued_messages` is not set, it is as long as the queue for a peer.
     pub max_queued_for_bridge: usize,
-    /// `max_queued_bytes`: their size. 0 means no limit.
+    /// `max_queued_bytes`: the size of the messages in one queue. 0 means no limit.
     pub max_queued_bytes: usize,
     /// `max_packet_size`, in bytes: a client that sends a larger packet is disconnected. What
     /// goes out can be larger.

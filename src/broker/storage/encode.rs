@@ -1,5 +1,8 @@
-//! Encodes records as bytes, and decodes them: for a row of the store's `log` table, and for a
-//! standby.
+//! The binary format of a [`Record`], one change of a broker's stored state. It is used in the
+//! store's `log` table on disk, and on the connection to a standby machine.
+//!
+//! A record begins with a byte for its kind, from 1 to 17, and its fields follow. Existing stores
+//! have these numbers, so they must not change. `put_*` appends a value, and `take_*` reads one.
 //!
 //! Numbers are big-endian. Text and binary data follow their length, in four bytes. An optional
 //! value follows a byte that is 1 if the value is present and 0 if not.
@@ -131,6 +134,7 @@ impl<E: std::error::Error> From<E> for Damaged {
     }
 }
 
+/// Decodes the first record, and advances `from` past it.
 fn take(from: &mut &[u8]) -> Result<Record, Damaged> {
     let kind = from.try_get_u8()?;
     Ok(match kind {
@@ -147,6 +151,7 @@ fn take(from: &mut &[u8]) -> Result<Record, Damaged> {
     })
 }
 
+/// Decodes the rest of a record whose first field is a client id.
 fn take_session_record(kind: u8, client: ClientId, from: &mut &[u8]) -> Result<Record, Damaged> {
     Ok(match kind {
         5 => {
@@ -192,6 +197,7 @@ fn take_session_record(kind: u8, client: ClientId, from: &mut &[u8]) -> Result<R
     })
 }
 
+/// Begins a record with its kind, and the topic or client id that it is about.
 fn put_named(kind: u8, name: &str, to: &mut Vec<u8>) {
     to.put_u8(kind);
     put_bytes(name.as_bytes(), to);
@@ -358,7 +364,8 @@ fn take_identifier(from: &mut &[u8]) -> Result<u32, Damaged> {
 
 /// Whether `id` is a valid subscription identifier. [MQTT 5.0, section 3.8.2.1.2]
 pub fn is_identifier(id: u32) -> bool {
-    (1..=268_435_455).contains(&id)
+    const MAX_VARIABLE_BYTE_INTEGER: u32 = 268_435_455;
+    (1..=MAX_VARIABLE_BYTE_INTEGER).contains(&id)
 }
 
 fn take_u32(from: &mut &[u8]) -> Result<u32, Damaged> {

@@ -1,4 +1,6 @@
-//! The records that wait for the store, and which of them are durable.
+//! The journal stands between the broker and its store on disk. The broker adds a record for each
+//! change of its state. The caller takes the records as one numbered commit, writes them, and
+//! reports when that commit is durable.
 //!
 //! A packet that announces a change is sent only when the change is durable: it waits for the
 //! commit [`Journal::latest`]. This includes changes by other packets: the answer to a repeated
@@ -23,9 +25,11 @@ pub(crate) struct Journal {
     /// See [`Self::count_change`].
     changes: usize,
     records: Vec<Record>,
+    /// The number of the last commit that the caller has taken.
     last_taken: u64,
     /// Number of records that were taken and are not durable yet.
     records_at_store: usize,
+    /// The number of the last durable commit.
     committed: u64,
     /// Messages that retained messages, deliveries and wills refer to, durable or not.
     pub message_refs: MessageRefs,
@@ -42,7 +46,7 @@ impl Journal {
         Self { enabled, saves_rarely, ..Self::default() }
     }
 
-    /// Saves the changes so far.
+    /// With `saves_rarely`: lets the next [`Self::take`] return the changes so far.
     pub(crate) fn save(&mut self) {
         self.save_due = true;
         self.changes = 0;

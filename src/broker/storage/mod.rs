@@ -1,6 +1,7 @@
-//! What must be durable.
+//! The broker's side of persistence. Each change that must survive a restart is a record
+//! (`durable`). The `journal` collects records, and knows which of them are on disk.
 //!
-//! It owns the records, and knows which of them the store has. It decides nothing about MQTT.
+//! This folder does no I/O, which is left to the module `store`, and decides nothing about MQTT.
 
 pub mod durable;
 pub mod encode;

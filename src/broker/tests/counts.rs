@@ -1,4 +1,5 @@
-//! The counters that the broker updates at each change agree with a full count.
+//! A check for other tests to call: the counters that the broker updates at each change (message
+//! references, clients, subscriptions) agree with a full count, and no timers are left behind.
 
 use super::test_bench::*;
 use crate::broker::connections::connection::PeerKind;

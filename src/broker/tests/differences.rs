@@ -1,4 +1,6 @@
-//! Each difference shows in the versions of mosquitto that have it, and never in Twinboard's own broker.
+//! Tests the option `like_mosquitto`, with which the broker imitates mosquitto. Each `Difference`
+//! has a short scenario that provokes it. It must show when the broker imitates a version of
+//! mosquitto that has it, and never otherwise.
 
 use super::test_bench::*;
 use crate::broker::MosquittoVersion::{self, V2_0, V2_1};
@@ -15,6 +17,7 @@ struct Trial {
 }
 
 impl Trial {
+    /// `like` is the mosquitto to imitate; `None` gives Twinboard's own behaviour.
     fn new(like: Option<MosquittoVersion>) -> Self {
         let mut bench = TestBench::with(|settings| {
             settings.limits.like_mosquitto = like.is_some();
@@ -45,6 +48,7 @@ impl Trial {
         self.bench.take_sent(conn).iter().filter(is_wanted).count()
     }
 
+    /// How many messages on `t` the subscriber has received since the last call.
     fn arrived(&mut self) -> usize {
         self.count(self.to, "t")
     }
@@ -60,6 +64,7 @@ impl Trial {
         self.bench.input(Input::DialFailed { bridge: BRIDGE, reason: reason.to_owned() });
     }
 
+    /// Runs the scenario of a difference, and returns whether the broker behaved as mosquitto does.
     #[expect(clippy::too_many_lines, reason = "one arm for each difference")]
     fn shows(mut self, difference: Difference) -> bool {
         let Self { from, to, .. } = self;

@@ -12,6 +12,7 @@ use crate::broker::storage::durable::{Expiry, SessionKind};
 use crate::mqtt::codec::DecodeError;
 use crate::testing::sample;
 
+/// One random input. A `usize` picks one of the open connections, and `Wait` has milliseconds.
 #[derive(Debug, Clone)]
 enum Step {
     Accept,

@@ -5,7 +5,8 @@ use crate::broker::Autosave;
 use crate::broker::settings::Settings;
 use crate::mqtt::Packet;
 
-/// What is left of a retained message after a crash.
+/// Whether a retained message survives a restart `wait_s` seconds later: a clean stop if `stops`,
+/// and otherwise a crash.
 fn kept(autosave: Autosave, wait_s: u64, stops: bool) -> bool {
     let mut bench = TestBench::with(|settings: &mut Settings| {
         settings.limits.like_mosquitto = true;

@@ -1,9 +1,11 @@
-//! Limits: what the broker keeps for a client is bounded.
+//! Tests the broker's limits, such as `max_inflight_messages` and `max_queued_messages`: what it
+//! keeps for a client is bounded, and what happens to the messages beyond the bound.
 
 use super::test_bench::*;
 use crate::broker::event::DropReason;
 use crate::broker::settings::Limits;
 
+/// A broker, and a subscriber that has acknowledged none of `count` QoS 1 messages.
 fn flooded(change: impl FnOnce(&mut Limits), online: bool, count: u16) -> (TestBench, ConnId) {
     let mut bench = TestBench::with(|settings| change(&mut settings.limits));
     let a = bench.connect("a", true);

@@ -1,4 +1,5 @@
-//! A broker that stands for a public service.
+//! Tests a broker that imitates a public MQTT service: it must refuse, disconnect or drop as the
+//! service's file in `assets/services` says.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,6 +7,8 @@ use std::sync::Arc;
 use super::test_bench::*;
 use crate::broker::access::service::{self, AsService};
 
+/// A broker that imitates the service `id` for the client `limited`, and closes the connection of
+/// the client `cut` at once. Other clients have no limits.
 fn bench(id: &str) -> TestBench {
     let service = service::all().find(|service| service.id == id).expect("a service");
     let clients = [("limited", None), ("cut", Some("a reason"))];

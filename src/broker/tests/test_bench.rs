@@ -1,5 +1,6 @@
-//! A test bench for one broker: tests send packets by hand and check the answers. Each commit is
-//! durable at once, unless a test holds commits back.
+//! A test bench for one broker: tests send packets by hand and check the answers. The bench plays
+//! the network, the clock and the disk. Each commit (a batch of state changes) is durable at once,
+//! unless a test holds commits back. The functions at the end build packets.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -51,7 +52,7 @@ impl TestBench {
         Self::with(|_| {})
     }
 
-    /// The same with changed settings.
+    /// A broker with persistence, whose default settings `change` adjusts.
     pub(crate) fn with(change: impl FnOnce(&mut Settings)) -> Self {
         let mut settings = Settings { persistence: true, ..Settings::default() };
         change(&mut settings);

@@ -1,4 +1,5 @@
-//! MQTT 5 parts of the test bench.
+//! More helpers for `TestBench`, with which tests drive one broker by hand. Most are for MQTT 5:
+//! they build and check packets with properties and reason codes. `test_bench.rs` re-exports them.
 
 use std::time::Duration;
 
@@ -97,7 +98,7 @@ impl TestBench {
         publishes.collect()
     }
 
-    /// Does the same and returns their payloads.
+    /// Takes what was sent on a connection, and returns the payloads of the PUBLISH packets.
     pub(crate) fn take_payloads(&mut self, conn: ConnId) -> Vec<String> {
         let payload = |publish: Publish| String::from_utf8_lossy(&publish.payload).into_owned();
         self.take_publishes(conn).into_iter().map(payload).collect()

@@ -1,4 +1,6 @@
-//! Trace events of single messages, from their PUBLISH to the end of each delivery.
+//! Tests the events that a broker with `Settings::trace` reports for each message, from its PUBLISH
+//! to the end of each delivery. Events are compared as short lines: `m1 from p on 2/7: t 1` says
+//! that message 1 came from client `p`, on connection 2 with packet id 7, on topic `t` with QoS 1.
 
 use super::test_bench::*;
 use crate::broker::MessageId;

@@ -1,4 +1,6 @@
-//! Compares the trace events of a broker with the packets it sends.
+//! Checks that a broker's trace events tell the truth: each PUBLISH that it sends has a matching
+//! `Sent` event, and no event names an unknown message. `TestBench` passes all outputs through this
+//! check in each test that turns `Settings::trace` on.
 
 use std::collections::{BTreeMap, BTreeSet};
 

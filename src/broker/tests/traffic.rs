@@ -1,5 +1,6 @@
-//! Clients and a remote broker that follow the protocol, in random order: the trace events must
-//! agree with the packets sent.
+//! A property test: clients and a remote broker follow the protocol, but act in random order, while
+//! connections, the store and the power fail. The broker's trace events must agree with the packets
+//! that it sends. A peer is here any of these clients, or the remote broker.
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
@@ -8,6 +9,7 @@ use super::test_bench::*;
 
 /// Three clients and the remote broker of a bridge.
 const PEERS: usize = 4;
+/// The index of the remote broker among the peers.
 const REMOTE: usize = 3;
 
 /// What a peer does, or what happens to the broker.

@@ -27,7 +27,7 @@ fn connect_bridge(bench: &mut TestBench, session_present: bool, properties: &[Pr
     conn
 }
 
-/// The same, and the remote broker grants the SUBSCRIBE.
+/// Connects the bridge with a new session, and grants its SUBSCRIBE.
 fn connect_and_subscribe(bench: &mut TestBench, properties: &[Property]) -> ConnId {
     let conn = connect_bridge(bench, false, properties);
     bench.take_bridge_sent(conn);

@@ -1,4 +1,5 @@
-//! The connection of a bridge: dialling, addresses, commands and keep-alive.
+//! Tests the connection of a bridge: when it dials (connects) and to which address, how it obeys
+//! commands, and its keep-alive. Each test plays the remote broker.
 
 use crate::broker::monitoring::status::BridgeState;
 use crate::broker::settings::StartType;
@@ -18,7 +19,7 @@ fn address(host: &str) -> Address {
     Address { host: host.to_owned(), port: 1883 }
 }
 
-/// Returns the host that the bridge dialled.
+/// Waits for the bridge's next dial, lets it fail, and returns the host that was dialled.
 fn fail_next_dial(bench: &mut TestBench) -> String {
     while bench.dials.is_empty() {
         let at = bench.broker.deadline().expect("the bridge dials again");

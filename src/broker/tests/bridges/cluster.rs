@@ -1,5 +1,6 @@
-//! Nodes of a cluster, connected in memory: what clients get while all nodes are connected, during
-//! a partition and after it. `assets/manual/redundancy.md` has the same table.
+//! Tests a cluster of brokers (its nodes), connected in memory: what clients get while all nodes
+//! are connected, during a partition and after it. `assets/manual/redundancy.md` has the same
+//! cases.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -12,7 +13,7 @@ use crate::broker::tests::test_bench::*;
 #[derive(Default)]
 struct Nodes {
     now: Duration,
-    brokers: Vec<Node>,
+    brokers: Vec<RestartableBroker>,
     /// The other end of each connection between two nodes.
     wires: BTreeMap<(usize, ConnId), (usize, ConnId)>,
     /// Pairs of nodes that cannot connect, with the lower number first.
@@ -27,7 +28,9 @@ struct Nodes {
     sent_between: usize,
 }
 
-struct Node {
+/// One node of the cluster, with the settings and the stored state that survive its restarts.
+struct RestartableBroker {
+    /// `None` while the node is down.
     broker: Option<Broker>,
     settings: Settings,
     stored: StoredState,
@@ -61,16 +64,22 @@ impl Nodes {
         let mut settings = Settings { persistence, cluster: Some(cluster), ..Settings::default() };
         settings.limits.max_queued_messages = 100_000;
         settings.sys_interval = secs(1);
-        self.brokers.push(Node { broker: None, settings, stored: StoredState::default() });
+        self.brokers.push(RestartableBroker {
+            broker: None,
+            settings,
+            stored: StoredState::default(),
+        });
         self.start(number);
         number
     }
 
+    /// Starts a node, and waits until it serves clients.
     fn start(&mut self, number: usize) {
         self.begin(number);
         self.wait(secs(4)); // Before it has joined the others, it serves no clients.
     }
 
+    /// Starts a node, and lets it and the running nodes find each other. No time passes.
     fn begin(&mut self, number: usize) {
         let node = &mut self.brokers[number];
         if !node.settings.persistence {
@@ -124,6 +133,7 @@ impl Nodes {
         self.settle();
     }
 
+    /// Ends all partitions, and gives the nodes time to reconnect.
     fn mend(&mut self) {
         self.cut.clear();
         self.wait(secs(10));
@@ -157,6 +167,7 @@ impl Nodes {
         true
     }
 
+    /// Carries out an output of a node, as the network would.
     fn take(&mut self, node: usize, output: Output) {
         match output {
             Output::Send { conn, packet } => match self.wires.get(&(node, conn)) {
@@ -292,6 +303,7 @@ impl Nodes {
     }
 }
 
+/// The input that announces a node. Its port is its index, by which a dial finds it.
 fn found(node: usize) -> Input {
     let port = u16::try_from(node).expect("few nodes");
     Input::Node { name: format!("node{node}"), address: Address { host: "here".to_owned(), port } }

@@ -1,4 +1,6 @@
-//! Bridges between peers: brokers that share all messages.
+//! Tests peers: brokers that share all messages by bridges. Each test drives one broker, and plays
+//! its peers. A retained message between peers has a version, `TIME QOS BROKER`, and the newest
+//! wins.
 
 use crate::broker::bridges::peer::{PEER_PROPERTY, Version};
 use crate::broker::tests::test_bench::*;
@@ -17,7 +19,7 @@ fn with_peer() -> TestBench {
     })
 }
 
-/// The same, with the connections of the bridge to its peer, and of another peer to this broker.
+/// A broker, the connection of its bridge to a peer, and the connection of another peer to it.
 fn between_peers() -> (TestBench, ConnId, ConnId) {
     let mut bench = with_peer();
     let link = bench.connect_bridge(false);

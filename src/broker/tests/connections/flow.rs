@@ -1,4 +1,5 @@
-//! Flow control: publishers wait for subscribers that read, and for no others.
+//! Tests flow control: while a subscriber has a long queue and still reads, the broker delays its
+//! publishers instead of dropping messages. Nobody waits for a subscriber that has stopped reading.
 
 use std::time::Duration;
 

@@ -1,4 +1,6 @@
-//! Messages for the remote broker of one bridge.
+//! Tests the MQTT clients that stand for HTTP requests. Such a client can publish to
+//! `$bridge/NAME/TOPIC`: the message goes to the remote broker of that bridge, whatever its rules
+//! say, and the client learns whether it has arrived.
 
 use crate::broker::connections::http::{PROPERTY, bridge_topic as topic};
 use crate::broker::tests::test_bench::*;
@@ -14,14 +16,14 @@ fn bench(change: impl FnOnce(&mut Settings)) -> (TestBench, ConnId) {
     (bench, client)
 }
 
-fn own_topic(name: &str) -> String {
+fn topic_via_bridge(name: &str) -> String {
     topic(&bridge(&[]).name, name)
 }
 
 #[test]
 fn the_acknowledgement_waits_for_the_remote_broker() {
     let (mut bench, client) = bench(|_| {});
-    bench.send(client, retain(publish(&own_topic("a/b"), "x", Q1, 1)));
+    bench.send(client, retain(publish(&topic_via_bridge("a/b"), "x", Q1, 1)));
     bench.expect(client, []);
     let link = bench.connect_bridge(false);
     assert_eq!(bench.take_bridge_sent(link), [retain(publish("a/b", "x", Q1, 1))]);
@@ -36,7 +38,7 @@ fn with_qos_2_the_remote_broker_has_it_after_pubcomp() {
     let (mut bench, client) = bench(|_| {});
     let link = bench.connect_bridge(false);
     bench.take_bridge_sent(link);
-    bench.send(client, publish(&own_topic("a"), "x", Q2, 1));
+    bench.send(client, publish(&topic_via_bridge("a"), "x", Q2, 1));
     bench.send(link, pubrec(1));
     bench.expect(client, []);
     bench.send(link, pubcomp(1));
@@ -47,7 +49,7 @@ fn with_qos_2_the_remote_broker_has_it_after_pubcomp() {
 #[test]
 fn the_message_crosses_after_its_publisher_has_gone() {
     let (mut bench, client) = bench(|_| {});
-    bench.send(client, publish(&own_topic("a"), "x", Q1, 1));
+    bench.send(client, publish(&topic_via_bridge("a"), "x", Q1, 1));
     bench.cut(client);
     bench.power_cycle(|_| {});
     let link = bench.connect_bridge(false);
@@ -60,11 +62,11 @@ fn a_message_that_the_bridge_cannot_take_is_refused() {
     let refused = |reason| Packet::PubAck(Ack::with_reason(id(1), reason));
     let (mut full, client) = bench(|settings| settings.limits.max_queued_for_bridge = 1);
     let other = full.connect5("http2", true, &[PROPERTY]);
-    full.send(other, publish(&own_topic("a"), "1", Q1, 1));
-    full.send(client, publish(&own_topic("a"), "2", Q1, 1));
+    full.send(other, publish(&topic_via_bridge("a"), "1", Q1, 1));
+    full.send(client, publish(&topic_via_bridge("a"), "2", Q1, 1));
     full.expect(client, [refused(Reason::QuotaExceeded)]);
     let (mut clean, client) = bench(|settings| settings.bridges[0].local_cleansession = true);
-    clean.send(client, publish(&own_topic("a"), "1", Q1, 1));
+    clean.send(client, publish(&topic_via_bridge("a"), "1", Q1, 1));
     clean.expect(client, [refused(Reason::ImplementationSpecificError)]);
     clean.send(client, publish(&topic("unknown", "a"), "1", Q1, 1));
     clean.expect(client, [refused(Reason::NoMatchingSubscribers)]);
@@ -75,7 +77,7 @@ fn a_message_that_the_remote_broker_refuses_is_refused() {
     let (mut bench, client) = bench(|settings| settings.bridges[0].level = ProtocolLevel::V5);
     let link = bench.connect_bridge(false);
     bench.take_bridge_sent(link);
-    bench.send(client, publish(&own_topic("a"), "x", Q1, 1));
+    bench.send(client, publish(&topic_via_bridge("a"), "x", Q1, 1));
     bench.send(link, Packet::PubAck(Ack::with_reason(id(1), Reason::NotAuthorized)));
     bench.expect(client, [Packet::PubAck(Ack::with_reason(id(1), Reason::QuotaExceeded))]);
 }
@@ -87,7 +89,7 @@ fn only_some_clients_can_name_a_bridge() {
     let link = bench.connect_bridge(false);
     bench.take_bridge_sent(link);
     let plain = bench.connect("plain", true);
-    bench.send(plain, publish(&own_topic("a"), "x", Q1, 1));
+    bench.send(plain, publish(&topic_via_bridge("a"), "x", Q1, 1));
     bench.expect(plain, [puback(1)]);
     assert_eq!(bench.take_bridge_sent(link), []);
 }
@@ -96,7 +98,7 @@ fn only_some_clients_can_name_a_bridge() {
 #[test]
 fn a_refused_message_of_qos_0_ends_the_connection() {
     let (mut bench, client) = bench(|_| {});
-    bench.send(client, publish(&own_topic("a"), "x", Q0, 0));
+    bench.send(client, publish(&topic_via_bridge("a"), "x", Q0, 0));
     bench.expect_disconnect(client, Reason::ImplementationSpecificError);
 }
 
