@@ -1,10 +1,14 @@
-//! The connection between a broker and its standby. It consists of MQTT packets, so the cables of the lab,
-//! their faults and the trace work with it as with any other connection.
+//! The wire format between a primary broker and its standby, a second machine that copies its state
+//! in order to take over. It consists of MQTT packets, so that the lab can disturb and record this
+//! connection like any other.
 //!
 //! ```text
 //! CONNECT, CONNACK: a user property has each machine's role and its number of starts
 //! PUBLISH (QoS 0): pieces of a stream of messages; a count shows a lost packet
 //! ```
+//!
+//! In the stream, a [`LinkMessage`] is its length, the sender's time in microseconds, a byte for
+//! its kind, and its fields. A record is one change of the broker's stored state.
 
 use std::time::Duration;
 
@@ -18,11 +22,15 @@ use crate::mqtt::{ClientId, Packet, Properties, Property, QoS, Topic};
 
 /// The user property in CONNECT and CONNACK.
 const PROPERTY: &str = "twinboard-standby";
-/// Clients never get topics with this beginning by a subscription to `#`.
+/// The topic of the stream, and the client id of the machine that connects.
 pub(super) const TOPIC: &str = "$standby";
 
 /// How many bytes of the stream one packet has.
 const PIECE_BYTES: usize = 32 << 10;
+/// Room in a packet for all but its topic and its piece: MQTT's header, and the packet count.
+const PACKET_OVERHEAD_BYTES: usize = 16;
+/// The size of the length that precedes each message in the stream.
+const LENGTH_BYTES: usize = size_of::<u64>();
 
 /// What a machine says of itself when it connects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,14 +94,12 @@ pub(super) enum LinkMessage {
     Part(Vec<Record>),
     /// The state is complete. Each commit since then follows.
     State(StoredRole),
+    /// From the primary: changes that must be stored together.
     Commit(Vec<Record>),
     /// From now on the primary acknowledges only what its standby has, too.
     MayTakeOver,
     /// From the standby: it has stored everything up to the message with this number.
-    Stored {
-        number: u64,
-        has_room: bool,
-    },
+    Stored { number: u64, has_room: bool },
     /// From the primary: it has stopped to serve clients, and the standby takes over.
     HandOver,
 }
@@ -152,9 +158,11 @@ impl Sender {
 
     /// The next packet. `max_packet_size` is the limit of the receiver, which has the same settings.
     pub(super) fn next_packet(&mut self, max_packet_size: usize) -> Packet {
-        let most = max_packet_size.saturating_sub(TOPIC.len() + 16).clamp(1, PIECE_BYTES);
+        let most = max_packet_size
+            .saturating_sub(TOPIC.len() + PACKET_OVERHEAD_BYTES)
+            .clamp(1, PIECE_BYTES);
         let piece = self.bytes.split_to(most.min(self.bytes.len()));
-        let mut payload = BytesMut::with_capacity(piece.len() + 4);
+        let mut payload = BytesMut::with_capacity(piece.len() + size_of::<u32>());
         payload.put_u32(self.packets);
         payload.put(piece);
         self.packets = self.packets.wrapping_add(1);
@@ -192,12 +200,12 @@ impl Receiver {
         self.packets = self.packets.wrapping_add(1);
         self.bytes.put(payload);
         let mut messages = Vec::new();
-        while let Some(len) = self.bytes.get(..8) {
+        while let Some(len) = self.bytes.get(..LENGTH_BYTES) {
             let len = usize::try_from((&mut &*len).get_u64())?;
-            if self.bytes.len() - 8 < len {
+            if self.bytes.len() - LENGTH_BYTES < len {
                 break;
             }
-            self.bytes.advance(8);
+            self.bytes.advance(LENGTH_BYTES);
             messages.push(decode(&self.bytes.split_to(len))?);
         }
         Ok(messages)

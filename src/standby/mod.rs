@@ -1,4 +1,5 @@
-//! A broker with a standby: two machines that are one broker to their clients.
+//! A broker with a standby: two machines that are one broker to their clients. The primary serves
+//! the clients, and sends each commit (a batch of state changes) to the standby.
 //!
 //! ```text
 //! clients <---> Replica (primary) ===== link =====> Replica (standby: no clients)
@@ -42,7 +43,7 @@ use crate::broker::{
 use crate::mqtt::{ClientId, Packet};
 use pair::Pair;
 
-/// The number by which the dials to the other machine are known. It is no bridge.
+/// Stands in place of a bridge's number when a machine asks to be connected to the other one.
 pub const LINK: BridgeNumber = BridgeNumber(usize::MAX);
 
 /// Whether this is the client id with which one machine connects to the other one.
@@ -60,7 +61,9 @@ pub fn take_over_by_hand(state: &mut StoredState) -> Option<Record> {
 /// A broker that may have a standby, or be one.
 #[derive(Debug, Clone)]
 pub enum Replica {
+    /// A broker without a standby.
     Single(Box<Broker>),
+    /// One of the two machines, in either role.
     Pair(Box<Pair>),
 }
 

@@ -1,4 +1,8 @@
-//! Notices the changes of a machine's state for the trace. It changes no decision of the machine.
+//! Notices when a broker starts or stops serving clients, and when its standby has copied its
+//! state.
+//!
+//! No packet shows these changes, but the trace, the record by which a run is judged, needs them.
+//! The observer compares a [`Replica`] with what it saw last, and changes none of its decisions.
 
 use super::Replica;
 use crate::broker::StateChange;
@@ -7,6 +11,7 @@ use crate::broker::StateChange;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct StateObserver {
     is_serving: bool,
+    /// Whether the broker's standby had its whole state at the last call.
     is_copied: bool,
 }
 

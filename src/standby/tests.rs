@@ -1,4 +1,6 @@
-//! The stream between the two machines. `world/sim/standby_tests.rs` has the tests of whole systems.
+//! Tests that a broker's state reaches its standby machine unchanged, in packets of any size, that
+//! a lost packet is noticed, and that a standby's copy can be started alone.
+//! `world/sim/standby_tests.rs` has the tests of whole systems.
 
 use std::sync::Arc;
 use std::time::Duration;

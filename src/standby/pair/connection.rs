@@ -1,4 +1,9 @@
-//! The connection with the other machine: how it begins, how it is watched, and how it ends.
+//! Opens, watches and closes the link, the connection between a primary broker and its standby.
+//!
+//! Either machine may dial. In CONNECT and CONNACK each states its role and its start count, which
+//! rises with each start and takeover, and so tells whose state is newer. From these they decide
+//! which machine follows: it becomes the standby, and gets the state of the other one. Once a
+//! second, each checks whether it has heard from the other.
 
 use std::time::Duration;
 
@@ -28,6 +33,7 @@ impl Pair {
         }
     }
 
+    /// What this machine says of itself in CONNECT or CONNACK.
     pub(super) fn introduction(&self) -> Introduction {
         let start_count = self.state.role.start_count;
         match self.phase {
@@ -41,7 +47,7 @@ impl Pair {
         }
     }
 
-    /// See [`Claim::Alone`].
+    /// Whether this machine has started without the other one, and has stored messages since.
     fn serves_alone(&self) -> bool {
         self.broker.is_some() && self.has_started_alone && self.has_stored_message
     }
@@ -54,6 +60,7 @@ impl Pair {
             && !self.has_served
     }
 
+    /// Handles a packet of any connection. Those of clients go to the broker.
     pub(super) fn packet(&mut self, conn: ConnId, packet: Packet) {
         if self.is_link(conn) {
             return self.link_packet(conn, packet);
@@ -166,7 +173,7 @@ impl Pair {
         }
     }
 
-    /// The other machine serves clients, or did so until now.
+    /// Handles the other machine's CONNACK: this machine follows, takes over, or closes the link.
     fn other_answers(&mut self, conn: ConnId, answer: &ConnAck) {
         let Some(other) = Introduction::of(&answer.properties) else {
             let text = format!(
@@ -213,6 +220,8 @@ impl Pair {
         }
     }
 
+    /// Handles the end of the link. A primary that had a complete standby stops serving, or holds
+    /// its acknowledgements back for the rest of `takeover_after`, and then goes on alone.
     pub(super) fn lose_link(&mut self, reason: &str) {
         let Some(link) = self.link.take() else { return };
         match self.phase {
@@ -227,8 +236,8 @@ impl Pair {
                     outstanding.awaits = Some(NEVER_CONFIRMED);
                 }
                 let silent = Duration::from_secs(self.silent_checks.into());
-                let most = Duration::from_secs(self.options.takeover_after_s.into());
-                self.alone_from = Some(self.now + most.saturating_sub(silent));
+                let takeover_after = Duration::from_secs(self.options.takeover_after_s.into());
+                self.alone_from = Some(self.now + takeover_after.saturating_sub(silent));
             }
             // The other machine has refused the connection, or there is none behind a cable.
             _ if !link.is_open => self.not_reached(),
@@ -268,6 +277,7 @@ impl Pair {
         }
     }
 
+    /// Whether the other machine was not heard for `takeover_after`. There is one check a second.
     pub(super) fn is_silent(&self) -> bool {
         self.silent_checks >= self.options.takeover_after_s
     }

@@ -1,4 +1,9 @@
-//! The copy of the state: what the standby takes from the primary, and when a commit is on both machines.
+//! Copies the state of a primary broker to its standby, the machine that takes over if it fails.
+//!
+//! Over their connection, the link, the primary sends its whole state, and then each commit (a
+//! batch of records, each one change). The standby confirms what it has stored. Once it has caught
+//! up, the broker learns that a commit is durable only when both machines have it, so that a
+//! takeover loses nothing that was acknowledged. This file has both sides.
 
 use std::time::Duration;
 
@@ -15,6 +20,7 @@ use crate::text::listed;
 const MAX_NAMED: usize = 10;
 
 impl Pair {
+    /// Handles a message that the other machine has sent at `at`, by its own clock.
     pub(super) fn message(&mut self, at: Duration, message: LinkMessage) {
         let Some(link) = &mut self.link else { return };
         link.received += 1;
@@ -71,6 +77,7 @@ impl Pair {
         self.take_records(parts);
     }
 
+    /// Applies records of the primary to the copy, and keeps them for this machine's next commit.
     fn take_records(&mut self, records: Vec<Record>) {
         for record in &records {
             self.state.apply(record);
@@ -89,17 +96,18 @@ impl Pair {
                 self.state.messages.range(MessageId::first(self.state.role.start_count)..);
             return of_this_start.map(|(_, message)| message.topic.clone()).collect();
         }
+        // A takeover rounds the start count up to a multiple of `STARTS_PER_TAKEOVER`.
         let takeover = primary.start_count - primary.start_count % STARTS_PER_TAKEOVER;
-        let known = match primary.taken_over_after {
+        let newest_shared = match primary.taken_over_after {
             _ if self.gives_way == Some(GivesWay::Returned) => {
                 self.state.role.taken_over_after.unwrap_or(MessageId(0))
             }
-            Some(known) if self.state.role.start_count < takeover => known,
+            Some(newest_shared) if self.state.role.start_count < takeover => newest_shared,
             // This machine was no standby before.
             None if !self.state.role.is_standby => MessageId(0),
             _ => return Vec::new(),
         };
-        let newer = self.state.messages.iter().filter(|(id, _)| **id > known);
+        let newer = self.state.messages.iter().filter(|(id, _)| **id > newest_shared);
         newer.map(|(_, message)| message.topic.clone()).collect()
     }
 
@@ -133,6 +141,8 @@ impl Pair {
         self.finish_commit();
     }
 
+    /// The next commit for this machine's store. A primary also sends its broker's commit to the
+    /// standby. `None` if nothing has changed, or the last commit is not finished.
     pub(in crate::standby) fn take_commit(&mut self) -> Option<Commit> {
         if self.outstanding.is_some() {
             return None;

@@ -2,6 +2,10 @@
 //! role when the other machine dies or comes back.
 //!
 //! It owns the role, the link and the copy of the state. It drives a [`Broker`] while it serves clients.
+//!
+//! The link is the connection between the machines. A commit is a batch of state changes that the
+//! store writes to disk together. The number of starts rises with each start and takeover: it tells
+//! whose state is newer, and is the upper part of each message's number.
 
 mod connection;
 mod copy;
@@ -46,6 +50,7 @@ pub struct Pair {
     newest: MessageId,
     link: Option<Link>,
     is_dialling: bool,
+    /// When this machine next checks whether it has heard from the other one.
     check_at: Duration,
     /// How many checks in a row have found no sign of the other machine.
     silent_checks: u32,
@@ -80,6 +85,7 @@ pub struct Pair {
     outputs: Vec<Output>,
 }
 
+/// What this machine does at present.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Phase {
     /// It waits for the other machine, which may be the primary now, or have a newer state. It serves no clients.
@@ -95,6 +101,7 @@ enum Phase {
     Stopping,
 }
 
+/// Why a machine gives up its state, although the other one has not taken over from it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum GivesWay {
     /// Its store was replaced by an empty or older one, so that its messages have the numbers of other messages.
@@ -208,6 +215,7 @@ impl Pair {
         }
     }
 
+    /// Whether this machine accepts connections.
     pub(super) fn listens(&self) -> bool {
         match self.phase {
             Phase::Starting | Phase::Primary { .. } => true,
@@ -269,6 +277,7 @@ impl Pair {
         outputs.append(&mut self.outputs);
     }
 
+    /// Handles what concerns the link and the store, and passes the rest on to the broker.
     fn handle_input(&mut self, input: Input) {
         match input {
             Input::Accepted { conn } if !self.listens() => self.close(conn, "it is a standby"),

@@ -1,4 +1,10 @@
-//! Changes of the role: a machine starts as the primary, takes over, hands over, or steps down.
+//! Changes the role of one of a broker's two machines. The primary serves clients, and the standby
+//! keeps a copy of its state.
+//!
+//! A standby takes over when the primary is silent, but only if its copy is complete. A primary
+//! hands over by choice, for example when its disk is full. It steps down, or gives way, when it
+//! learns that the other machine is the primary. A check is the look at the other machine that
+//! `connection.rs` takes once a second.
 
 use std::time::Duration;
 
@@ -21,8 +27,9 @@ impl Pair {
     /// A standby that did nothing for so long that the primary has given it up does not take over: it may have missed
     /// something.
     pub(super) fn note_pause(&mut self) {
-        let most = Duration::from_secs(u64::from(self.options.takeover_after_s.saturating_sub(1)));
-        let is_late = self.now.saturating_sub(self.check_at) > most.max(SHORTEST_PAUSE);
+        let tolerated_delay =
+            Duration::from_secs(u64::from(self.options.takeover_after_s.saturating_sub(1)));
+        let is_late = self.now.saturating_sub(self.check_at) > tolerated_delay.max(SHORTEST_PAUSE);
         if is_late && self.phase == (Phase::Standby { can_take_over: true }) {
             self.miss_something("it was paused");
         }
@@ -46,12 +53,14 @@ impl Pair {
 
     /// The other machine accepts no connection, or does not answer.
     pub(super) fn not_reached(&mut self) {
-        let is_ready = defect::is_planted(Defect::TakesOverWithoutState);
+        let skips_state_check = defect::is_planted(Defect::TakesOverWithoutState);
         match self.phase {
             Phase::Starting if self.is_silent() && self.silent_checks >= STARTING_CHECKS => {
                 self.start_as_primary();
             }
-            Phase::Standby { can_take_over } if (can_take_over || is_ready) && self.is_silent() => {
+            Phase::Standby { can_take_over }
+                if (can_take_over || skips_state_check) && self.is_silent() =>
+            {
                 self.take_over("the primary does not answer");
             }
             Phase::Primary { .. } if self.link.is_none() && self.is_silent() => {
@@ -74,6 +83,7 @@ impl Pair {
         }
     }
 
+    /// Becomes the primary. With `without_standby refuse`, it serves no clients yet.
     pub(super) fn start_as_primary(&mut self) {
         let may_be_alone = !self.options.refuse_alone;
         self.phase = Phase::Primary { may_be_alone };
@@ -84,6 +94,7 @@ impl Pair {
         }
     }
 
+    /// Makes this standby the primary, which serves clients from its copy.
     pub(super) fn take_over(&mut self, reason: &str) {
         self.records.push(own_state(&mut self.state, self.newest));
         self.phase = Phase::Primary { may_be_alone: true };
