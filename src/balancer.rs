@@ -1,5 +1,8 @@
-//! The decisions of a load balancer in front of several brokers: which broker gets the next client, and which broker
-//! loses its connections after failed health checks. It reads no sockets and no clock.
+//! The decisions of a load balancer in front of several brokers: which broker gets the next client,
+//! and which broker loses its connections after failed health checks.
+//!
+//! This file uses no sockets and no clock. The caller, live or simulated, runs the checks, reports
+//! their results to a [`Selection`], and connects each new client in the order that it gets back.
 //!
 //! ```text
 //! check of a broker ---> Selection::checked ---> Change (a sentence; whether its connections end)
@@ -10,14 +13,15 @@ use std::time::Duration;
 
 use crate::defect::{self, Defect};
 
-/// A broker that fails so many checks in a row gets no new clients. Its connections are ended, so that clients come
-/// back elsewhere: if it could not be connected to in any of the checks, or another broker is well.
+/// A broker that fails this many checks in a row is unhealthy. Its connections are then ended, so
+/// that its clients reconnect, if it was unreachable in all these checks or another broker is
+/// healthy.
 const MAX_FAILURES: u32 = 3;
 
 /// The client id of a check begins with this. Windows and traces leave these clients out.
 pub const CHECK_CLIENT: &str = "balancer_check_";
 
-/// The result of a check: a message that the balancer publishes and gets back.
+/// The result of a health check, in which the balancer publishes a message and expects it back.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Check {
     Passed {
@@ -25,6 +29,7 @@ pub enum Check {
     },
     /// The broker accepts connections, but the message did not come back.
     NoAnswer(String),
+    /// No connection could be made, for this reason.
     Unreachable(String),
 }
 
@@ -33,21 +38,21 @@ pub enum Check {
 pub struct Health {
     /// Failed checks in a row.
     failures: u32,
-    /// Checks in a row in which it was unreachable.
+    /// Checks in a row in which the broker was unreachable.
     unreachable: u32,
-    /// The last check, with its time.
+    /// The time and the result of the last check; `None` before the first check.
     pub last: Option<(Duration, Check)>,
 }
 
 impl Health {
-    /// Whether it gets new clients.
+    /// Whether the broker is healthy, and so gets new clients.
     #[must_use]
     pub fn is_well(&self) -> bool {
         self.failures < MAX_FAILURES
     }
 }
 
-/// A broker is well again, or not any more.
+/// A broker has become unhealthy or unreachable, or is healthy again.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
     /// What happens now, as the rest of a sentence that begins with the name of the broker.
@@ -61,6 +66,7 @@ pub struct Change {
 pub struct Selection {
     /// Whether the brokers take turns. If not, the first healthy one gets all clients.
     round_robin: bool,
+    /// With `round_robin`: the position among the healthy brokers of the one whose turn is next.
     turn: usize,
     health: Vec<Health>,
 }
@@ -71,16 +77,16 @@ impl Selection {
         Self { round_robin, turn: 0, health: vec![Health::default(); brokers] }
     }
 
-    /// In the order of the brokers.
+    /// The health of each broker, by its index.
     #[must_use]
     pub fn health(&self) -> &[Health] {
         &self.health
     }
 
-    /// Records the result of a check.
+    /// Records the result of a check. Returns `None` if there is no change to report.
     pub fn checked(&mut self, broker: usize, at: Duration, check: Check) -> Option<Change> {
         let mut others = self.health.iter().enumerate().filter(|(other, _)| *other != broker);
-        let has_other = others.any(|(_, health)| health.is_well());
+        let is_other_healthy = others.any(|(_, health)| health.is_well());
         let health = self.health.get_mut(broker)?;
         let was_well = health.is_well();
         match &check {
@@ -103,7 +109,7 @@ impl Selection {
             _ if health.unreachable == MAX_FAILURES => {
                 change("cannot be reached: its clients must connect again", true)
             }
-            (true, false) if has_other => {
+            (true, false) if is_other_healthy => {
                 change("does not pass messages on: its clients must connect again", true)
             }
             (true, false) => change("does not pass messages on", false),
@@ -172,10 +178,10 @@ mod tests {
         );
         assert_eq!(after(&[no_answer(), no_answer(), no_answer()]), (Some(true), vec![1, 2]));
         assert_eq!(after(&[unreachable(), no_answer(), unreachable()]).0, Some(true));
-        let mut only = Selection::new(1, false);
-        let mut check = || only.checked(0, Duration::ZERO, no_answer());
+        let mut single_broker = Selection::new(1, false);
+        let mut check = || single_broker.checked(0, Duration::ZERO, no_answer());
         assert_eq!(
-            [check(), check(), check()].map(|one| one.map(|one| one.ends_connections)),
+            [check(), check(), check()].map(|change| change.map(|change| change.ends_connections)),
             [None, None, Some(false)]
         );
     }
