@@ -72,7 +72,10 @@ fn a_bridge_and_a_persistent_broker_can_be_measured() {
     assert_eq!(cells(&rumqttd)[0]["absent"], "no bridge");
     let report = report(&["--load", "bridge-qos2", "--target", "durable", "standby"]);
     let [durable, standby] = &cells(&report)[..] else { panic!("{report}") };
-    assert!(durable["rounds"][0]["delivered"].as_u64() > Some(0), "{durable}");
+    // `delivered` counts only what arrives in the measured time, so it depends on the disk's speed.
+    let round = &durable["rounds"][0];
+    assert!(round["due"].as_u64() > Some(0), "{durable}");
+    assert_eq!((&round["lost"], &round["duplicated"]), (&0.into(), &0.into()), "{durable}");
     assert_eq!(standby["absent"], "not measured");
     assert!(report["machine"]["fsync_p50_us"].as_f64() > Some(0.0), "{report}");
 }
