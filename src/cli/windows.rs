@@ -125,8 +125,8 @@ impl Windows {
         let live = live::start_with(lab, system, live_options)
             .context("the scenario cannot be started")?;
         signals::on_stop(quit(&live.requests))?;
-        let channels = (live.snapshots.clone(), live.requests.clone());
-        let shown = gui::open_with(options, None, channels, ready);
+        let shown =
+            gui::open_with(options, None, live.snapshots.clone(), live.requests.clone(), ready);
         live.end();
         trace.finish();
         Ok(shown?)

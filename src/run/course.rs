@@ -86,7 +86,7 @@ impl Course {
     pub(crate) fn compare(&self, part: usize, otherwise: &Otherwise) -> Result<String, String> {
         let original = finish(self.story(part + 1))?;
         let other = finish(self.otherwise(part, otherwise)?.story(part + 1))?;
-        let states = other.own_states(&original);
+        let states = other.differing_states(&original);
         if !states.is_empty() {
             return Ok(states.join("; "));
         }
@@ -94,7 +94,7 @@ impl Course {
             story
                 .scenes
                 .iter()
-                .zip(story.own_scenes(other))
+                .zip(story.unmatched_scenes(other))
                 .any(|(scene, is_own)| is_own && scene.is_packet())
         };
         if differs(&original, &other) || differs(&other, &original) {

@@ -23,7 +23,7 @@ use crate::system::{NodeName, Role, System};
 use crate::trace::action_text::MarkEffect;
 use crate::trace::{CableFaults, Entry, Event, names};
 use crate::world::Snapshot;
-use crate::world::history::What;
+use crate::world::history::ChangeKind;
 
 /// A bridge may wait 30 seconds before it dials.
 const RECONNECT_TIME: Duration = Duration::from_secs(40);
@@ -153,7 +153,7 @@ impl Restart {
                     .iter()
                     .take_while(|change| change.at <= ended);
                 let states = lane.filter_map(|change| match change.what {
-                    What::Value(state, _) => Some((change.at, state?)),
+                    ChangeKind::Value(state, _) => Some((change.at, state?)),
                     _ => None,
                 });
                 let (earlier, later): (Vec<_>, Vec<_>) = states.partition(|(at, _)| *at <= began);

@@ -44,8 +44,8 @@ pub(super) fn with_window(
     let start =
         Start { args, system, data, offset, changed, reads_input: !io::stdin().is_terminal() };
     start.run(|live| {
-        let channels = (live.snapshots.clone(), live.requests.clone());
-        gui::open_with(options, Some((name.clone(), window)), channels, ready)?;
+        let only = Some((name.clone(), window));
+        gui::open_with(options, only, live.snapshots.clone(), live.requests.clone(), ready)?;
         Ok(())
     })
 }

@@ -71,14 +71,15 @@ pub(crate) fn open(
     requests: Sender<Request>,
     on_ready: impl FnOnce(Waker) + 'static,
 ) -> Result<Option<Choice>, DisplayError> {
-    open_with(options, None, (snapshots, requests), on_ready)
+    open_with(options, None, snapshots, requests, on_ready)
 }
 
 /// As [`open`]. With `only`, the window of that program takes the place of the Lab, and no other one opens.
 pub(crate) fn open_with(
     options: Options,
     only: Option<(NodeName, Window)>,
-    (snapshots, requests): (Receiver<Arc<Snapshot>>, Sender<Request>),
+    snapshots: Receiver<Arc<Snapshot>>,
+    requests: Sender<Request>,
     on_ready: impl FnOnce(Waker) + 'static,
 ) -> Result<Option<Choice>, DisplayError> {
     display_available()?;

@@ -195,7 +195,7 @@ fn show_rule(
         let (rect, response) =
             ui.allocate_exact_size(vec2(rule_switch::width(sizes), sizes.control), Sense::hover());
         let switch =
-            rule_switch::show(ui, (response.id.with("switch"), rect, sizes), rule, (ends, name));
+            rule_switch::show(ui, response.id.with("switch"), rect, sizes, rule, ends, name);
         change = switch.map(|switch| Change::Switch(index, switch));
         let remove =
             Button::symbol(Icon::Trash2, format!("Remove the rule for {name}")).enabled(can_remove);

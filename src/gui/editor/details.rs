@@ -6,7 +6,7 @@
 use egui::Ui;
 
 use super::bridge;
-use super::{Editor, RuleEditor};
+use super::{Editor, SystemEditor};
 use crate::gui::context::outbox::Outbox;
 use crate::gui::map::Selection;
 use crate::gui::widgets::controls;
@@ -26,7 +26,7 @@ pub(super) fn board_of<'a>(
     }
 }
 
-impl RuleEditor {
+impl SystemEditor {
     /// Shows the editor's sections for the selected part. Returns a bridge that was added.
     ///
     /// # Errors

@@ -81,7 +81,7 @@ const SCROLL_FRAMES: u8 = 3;
 /// The editor as the Lab sees it. A run may have no [`Source`]. Then there is nothing to edit, and each edit fails with a
 /// sentence that says so.
 #[derive(Debug, Default)]
-pub(crate) struct RuleEditor {
+pub(crate) struct SystemEditor {
     editor: Option<Editor>,
 }
 
@@ -119,7 +119,7 @@ struct Editor {
 /// The edited system, or why it cannot run.
 type BuiltSystem = Result<Arc<System>, String>;
 
-impl RuleEditor {
+impl SystemEditor {
     pub(crate) fn new(source: Source) -> Self {
         Self { editor: Some(Editor::new(source)) }
     }

@@ -15,7 +15,7 @@ use crate::world::request::Request;
 
 /// The editor alone, in a narrow space.
 struct TestEditor {
-    harness: Harness<'static, RuleEditor>,
+    harness: Harness<'static, SystemEditor>,
     commands: Receiver<Request>,
 }
 
@@ -26,12 +26,12 @@ impl TestEditor {
         source.disk.save_as = |_, path| Err(format!("{} exists already", path.display()));
         let (sender, commands) = crossbeam_channel::unbounded();
         let (outbox, _) = Outbox::new(&egui::Context::default(), sender);
-        let show = move |ui: &mut Ui, editor: &mut RuleEditor| {
+        let show = move |ui: &mut Ui, editor: &mut SystemEditor| {
             editor.show_files(ui, &fixtures::dual_board(), None, &outbox);
             editor.show_dialogs(ui, &outbox);
         };
         let harness = fixtures::harness(vec2(840.0, 450.0));
-        let mut rules = RuleEditor::new(source);
+        let mut rules = SystemEditor::new(source);
         rules.show_file("board2.conf", "");
         let harness = harness.build_ui_state(show, rules);
         let mut editor = Self { harness, commands };

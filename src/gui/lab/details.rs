@@ -79,10 +79,10 @@ impl Lab {
             {
                 self.map.selected = None;
             }
-            next = inspector::show(ui, cx, (part, Section::Main), outbox);
+            next = inspector::show(ui, cx, part, Section::Main, outbox);
             self.slow_motion(ui, part, frame);
             self.testing.show(ui, part, frame);
-            next = inspector::show(ui, cx, (part, Section::More), outbox).or(next);
+            next = inspector::show(ui, cx, part, Section::More, outbox).or(next);
         } else {
             controls::remark(ui, "Click a board, a broker, a program or a bridge on the map.");
         }

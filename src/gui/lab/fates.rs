@@ -156,7 +156,7 @@ impl Lab {
                 .as_ref()
                 .filter(|topic| tile.truth.topic.as_ref() == Some(topic))?;
             cx.crossings()
-                .brings(cx.broker_of(owner)?, (cx.broker_of(tile.viewer)?, topic))
+                .brings(cx.broker_of(owner)?, cx.broker_of(tile.viewer)?, topic)
                 .then_some(owner)
         })?;
         let text = format!(

@@ -29,7 +29,7 @@ pub(super) fn notice(cx: &ViewContext, declined: &BTreeSet<String>) -> Option<No
         let to = cx.broker_of(viewer)?;
         let device_board = tile.sensor.of.as_deref()?;
         let (from, _) = cx.brokers().find(|(host, _)| host.name.as_str() == device_board)?;
-        if cx.crossings().brings(&from.name, (to, tile.topic())) {
+        if cx.crossings().brings(&from.name, to, tile.topic()) {
             return None;
         }
         let board = names::board(&cx.system, to.as_str());

@@ -50,8 +50,8 @@ use super::dialogs::fresh_start::FreshStart;
 use super::dialogs::save_run::SaveRun;
 use super::dialogs::what_if::WhatIf;
 use super::dialogs::why_restore::WhyRestore;
-use super::editor::RuleEditor;
 use super::editor::Source;
+use super::editor::SystemEditor;
 use super::lesson::{Answers, LessonPage};
 use super::map::{Arranged, Grid, Map, Selection};
 use super::panels::console::Console;
@@ -83,7 +83,7 @@ pub(crate) struct Lab {
     ladder: LadderView,
     console: Console,
     /// The editor of the system's files: of its bridge rules, and of everything else.
-    pub rules: RuleEditor,
+    pub rules: SystemEditor,
     map: Map,
     /// The line at the bottom, for hints and errors.
     line: Line,
@@ -206,7 +206,7 @@ impl Lab {
     pub(crate) fn edit_rules(&mut self, source: Source) {
         // For copies of the user's files, a hint says what was found, and how the lab differs from the real system.
         self.hints.has_copies = source.folder.project.is_some();
-        self.rules = RuleEditor::new(source);
+        self.rules = SystemEditor::new(source);
     }
 
     /// Shows the Lab in all of `ui`. Its parts come in reading order, which is the order of the Tab key.

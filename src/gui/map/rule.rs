@@ -138,12 +138,8 @@ impl RuleRow {
             canvas.remark(with_arrow(room), &texts, palette.weak);
         }
         let name = format!("{} on the map", rule.pattern());
-        rule_switch::show(
-            canvas.ui,
-            (id, switches?.shrink2(egui::vec2(0.0, 1.0)), sizes),
-            rule,
-            (shown.ends, &name),
-        )
+        let switches = switches?.shrink2(egui::vec2(0.0, 1.0));
+        rule_switch::show(canvas.ui, id, switches, sizes, rule, shown.ends, &name)
     }
 }
 

@@ -14,7 +14,7 @@ pub(super) mod standby;
 use crate::gui::texts::event_text::Level;
 use crate::system::{Broker, HostName, NodeName, Role, System, Target};
 use crate::world::Snapshot;
-use crate::world::history::What;
+use crate::world::history::ChangeKind;
 use crate::world::snapshot::{ProgramView, RunState};
 
 /// The settings of a board's broker.
@@ -80,7 +80,7 @@ pub(crate) fn place_of<'a>(snapshot: &'a Snapshot, program: &ProgramView) -> Opt
     }
     let lane = snapshot.lab.history.part(program.name.as_str());
     let last = lane.iter().rev().find_map(|change| match &change.what {
-        What::Connected(board) => Some(board.as_ref()),
+        ChangeKind::Connected(board) => Some(board.as_ref()),
         _ => None,
     });
     last.flatten()

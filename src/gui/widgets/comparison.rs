@@ -48,8 +48,8 @@ impl Comparison {
             let other = stories[1 - at];
             Side {
                 title: titles[at].to_owned(),
-                scenes: story.scenes.iter().cloned().zip(story.own_scenes(other)).collect(),
-                states: story.own_states(other),
+                scenes: story.scenes.iter().cloned().zip(story.unmatched_scenes(other)).collect(),
+                states: story.differing_states(other),
                 remarks: remarks(story),
             }
         });

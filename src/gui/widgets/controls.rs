@@ -76,7 +76,9 @@ pub(crate) fn actions(
 pub(crate) fn fold(
     ui: &mut Ui,
     id: egui::Id,
-    (title, font, colour): (&str, FontId, Color32),
+    title: &str,
+    font: FontId,
+    colour: Color32,
     is_open_at_first: bool,
 ) -> bool {
     let (_, rect) = ui.allocate_space(vec2(ui.available_width(), theme::sizes(ui).target));
@@ -102,8 +104,10 @@ pub(crate) fn fold(
 /// Begins a section of the inspector, as [`fold`] does. `salt` stays the same when the title changes.
 pub(crate) fn section(ui: &mut Ui, salt: &str, title: &str, is_open_at_first: bool) -> bool {
     ui.add(egui::Separator::default().spacing(0.0));
-    let look = (title, theme::sizes(ui).bold_font(), theme::palette(ui).text);
-    fold(ui, ui.scope_id().with(("section", salt)), look, is_open_at_first)
+    let id = ui.scope_id().with(("section", salt));
+    let font = theme::sizes(ui).bold_font();
+    let colour = theme::palette(ui).text;
+    fold(ui, id, title, font, colour, is_open_at_first)
 }
 
 /// What the power button of a board does next.

@@ -58,8 +58,9 @@ pub(crate) fn show_folded(ui: &mut Ui, finding: &Finding) -> bool {
     let about =
         crate::lint::explain(finding.id).map_or(finding.id, |check| check.about).replace('`', "");
     let title = format!("{}: {}", capitalized(&finding.severity.to_string()), about);
-    let look = (&*title, theme::sizes(ui).font(), colour(theme::palette(ui), finding.severity));
-    controls::fold(ui, id, look, false)
+    let font = theme::sizes(ui).font();
+    let colour = colour(theme::palette(ui), finding.severity);
+    controls::fold(ui, id, &title, font, colour, false)
 }
 
 /// Shows the button that applies the fix of a finding. Returns whether that was clicked.

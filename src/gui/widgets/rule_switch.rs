@@ -62,9 +62,12 @@ pub(crate) fn width(sizes: Sizes) -> f32 {
 /// other one, and `name` ends the accessible names.
 pub(crate) fn show(
     ui: &Ui,
-    (id, rect, sizes): (Id, Rect, Sizes),
+    id: Id,
+    rect: Rect,
+    sizes: Sizes,
     rule: &BridgeRule,
-    (ends, name): ([&str; 2], &str),
+    ends: [&str; 2],
+    name: &str,
 ) -> Option<Switch> {
     let palette = theme::palette(ui);
     let painter = ui.painter();

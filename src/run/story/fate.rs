@@ -18,7 +18,7 @@ use crate::text::capitalized;
 use crate::trace::{Endpoint, Event, names};
 use crate::verdict::journey::{self, HopState, Journey, JourneyKey};
 use crate::world::Snapshot;
-use crate::world::history::{Change, What};
+use crate::world::history::{Change, ChangeKind};
 use crate::world::reading::advice::is_mosquitto;
 use crate::world::reading::follower::Follower;
 use crate::world::reading::lost_states::{REORDERED_ENTRIES, REORDERED_TIME};
@@ -128,7 +128,7 @@ fn of_sensor(
         // The owner has only restored this value after a restart. Go back to the change that set
         // it.
         let with_values =
-            lane.iter().rev().filter(|change| matches!(change.what, What::Value(Some(_), _)));
+            lane.iter().rev().filter(|change| matches!(change.what, ChangeKind::Value(Some(_), _)));
         change =
             with_values.take_while(|change| change.has_value_of(state)).last().unwrap_or(change);
     }

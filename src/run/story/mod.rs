@@ -127,7 +127,7 @@ impl Story {
 
     /// For each scene, whether the other story has none like it. The order does not count, because
     /// it depends on latencies.
-    pub(crate) fn own_scenes(&self, other: &Self) -> Vec<bool> {
+    pub(crate) fn unmatched_scenes(&self, other: &Self) -> Vec<bool> {
         let mut others: Vec<_> = other.scenes.iter().map(Scene::identity).collect();
         let mut is_unmatched = Vec::new();
         for identity in self.scenes.iter().map(Scene::identity) {
@@ -142,7 +142,7 @@ impl Story {
 
     /// The final states that differ from those of the other story, in one line for each program or
     /// bridge: "anna: 2 received".
-    pub(crate) fn own_states(&self, other: &Self) -> Vec<String> {
+    pub(crate) fn differing_states(&self, other: &Self) -> Vec<String> {
         let other_states = other.states();
         let mut different = Vec::new();
         for (key @ (name, _), state) in self.states() {

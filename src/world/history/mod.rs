@@ -52,12 +52,12 @@ pub(crate) struct Change {
     pub at: Duration,
     /// The number of its entry in the trace.
     pub number: u64,
-    pub what: What,
+    pub what: ChangeKind,
 }
 
 /// What has changed.
 #[derive(Debug, Clone)]
-pub(crate) enum What {
+pub(crate) enum ChangeKind {
     /// The new state of a sensor (OK, KO, or `None` for unknown), and its value if that is more
     /// than OK or KO.
     Value(Option<bool>, Option<Arc<str>>),
@@ -82,13 +82,13 @@ pub(crate) enum Problem {
 
 impl Change {
     pub(crate) fn has_value_of(&self, sensor: &SensorState) -> bool {
-        let What::Value(state, text) = &self.what else { return false };
+        let ChangeKind::Value(state, text) = &self.what else { return false };
         *state == sensor.state && *text == sensor.text
     }
 
     pub(crate) fn command(&self) -> Option<&Event> {
         match &self.what {
-            What::Command(entry) => Some(&entry.event),
+            ChangeKind::Command(entry) => Some(&entry.event),
             _ => None,
         }
     }
@@ -148,7 +148,7 @@ impl History {
     pub(crate) fn commands(&self) -> Vec<&Arc<Entry>> {
         let changes = self.parts.values().flat_map(|lane| lane.iter());
         let commands = changes.filter_map(|change| match &change.what {
-            What::Command(entry) => Some(entry),
+            ChangeKind::Command(entry) => Some(entry),
             _ => None,
         });
         let mut commands: Vec<_> = commands.collect();
@@ -185,7 +185,7 @@ impl History {
                 let text = value.as_deref().map(|text| shortened(text, MAX_CHARS).into());
                 let lane =
                     Arc::make_mut(&mut self.sensors).entry((program.clone(), sensor.clone()));
-                push(lane.or_default(), entry, What::Value(*state, text));
+                push(lane.or_default(), entry, ChangeKind::Value(*state, text));
             }
             Event::ConnectionEnded { connection, .. } => {
                 self.record_connection_end(entry, connection);
@@ -195,7 +195,7 @@ impl History {
             event if event.is_command() => {
                 self.last_command = Some(Arc::clone(entry));
                 if let Some(action) = event.action_text() {
-                    self.add(action.subject, entry, What::Command(Arc::clone(entry)));
+                    self.add(action.subject, entry, ChangeKind::Command(Arc::clone(entry)));
                 }
             }
             Event::Program {
@@ -210,7 +210,7 @@ impl History {
                 self.add(
                     board.as_str(),
                     entry,
-                    What::Problem(Problem::Reported(Arc::clone(entry))),
+                    ChangeKind::Problem(Problem::Reported(Arc::clone(entry))),
                 );
             }
             Event::Broker { event, .. } if !is_problem(event) => {}
@@ -233,7 +233,7 @@ impl History {
         {
             open.remove(&connection.client);
             if open.is_empty() {
-                self.add(cable, entry, What::Disconnected);
+                self.add(cable, entry, ChangeKind::Disconnected);
             }
         }
     }
@@ -265,7 +265,7 @@ impl History {
             {
                 let open = Arc::make_mut(&mut self.connections).entry(cable.as_str().into());
                 open.or_default().insert(packet.connection.client.clone(), *number);
-                self.add(cable.as_str(), entry, What::Connected(target.as_board().cloned()));
+                self.add(cable.as_str(), entry, ChangeKind::Connected(target.as_board().cloned()));
                 if self.old_subscriptions.has_bridge(cable) {
                     Arc::make_mut(&mut self.old_subscriptions)
                         .record_connection(cable, answer.session_present);
@@ -278,14 +278,14 @@ impl History {
     /// Adds a problem to a lane, unless it follows another one within [`BURST`].
     fn add_problem(&mut self, part: &str, entry: &Entry, problem: Problem) {
         let is_burst = self.part(part).back().is_some_and(|last| {
-            matches!(last.what, What::Problem(_)) && entry.at < last.at + BURST
+            matches!(last.what, ChangeKind::Problem(_)) && entry.at < last.at + BURST
         });
         if !is_burst {
-            self.add(part, entry, What::Problem(problem));
+            self.add(part, entry, ChangeKind::Problem(problem));
         }
     }
 
-    fn add(&mut self, part: &str, entry: &Entry, what: What) {
+    fn add(&mut self, part: &str, entry: &Entry, what: ChangeKind) {
         push(Arc::make_mut(&mut self.parts).entry(part.into()).or_default(), entry, what);
     }
 }
@@ -294,12 +294,12 @@ impl History {
 type OpenConnections = BTreeMap<Option<ClientId>, u64>;
 
 /// Appends a change to a lane. A full lane forgets an old change first.
-fn push(lane: &mut Arc<Lane>, entry: &Entry, what: What) {
+fn push(lane: &mut Arc<Lane>, entry: &Entry, what: ChangeKind) {
     let lane = Arc::make_mut(lane);
     if lane.len() == MAX_CHANGES {
         // Many problems must not take the place of the changes that say what state the part is in.
-        let is_problem = |change: &Change| matches!(change.what, What::Problem(_));
-        let has_many_problems = matches!(what, What::Problem(_))
+        let is_problem = |change: &Change| matches!(change.what, ChangeKind::Problem(_));
+        let has_many_problems = matches!(what, ChangeKind::Problem(_))
             && lane.iter().filter(|change| is_problem(change)).count() > MANY_PROBLEMS;
         let forgotten =
             if has_many_problems { lane.iter().position(is_problem).unwrap_or(0) } else { 0 };
@@ -345,7 +345,7 @@ mod tests {
             history
                 .part("monitor")
                 .back()
-                .is_some_and(|last| matches!(last.what, What::Connected(_)))
+                .is_some_and(|last| matches!(last.what, ChangeKind::Connected(_)))
         };
         for (number, client) in [(1, "a"), (2, "b")] {
             builder.connection_opened(number, &ends, "peer".to_owned());
@@ -391,7 +391,7 @@ mod tests {
         let last = lane.back().expect("a change");
         assert_eq!(last.at, Duration::from_secs(3 * 86_400 - 10));
         assert!(
-            matches!(&last.what, What::Value(_, Some(text)) if text.chars().count() <= MAX_CHARS + 1)
+            matches!(&last.what, ChangeKind::Value(_, Some(text)) if text.chars().count() <= MAX_CHARS + 1)
         );
         assert_eq!(copy.sensor(&program, &sensor).len(), 10);
     }

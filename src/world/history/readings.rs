@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{Lane, What, push};
+use super::{ChangeKind, Lane, push};
 use crate::mqtt::Topic;
 use crate::program::sensors::TileReader;
 use crate::program::{SensorName, SensorState, Setup};
@@ -78,7 +78,7 @@ impl Reading {
                 message.client.map(|client| SessionKey { broker, client: client.clone() });
         }
         if (state.state, &state.text) != (self.state.state, &self.state.text) {
-            push(&mut self.lane, entry, What::Value(state.state, state.text.clone()));
+            push(&mut self.lane, entry, ChangeKind::Value(state.state, state.text.clone()));
             self.state = state;
         }
         self.journey = Some(message.journey);

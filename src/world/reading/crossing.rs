@@ -197,7 +197,7 @@ impl<'a> Crossings<'a> {
     }
 
     /// Whether the rules bring any message from the broker `from` to `topic` at the broker `to`.
-    pub(crate) fn brings(&self, from: &HostName, (to, topic): (&HostName, &Topic)) -> bool {
+    pub(crate) fn brings(&self, from: &HostName, to: &HostName, topic: &Topic) -> bool {
         sources(&self.all, Some(to), topic, false).values().any(|brokers| brokers.contains(from))
     }
 

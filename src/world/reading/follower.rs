@@ -11,7 +11,7 @@ use crate::mqtt::{ClientId, Filter, QoS};
 use crate::system::{CableName, HostName};
 use crate::trace::{BridgeFacts, CableFaults, Endpoint, Entry};
 use crate::verdict::journey::{Hop, HopState, Journey, JourneyKey, Loss, Receiver, Visit};
-use crate::world::history::What;
+use crate::world::history::ChangeKind;
 use crate::world::snapshot::Snapshot;
 
 /// An entry number after all entries of the trace, to ask for the present state of a cable.
@@ -153,8 +153,8 @@ impl Follower<'_> {
         let lane = self.snapshot.lab.history.part(subscriber.to.cable()?);
         let mut is_open = true;
         lane.iter().rev().filter(|change| change.number < visit.entry).find_map(|change| {
-            is_open &= !matches!(change.what, What::Disconnected);
-            matches!(change.what, What::Connected(_)).then_some((change.number, is_open))
+            is_open &= !matches!(change.what, ChangeKind::Disconnected);
+            matches!(change.what, ChangeKind::Connected(_)).then_some((change.number, is_open))
         })
     }
 

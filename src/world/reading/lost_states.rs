@@ -15,7 +15,7 @@ use crate::system::{Action, HostName, NodeName};
 use crate::trace::{Endpoint, Event};
 use crate::verdict::journey::{self, Journey};
 use crate::world::Snapshot;
-use crate::world::history::{Change, What};
+use crate::world::history::{Change, ChangeKind};
 use crate::world::snapshot::{HostView, ProgramView};
 
 /// Threads report in any order, so a packet can be this many entries before the change that it
@@ -106,7 +106,7 @@ impl Sensor<'_> {
     /// The changes to a known state, newest first.
     fn changes(&self) -> impl Iterator<Item = &Change> {
         let lane = self.snapshot.lab.history.sensor(&self.program.name, &self.state.name);
-        lane.iter().rev().filter(|change| matches!(change.what, What::Value(Some(_), _)))
+        lane.iter().rev().filter(|change| matches!(change.what, ChangeKind::Value(Some(_), _)))
     }
 
     /// The loss of the last change, while the program has not restored any state.
@@ -195,7 +195,7 @@ impl Sensor<'_> {
         // A program that is stopped may still publish, but it does not connect again.
         let mut lane = self.snapshot.lab.history.part(name.as_str()).iter();
         let next_process =
-            lane.find(|next| next.at >= ended_at && matches!(next.what, What::Connected(_)));
+            lane.find(|next| next.at >= ended_at && matches!(next.what, ChangeKind::Connected(_)));
         let until = next_process.map_or(Duration::MAX, |connected| connected.at);
 
         let origin = journey::Origin::Client(Endpoint::Program(name.clone()));
@@ -243,7 +243,7 @@ impl Sensor<'_> {
 
 /// The value of a sensor after a change, as [`SensorState::words`].
 fn words(change: &Change) -> String {
-    let What::Value(state, text) = &change.what else { return String::new() };
+    let ChangeKind::Value(state, text) = &change.what else { return String::new() };
     SensorState { state: *state, text: text.clone(), ..SensorState::default() }.words().to_owned()
 }
 

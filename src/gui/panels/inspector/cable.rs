@@ -172,8 +172,9 @@ pub(super) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &O
         show(ui, cut, 6.2);
         controls::status(ui, level, &format!("{cable_text} {text}"));
     });
-    let look = ("More faults", theme::sizes(ui).font(), palette.text);
-    if controls::fold(ui, ui.scope_id().with(("faults", name)), look, is_held) {
+    let id = ui.scope_id().with(("faults", name));
+    let font = theme::sizes(ui).font();
+    if controls::fold(ui, id, "More faults", font, palette.text, is_held) {
         ui.horizontal_wrapped(|ui| {
             ui.spacing_mut().item_spacing = vec2(space::XS, space::XS);
             let widths = [0.0, 8.0, 0.0];

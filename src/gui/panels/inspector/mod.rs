@@ -63,7 +63,8 @@ pub(crate) fn exists(snapshot: &Snapshot, part: &Selection) -> bool {
 pub(crate) fn show(
     ui: &mut Ui,
     cx: &ViewContext,
-    (part, section): (&Selection, Section),
+    part: &Selection,
+    section: Section,
     outbox: &Outbox,
 ) -> Option<Selection> {
     match (part, section) {

@@ -14,7 +14,7 @@ use crate::gui::parts;
 use crate::system::{Action, HostName, NodeName};
 use crate::trace::{CableFaults, Event};
 use crate::world::Snapshot;
-use crate::world::history::{Change, MAX_CHANGES, Problem, What};
+use crate::world::history::{Change, ChangeKind, MAX_CHANGES, Problem};
 
 /// The changes of a part, with those of the power of its board.
 pub(super) fn changes<'a>(
@@ -55,7 +55,7 @@ struct Condition {
 
 /// The words of a change, if a primary or a standby reports its role.
 pub(super) fn role_report(change: &Change) -> Option<&str> {
-    let What::Problem(Problem::Reported(entry)) = &change.what else { return None };
+    let ChangeKind::Problem(Problem::Reported(entry)) = &change.what else { return None };
     match &entry.event {
         Event::Broker { event: broker::Event::Standby { text }, .. } => Some(text),
         _ => None,
@@ -80,8 +80,8 @@ impl Condition {
             self.role = None;
         }
         match (&change.what, change.command()) {
-            (What::Connected(_), _) => self.is_connected = Some(true),
-            (What::Disconnected, _) => self.is_connected = Some(false),
+            (ChangeKind::Connected(_), _) => self.is_connected = Some(true),
+            (ChangeKind::Disconnected, _) => self.is_connected = Some(false),
             (_, Some(Event::Power { on, .. })) => {
                 let kind = if self.is_spare { SpanKind::Spare } else { SpanKind::Down };
                 self.down = if *on { None } else { Some((kind, "no power")) };
@@ -137,7 +137,7 @@ pub(super) fn conditions(
         None => true,
         Some(board) => {
             board.as_str() != part
-                && lane.iter().any(|change| matches!(change.what, What::Connected(_)))
+                && lane.iter().any(|change| matches!(change.what, ChangeKind::Connected(_)))
         }
     };
     let mut condition = Condition {
@@ -156,7 +156,7 @@ pub(super) fn conditions(
     let mut spans = vec![Span { from: start, to: now, kind, text: words.to_owned() }];
     for change in changes(snapshot, part, board) {
         let has_started = condition.follow(change);
-        if can_move && let What::Connected(board) = &change.what {
+        if can_move && let ChangeKind::Connected(board) = &change.what {
             let found = snapshot
                 .hosts
                 .iter()

@@ -14,7 +14,7 @@ use super::lanes::{Span, SpanKind};
 use crate::gui::style::tokens::{ON_STATE, Palette, Sizes, WRONG, space};
 use crate::gui::style::{text, theme};
 use crate::gui::texts::event_text;
-use crate::world::history::{Change, What};
+use crate::world::history::{Change, ChangeKind};
 
 /// The distances between two times on the axis, in seconds.
 const TICKS: [u64; 14] = [1, 2, 5, 10, 30, 60, 120, 300, 600, 1_800, 3_600, 10_800, 43_200, 86_400];
@@ -231,13 +231,13 @@ impl<'a> Canvas<'a> {
     pub(super) fn mark(&self, change: &Change, is_chosen: bool) {
         let colour = match &change.what {
             _ if is_chosen => self.palette.accent,
-            What::Command(entry) => entry
+            ChangeKind::Command(entry) => entry
                 .event
                 .action_text()
                 .map_or(self.palette.text, |action| event_text::colour(self.palette, action.level)),
-            What::Problem(_) if role_report(change).is_some() => self.palette.text,
-            What::Problem(_) => self.palette.bad,
-            What::Value(..) | What::Connected(_) | What::Disconnected => return,
+            ChangeKind::Problem(_) if role_report(change).is_some() => self.palette.text,
+            ChangeKind::Problem(_) => self.palette.bad,
+            ChangeKind::Value(..) | ChangeKind::Connected(_) | ChangeKind::Disconnected => return,
         };
         let x = self.axis.x(change.at);
         let top = self.bar.min - 3.0;

@@ -26,7 +26,7 @@ use crate::system::{Action, Command};
 use crate::text::brief;
 use crate::trace::Event;
 use crate::world::Snapshot;
-use crate::world::history::{Change, Problem, What};
+use crate::world::history::{Change, ChangeKind, Problem};
 
 /// What follows a mark is read from at most so many entries, and so many of its scenes are listed.
 const MAX_ENTRIES: u64 = 2_000;
@@ -149,17 +149,17 @@ fn first_packet(snapshot: &Snapshot, numbers: Range<u64>, begin: Duration) -> Op
 /// What has happened at a mark of the lane with this name.
 pub(super) fn title(snapshot: &Snapshot, lane: &str, change: &Change) -> String {
     match &change.what {
-        What::Command(entry) => {
+        ChangeKind::Command(entry) => {
             let EventText { subject, text, .. } = EventText::of(snapshot, &entry.event);
             format!("{subject}: {text}")
         }
-        What::Value(state, text) => {
+        ChangeKind::Value(state, text) => {
             let sensor =
                 SensorState { state: *state, text: text.clone(), ..SensorState::default() };
             format!("{lane} becomes {}", sensor.words())
         }
-        What::Problem(problem) => format!("{lane}: {}", problem_text(snapshot, problem)),
-        What::Connected(_) | What::Disconnected => lane.to_owned(),
+        ChangeKind::Problem(problem) => format!("{lane}: {}", problem_text(snapshot, problem)),
+        ChangeKind::Connected(_) | ChangeKind::Disconnected => lane.to_owned(),
     }
 }
 

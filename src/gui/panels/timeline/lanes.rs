@@ -20,7 +20,7 @@ use crate::system::{Action, BridgeName};
 use crate::text::counted;
 use crate::trace::Event;
 use crate::world::Snapshot;
-use crate::world::history::{Change, What};
+use crate::world::history::{Change, ChangeKind};
 use crate::world::reading::truth::{Owner, Tile};
 use crate::world::snapshot::{HostView, NodeView, ProgramView};
 
@@ -186,7 +186,7 @@ impl<'a> Source<'a> {
             Self::Truth(Owner::Device(_), _) | Self::Members => true,
             Self::Truth(..) | Self::Shown(..) => {
                 let mut values = marks().filter_map(|mark| match &mark.what {
-                    What::Value(Some(state), text) => Some((state, text)),
+                    ChangeKind::Value(Some(state), text) => Some((state, text)),
                     _ => None,
                 });
                 values.next().is_some_and(|first| values.any(|later| later != first))
@@ -245,7 +245,7 @@ impl<'a> Source<'a> {
             Self::Bridge(name) => changes(snapshot, name, None),
             Self::Numbers(_) | Self::Members | Self::Requests(_) => Vec::new(),
         };
-        all.retain(|change| matches!(change.what, What::Command(_) | What::Problem(_)));
+        all.retain(|change| matches!(change.what, ChangeKind::Command(_) | ChangeKind::Problem(_)));
         all
     }
 
@@ -306,7 +306,7 @@ fn states(snapshot: &Snapshot, owner: Owner<'_>, sensor: &SensorName, now: Durat
         commands.into_iter().flatten().filter(is_end).map(|change| change.at).collect();
     let lane = owner.lane(snapshot, sensor);
     let spans = lane.iter().enumerate().filter_map(|(index, change)| {
-        let What::Value(state, text) = &change.what else { return None };
+        let ChangeKind::Value(state, text) = &change.what else { return None };
         let next = lane.get(index + 1).map_or(now, |next| next.at);
         let end = ends
             .get(ends.partition_point(|at| *at < change.at))

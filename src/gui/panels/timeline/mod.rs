@@ -33,7 +33,7 @@ use crate::run::story::Subject;
 use crate::system::Command;
 use crate::system::run_control::RunControl;
 use crate::world::Snapshot;
-use crate::world::history::{Change, What};
+use crate::world::history::{Change, ChangeKind};
 
 /// How much time the timeline shows. Without a length, that is all of the run.
 const LENGTHS: [(Option<Duration>, &str); 3] = [
@@ -241,7 +241,8 @@ impl Timeline {
         for (index, mark) in marks.iter().enumerate() {
             canvas.mark(mark, chosen == Some(mark.number));
             // A command begins a span, which has its words.
-            if let (What::Problem(problem), None) = (&mark.what, condition::role_report(mark)) {
+            if let (ChangeKind::Problem(problem), None) = (&mark.what, condition::role_report(mark))
+            {
                 let next = spans.iter().map(|span| span.from).find(|from| *from > mark.at);
                 let next = marks.get(index + 1).map(|next| next.at).into_iter().chain(next).min();
                 canvas.mark_label(mark.at, &explanation::problem_text(snapshot, problem), next);

@@ -120,12 +120,12 @@ impl Payload {
             ui.horizontal(|ui| {
                 ui.add_space(space::L * f32::from(row.depth.min(MAX_INDENT)));
                 if row.is_branch {
-                    let look =
-                        (&*format!("{} ({})", row.key, row.text), sizes.code_font(), palette.weak);
                     let is_open = controls::fold(
                         ui,
                         egui::Id::unique(("json", index, &row.path)),
-                        look,
+                        &format!("{} ({})", row.key, row.text),
+                        sizes.code_font(),
+                        palette.weak,
                         true,
                     );
                     if !is_open {
