@@ -113,7 +113,7 @@ impl fmt::Display for Cause {
         f.write_str(match self {
             Self::NoPersistence => "the broker saves nothing to disk",
             Self::NotSavedYet => "mosquitto loses what it has received since its last save",
-            Self::EmptyStore => "the broker's data is not in a volume",
+            Self::EmptyStore => "the broker's data is in no named volume or mounted folder",
             Self::Qos0 => "QoS 0 messages are not queued",
             Self::ServiceQos0 => {
                 "the service sends all messages with QoS 0, so no rule can have them queued"

@@ -68,7 +68,11 @@ fn another_service_may_make_the_files_of_a_volume_that_it_can_write_to() {
         };
         let of_conf = compose(&format!("'{source}:/mosquitto/config'"));
         let said = answer(&[("compose.yml", &of_conf)], &["check"]);
-        assert_eq!(said.contains("nothing found"), may_be_made, "{said}");
+        assert_eq!(
+            said.contains("no mistake found in 1 file; the config of"),
+            may_be_made,
+            "{said}"
+        );
         let of_users = compose(&format!("'./a.conf:{CONF}', '{source}:/keys'"));
         let conf = "listener 1883\npassword_file /keys/users\n";
         let said = answer(&[("compose.yml", &of_users), ("a.conf", conf)], &["check"]);
@@ -107,10 +111,58 @@ fn a_config_file_that_is_made_or_hidden_in_an_image_gets_no_finding() {
                     connection up\naddress hub:1885\ntopic t out 1\n";
         let files = [("compose.yml", &*compose), ("Dockerfile", &dockerfile), ("edge.conf", edge)];
         let (said, status) = answer_in(folder(&files).path(), &["check"]);
-        assert_says(&said, &["nothing found"], &["broker `hub` restarts", "  hub  "]);
+        let summary = ["no mistake found", " files; the config of 1 broker was not seen"];
+        assert_says(&said, &summary, &["broker `hub` restarts", "  hub  "]);
         assert_eq!(not_checked(&said, "the config file of this service"), 1, "{said}");
         assert_eq!(status, Some(0));
     }
+}
+
+#[test]
+fn a_config_file_that_is_mounted_where_the_image_does_not_look_is_no_second_broker() {
+    for (volume, is_read) in [
+        ("./config:/config", false),
+        ("./config:/etc/mosquitto", false),
+        ("./config:/mosquitto/conf", false),
+        ("./config/mosquitto.conf:/mosquitto/mosquitto.conf", false),
+        ("./config/mosquitto.conf:/mosquitto/config/mosquito.conf", false),
+        ("./config:/mosquitto/config", true),
+    ] {
+        let compose =
+            format!("services:\n  hub:\n    image: eclipse-mosquitto\n    volumes: ['{volume}']\n");
+        let files = [
+            ("compose.yml", &*compose),
+            ("config/mosquitto.conf", "listener 1999\ninclude_dir /mosquitto/config/conf.d\n"),
+            ("config/conf.d/bridge.conf", BRIDGE),
+        ];
+        let said = answer(&files, &["check"]);
+        assert_eq!(said.contains("`hub` never reads config/mosquitto.conf"), !is_read, "{said}");
+        assert_eq!(said.contains("1999"), is_read, "{said}");
+        assert_eq!(said.contains("far.example.org"), is_read, "{said}");
+    }
+}
+
+#[test]
+fn the_file_of_another_program_is_left_out_although_it_is_named_after_mosquitto() {
+    for (text, is_of_broker) in [
+        ("start on runlevel [2]\nrespawn\nexec /usr/sbin/mosquitto\n", false),
+        ("[program:mosquitto]\ncommand=mosquitto\nuser=mosquitto\n", false),
+        ("/var/log/mosquitto.log {\n  rotate 7\n  daily\n}\n", false),
+        ("server {\n  listen 8883;\n  proxy_pass hub:1883;\n}\n", false),
+        ("check process mosquitto\n  start program = \"/up\"\n  stop program = \"/down\"\n", false),
+        ("Listener=1884\nAllow_Anonymous=true\nPersistence=true\n", true),
+    ] {
+        let said = answer(&[("hub.conf", OPEN), ("init/mosquitto.conf", text)], &["check"]);
+        assert_eq!(said.contains("error["), is_of_broker, "{said}");
+        assert_eq!(said.contains("Left out: init/mosquitto.conf"), !is_of_broker, "{said}");
+    }
+}
+
+#[test]
+fn a_plugin_may_close_an_open_port_and_a_script_may_fill_in_an_address() {
+    let conf = format!("{OPEN}plugin /login.so\nconnection up\naddress ${{HUB}}\ntopic t out 1\n");
+    let said = answer(&[("a.conf", &conf)], &["check", "a.conf"]);
+    assert_says(&said, &["unless a plugin refuses it", "made from this template"], &[]);
 }
 
 #[test]

@@ -20,7 +20,7 @@ use super::review::Review;
 use crate::cli::process::{output, terminal};
 use crate::compat::markers::is_about_unreadable;
 use crate::conf::mosquitto::Document;
-use crate::conf::site::Location;
+use crate::conf::site::{Location, Source};
 use crate::lint::losses::Losses;
 use crate::lint::{self, Advised, Finding, Fix, Harm, Node, Severity};
 use crate::report::findings::{self, Entry, Family, Likeness};
@@ -65,6 +65,11 @@ pub(super) fn print(mut found: Vec<Found>, advised: &Advised, allowed: usize, re
     }
     if lossy > 0 && found.is_empty() {
         more += &format!(", but messages are lost in {}", counted(lossy, "simulated failure"));
+    }
+    let sites = nodes.iter().filter_map(|node| node.conf.site());
+    let unseen = sites.filter(|site| site.source == Source::Unseen).count();
+    if unseen > 0 && found.is_empty() {
+        more += &format!("; the config of {} was not seen", counted(unseen, "broker"));
     }
     output::out_wrapped(&findings::summary(&findings, checked.file_count, &more));
 }

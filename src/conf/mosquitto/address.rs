@@ -84,7 +84,12 @@ pub(super) fn of_bridge(word: &str, remarks: &mut Remarks) -> Result<Address, Mi
         ));
         return Ok(address);
     }
-    let help = "write only `HOST:PORT`";
+    let help = if word.contains(['$', '{']) {
+        "mosquitto fills in no placeholders: write `HOST:PORT`, or check the file that is made \
+         from this template"
+    } else {
+        "write only `HOST:PORT`"
+    };
     let (host, port) = match word.rsplit_once(':') {
         Some((host, port)) => (
             host,

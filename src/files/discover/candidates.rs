@@ -118,7 +118,7 @@ pub(super) fn objection(path: &str, text: &str) -> Option<Objection> {
     let file = name(Path::new(path)).to_lowercase();
     let is_of_emqx = file.contains("emq") && !file.contains("vernemq");
     let is_of_broker = !is_of_emqx
-        && (file.contains("mosquitto")
+        && ((file.contains("mosquitto") && !is_in_other_language(&lines))
             || vernemq::as_conf(text).is_some()
             || has_mosquitto_options(&lines)
             || (lines.is_empty() && !path.contains('/') && !file.contains("acl")));
@@ -133,6 +133,18 @@ pub(super) fn objection(path: &str, text: &str) -> Option<Objection> {
     } else {
         None
     }
+}
+
+/// Whether none of several lines begins with an option of mosquitto. The files that tell Upstart,
+/// supervisor or logrotate about the broker are often named `mosquitto.conf`, too.
+fn is_in_other_language(lines: &[Line<'_>]) -> bool {
+    let has_option = |line: &Line<'_>| {
+        let mut words = line.text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+        let word = words.find(|word| !word.is_empty()).unwrap_or_default().to_lowercase();
+        // Many of those programs also have a `user`.
+        word != "user" && options::find(&word).is_some()
+    };
+    lines.len() >= 3 && !lines.iter().any(has_option)
 }
 
 /// Whether most lines are those of an ACL, and none begins a listener or a bridge.

@@ -39,6 +39,8 @@ pub(super) struct Search<'a> {
     pub mistakes: Vec<Mistake>,
     /// The names of containers that run no broker of this folder.
     pub other_hosts: Vec<String>,
+    /// The files that a config names which its container never reads.
+    unread: BTreeSet<PathBuf>,
 }
 
 /// The compose files of one folder.
@@ -59,6 +61,7 @@ impl<'a> Search<'a> {
             left_out: Vec::new(),
             mistakes: Vec::new(),
             other_hosts: Vec::new(),
+            unread: BTreeSet::new(),
         };
         let mut files = match only {
             Some(file) => vec![file.to_owned()],
@@ -88,6 +91,7 @@ impl<'a> Search<'a> {
             search.add_file(file, only.is_some());
         }
         search.remove_unread_configs();
+        search.remove_wrongly_mounted_configs();
         search.add_included(&parts, only.is_some());
         search.fall_back_on_left_out(files.len() == 1);
         search.remove_named_files();
@@ -112,6 +116,29 @@ impl<'a> Search<'a> {
         let unread: Vec<_> =
             without_config.filter_map(|found| found.paths.find(CONF).ok()).collect();
         self.found.retain(|found| found.paths.container.is_some() || !unread.contains(&found.path));
+    }
+
+    /// Reports each `mosquitto.conf` that a service mounts where its image does not look. The
+    /// service then runs with the config of its image, and the user's file is not a second broker.
+    fn remove_wrongly_mounted_configs(&mut self) {
+        let with_image_config = self.found.iter().filter(|found| found.source == Source::Image);
+        let containers: Vec<_> = with_image_config
+            .filter_map(|found| found.paths.container.clone())
+            .filter(|container| compose::startup(container).conf.is_none())
+            .collect();
+        self.found.retain(|found| {
+            if found.paths.container.is_some() || name(&found.path) != name(Path::new(CONF)) {
+                return true;
+            }
+            let Some(container) =
+                containers.iter().find(|container| mounts(container, &found.path))
+            else {
+                return true;
+            };
+            self.mistakes.push(mounted_at_wrong_place(container, &found.relative()));
+            self.unread.extend(found.named_files());
+            false
+        });
     }
 
     /// Takes files that were left out after all, if nothing else was found. A project may have only
@@ -397,7 +424,7 @@ impl<'a> Search<'a> {
     fn add_included(&mut self, parts: &[&PathBuf], is_meant: bool) {
         let mut used = self.used();
         for &part in parts {
-            if used.contains(part) {
+            if used.contains(part) || self.unread.contains(part) {
                 continue;
             }
             let folder = parent(part);
@@ -440,6 +467,25 @@ fn is_misplaced(container: &Container, file: &Path) -> bool {
             matches!(mount, Mount::Path(source) if source == file)
                 && ["/etc", "/mosquitto"].iter().any(|folder| target.starts_with(folder))
         })
+}
+
+/// Whether the container gets this file, or the folder that has it.
+fn mounts(container: &Container, file: &Path) -> bool {
+    container.mounts.values().any(|mount| match mount {
+        Mount::Path(source) => source == file || source == parent(file),
+        _ => false,
+    })
+}
+
+fn mounted_at_wrong_place(container: &Container, conf: &str) -> Mistake {
+    let what = format!(
+        "the service `{}` never reads {conf}: its image reads {CONF}, and your file is at another \
+         place",
+        container.service
+    );
+    let help = "mount or copy it there, and run `check` again: that file was not checked";
+    let (file, line) = container.place.clone();
+    Mistake { file, line: Some(line), ..Mistake::misleading(what, help) }
 }
 
 fn copied_to_wrong_place(dockerfile: String) -> Mistake {

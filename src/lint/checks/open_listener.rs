@@ -36,10 +36,14 @@ fn find(system: &System, found: &mut Findings) {
                 }
                 _ => "every client on the network".to_owned(),
             };
+            let mut what = format!("port {port} accepts {clients} without a password");
+            if node.conf.origins.plugins.iter().any(|plugin| !plugin.is_for_persistence()) {
+                what += ", unless a plugin refuses it";
+            }
             found.add(
                 Severity::Warning,
                 node.conf.at(reach.listener.line),
-                format!("port {port} accepts {clients} without a password"),
+                what,
                 how_to_close(&node.conf, &reach, bridge_targets.contains(&index)),
             );
             found.depends_on_scripts_of(&node.conf);
