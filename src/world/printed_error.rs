@@ -127,6 +127,8 @@ impl ErrorScanner {
         } else if let Some(frames) = &mut self.python_frames {
             if line.trim_start().starts_with("File \"") {
                 frames.push(line.trim_start().replace('\\', "/"));
+            } else if is_launcher_of_pip(frames, line) {
+                frames.clear();
             } else if is_python_exception(line) {
                 let frames = std::mem::take(frames);
                 self.end_python_traceback(index, line, &frames);
@@ -223,6 +225,14 @@ impl FrameOwner {
     }
 }
 
+/// Whether the only frame so far, with this line of `code`, is the script that pip writes to start
+/// an installed program. The program's own frames follow, in `site-packages`.
+fn is_launcher_of_pip(frames: &[String], code: &str) -> bool {
+    let [frame] = frames else { return false };
+    (frame.contains("bin/") || frame.contains("/Scripts/"))
+        && code.trim_start().starts_with("sys.exit(")
+}
+
 /// Whether a line begins with the name of an exception. Another thread may print into the middle of
 /// a traceback.
 fn is_python_exception(line: &str) -> bool {
@@ -297,6 +307,19 @@ mod tests {
             assert_eq!(last_error(&format!("{before}{error}{after}")).expect(error).message, error);
         }
         assert_eq!(last_error("connected\n21 °C\n  at 12:30\n"), None);
+    }
+
+    #[test]
+    fn the_place_is_not_in_the_script_with_which_pip_starts_a_program() {
+        for (code, place) in [("sys.exit(main())", "main.py:7"), ("lamp.run()", "lamp:8")] {
+            let output = format!(
+                "Traceback (most recent call last):\n  \
+                 File \"/v/bin/lamp\", line 8, in <module>\n    {code}\n  \
+                 File \"/v/lib/python3.11/site-packages/lamp/main.py\", line 7, in run\n    a[1]\n\
+                 KeyError: 1"
+            );
+            assert_eq!(last_error(&output).expect(code).place.as_deref(), Some(place));
+        }
     }
 
     /// The forms are those of Python 3.11, Node.js 20, Java 17, .NET, Go and Rust.

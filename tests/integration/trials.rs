@@ -107,6 +107,20 @@ FAILED: 1 of 3 trials, 2 warnings, in …"
     assert_eq!(text.matches("fix: ").count(), 3, "{text}");
 }
 
+/// paho refuses a persistent session without a client id.
+#[test]
+#[ignore = "needs paho-mqtt"]
+fn the_advice_for_a_session_does_not_rely_on_the_client_id_of_the_test() {
+    let program = "import os, paho.mqtt.client as mqtt
+client = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, os.getenv('MQTT_CLIENT_ID', ''))
+client.on_connect = lambda *_: client.subscribe('jobs', 1)
+client.connect('127.0.0.1', int(os.environ['MQTT_PORT']))
+client.loop_forever()";
+    let (status, grades, text) = finish(start("--only reset", &["python3", "-c", program]));
+    assert_eq!((status, &*grades), (Some(0), "warn"), "{text}");
+    assert!(text.contains("`MQTT_CLIENT_ID` also outside this test and turn Clean"), "{text}");
+}
+
 #[test]
 #[cfg(unix)]
 fn a_program_keeps_the_client_id_of_the_shell_and_is_told_of_the_port() {

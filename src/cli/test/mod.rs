@@ -34,14 +34,13 @@ use crate::mqtt::{Message, QoS, Topic};
 use crate::net::{self, BindError};
 use crate::report::{self, Report, trials};
 use crate::run::player::{ScriptTarget, WaitFor};
-use crate::run::trials::{Language, Next, Plan, Subject, TestRuling, Tester, Trial, Who};
+use crate::run::trials::{Language, Next, PROGRAM, Plan, Subject, TestRuling, Tester, Trial, Who};
 use crate::system::{HostName, NodeName};
 use crate::world::live::data::Data;
 use crate::world::live::{self, LabOptions, Options};
 
-// The names of the broker's host and of the user's program in the generated scenario.
+/// The name of the broker's host in the generated scenario.
 const BOARD: &str = "broker";
-const PROGRAM: &str = "program";
 
 /// Test whether your program survives restarts and network failures.
 #[derive(Debug, Args)]

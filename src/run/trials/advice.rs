@@ -158,6 +158,7 @@ fn in_mqtt(problem: &Problem) -> Option<String> {
 fn session_steps(needs: &[Need]) -> String {
     let steps = needs.iter().map(|need| match need {
         Need::FixedId => "give it a fixed client id",
+        Need::IdOutsideTest => "set `MQTT_CLIENT_ID` also outside this test",
         Need::PersistentSession => "turn Clean Session off",
         Need::NoCleanStart => "turn Clean Start off",
         Need::Expiry => "set a Session Expiry Interval in its CONNECT",
@@ -182,7 +183,9 @@ fn in_library(problem: &Problem, language: Language) -> Option<&'static str> {
         (P::NotBack(_), JavaScript) => {
             "MQTT.js: keep `reconnectPeriod` above 0, and do not call `end`"
         }
-        (P::GaveUp(_), JavaScript) => "MQTT.js: `reconnectOnConnackError: true`",
+        (P::GaveUp(_), JavaScript) => {
+            "MQTT.js: listen for `error`; version 5 needs `reconnectOnConnackError: true`"
+        }
         (P::NotNoticed { .. }, JavaScript) => {
             "MQTT.js 4 notices a silent link only with `reschedulePings: false`"
         }

@@ -242,6 +242,8 @@ impl Judge<'_> {
         let mut needs = Vec::new();
         if connect.client_id.as_str().is_empty() || !self.profile.has_had_id(&connect.client_id) {
             needs.push(Need::FixedId);
+        } else if connect.client_id.as_str() == super::PROGRAM {
+            needs.push(Need::IdOutsideTest);
         }
         if connect.clean_start {
             needs.push(if has_mqtt5 { Need::NoCleanStart } else { Need::PersistentSession });

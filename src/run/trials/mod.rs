@@ -46,6 +46,9 @@ pub(crate) use self::subject::{Subject, Who};
 pub(crate) use self::tester::{Next, Tester};
 use crate::mqtt::Message;
 
+/// The name that `twinboard test` gives to the user's program, and its default `MQTT_CLIENT_ID`.
+pub(crate) const PROGRAM: &str = "program";
+
 /// What is tested, and how.
 #[derive(Debug, Clone)]
 pub(crate) struct Plan {

@@ -128,6 +128,8 @@ pub(super) enum Problem {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Need {
     FixedId,
+    /// It has taken its client id from the test's `MQTT_CLIENT_ID`, and may otherwise have none.
+    IdOutsideTest,
     /// Before MQTT 5, one flag stands for the next two.
     PersistentSession,
     NoCleanStart,

@@ -226,8 +226,9 @@ impl Player {
 
     /// Whether these earlier states are still retained.
     pub(super) fn judge_states(&self, states: Vec<(Answer, Bytes)>) -> Findings {
-        let mut findings =
-            Findings::undecided("the command leads to the state with which it starts");
+        let mut findings = Findings::undecided(
+            "the command leads to the state with which it starts; send another one",
+        );
         for (answer, state) in states {
             let topic = self.log.series[answer.series].topic.clone();
             let Some(present) = self.log.retained.get(&topic).cloned() else { continue };

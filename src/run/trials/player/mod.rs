@@ -234,7 +234,7 @@ impl Player {
                 "it answers on a regular topic, where a state cannot be told from a reading"
             }
             (Trial::Restore, _) if self.answers.iter().all(|answer| !answer.is_state) => {
-                "it has answered no command with a retained state"
+                "the command was sent twice, and did not get a retained state as its answer each time"
             }
             (Trial::Kill, _) if !self.has_status() => {
                 "it has no will, and no message of it looks like a status"
