@@ -30,7 +30,8 @@ impl Course {
         self.lesson.parts.get(part)?.task.as_ref()
     }
 
-    /// The story of the last question among the first `parts` parts, after the earlier ones.
+    /// The story of the last question among the first `parts` parts, played after the earlier ones.
+    /// Exercises, and tasks for a particular kind of broker (`engine`), are left out.
     pub(crate) async fn story(&self, parts: usize) -> Result<Story, String> {
         let tasks = (0..parts).filter_map(|part| self.task(part));
         let questions: Vec<_> = tasks
@@ -164,6 +165,7 @@ mod tests {
     /// The words for these reasons are in `tests/golden/lessons.txt`.
     #[test]
     fn a_lost_message_ends_with_one_reason() {
+        // `parts` is the number of the question, and `place` is where on the map the message ends.
         for (name, parts, place, tone) in [
             ("first-message", 2, "board", Tone::Ends),
             ("topics", 1, "board", Tone::Ends),
@@ -267,6 +269,7 @@ mod tests {
 
     #[test]
     fn the_check_plays_the_other_possibility() {
+        // An empty `expected` means that the variant is valid.
         for (change, expected) in [
             ("old = 'door', new = 'window'", ""),
             ("without = 'message'", ""),

@@ -21,7 +21,8 @@ use crate::world::sim::storm_tests::{Scene, counting_alone, foreign_word, forget
 
 const SEEDS: u64 = 40;
 
-/// The run in which a defect shows.
+/// The run in which a defect shows. The scenes that are not defined below are described in
+/// `storm_tests`; `storm` is the general one.
 fn scene(defect: Defect) -> Scene {
     match defect {
         Defect::BridgeStaysUnsubscribed | Defect::BridgeDropsInFlight | Defect::SubscribesOnce => {
@@ -41,6 +42,7 @@ fn scene(defect: Defect) -> Scene {
     }
 }
 
+/// Random clicks and failures in the scenario `dual-board`, which has two bridged brokers.
 fn dual_board(seed: u64) -> Vec<Breach> {
     let system = builtin_system("dual-board");
     attempt(&system, seed, schedule(&system, seed)).verdict.breaches.clone()

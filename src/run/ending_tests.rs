@@ -4,6 +4,10 @@
 //! A fault on a *cable* (the link of a program or a bridge) holds the messages back, and then the
 //! run is judged. If the verdict has a violation, the fault is repaired and the run goes on: what
 //! arrives then was not lost, and the verdict was wrong.
+//!
+//! Each test takes a simulated system (a *world*) and some `work`, such as a click on a sensor.
+//! Most pass them to `check`. A *breach* is a violation in the verdict, and `is_kept` says that
+//! there is none.
 
 use std::time::Duration;
 
@@ -20,6 +24,7 @@ use crate::verdict::ledger::Ledger;
 use crate::world::fixtures::{SimLab, doors};
 use crate::world::sim::World;
 
+/// Faults that delay or swallow packets, in the TOML of a scenario.
 const FAULTS: [&str; 9] = [
     "hold = {}",
     "silent = {}",
@@ -37,6 +42,7 @@ fn fault(cable: &str, fault: &str) -> Command {
     Command::Cable { cable: CableName::new(cable), command }
 }
 
+/// The command that runs a line such as `mosquitto_pub …` as a simulated client.
 fn console(line: &str) -> Command {
     to_command(&PrivateStep::Console(line.to_owned()).into())
 }
@@ -65,6 +71,7 @@ fn check(world: &World, cables: &[&str], others: &[Command], work: &[Command]) -
     let mut faults = others.to_vec();
     for (index, cable) in cables.iter().enumerate() {
         let kinds = FAULTS.iter().enumerate();
+        // Except in a full test run, each cable gets the first two faults and a third of the rest.
         let sample = kinds.filter(|(kind, _)| is_full() || *kind < 2 || kind % 3 == index % 3);
         faults.extend(sample.map(|(_, kind)| fault(cable, kind)));
     }
@@ -170,6 +177,7 @@ fn a_backlog_is_in_flight_in_a_run_that_ends_at_once_and_in_its_trace() {
     world.execute(Command::Judge);
     let counts = world.verdict().counts;
     assert!(counts.under_way > 0 && counts.lost == 0, "{counts:?}");
+    // A new ledger, which keeps the accounts of messages, must find the same in the trace.
     let mut ledger = Ledger::default();
     let entries = world.take_entries();
     for entry in &entries {

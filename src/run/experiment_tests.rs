@@ -16,6 +16,13 @@ use crate::program::count::{COUNTER, TALLY};
 use crate::system::System;
 use crate::world::sim::World;
 
+/// The values of `like_mosquitto`, which says whose behaviour the simulated brokers have.
+const MOSQUITTO: bool = true;
+const TWINBOARD: bool = false;
+/// The indexes of the two brokers.
+const BROKER_A: usize = 0;
+const BROKER_B: usize = 1;
+
 /// Returns how many queued messages are lost in a world, how many the experiment predicts, and its
 /// cause. `lines` are added to the config file of the broker `a`. The counter is at the broker with
 /// the index `from`, and the tally at `to`.
@@ -40,14 +47,15 @@ fn lost(
             within: Duration::from_secs(9),
         },
     ];
-    let [cause, repair] = failure.steps();
+    let [fail, repair] = failure.steps();
     let tally = StepTarget::Program("tally".to_owned());
+    // The 50 messages are queued behind the cut bridge, or else for the stopped tally.
     let middle = match failure {
-        Failure::Cut(_) => [&[cause][..], &publish, &[repair]].concat(),
+        Failure::Cut(_) => [&[fail][..], &publish, &[repair]].concat(),
         _ => [
             &[StepAction::Stop(tally.clone())][..],
             &publish,
-            &[cause, repair, StepAction::Start(tally)],
+            &[fail, repair, StepAction::Start(tally)],
         ]
         .concat(),
     };
@@ -87,18 +95,18 @@ fn a_broker_loses_the_same_in_a_world() {
     let kill = Failure::Kill(StepTarget::Broker("a".to_owned()));
     let saves = "persistence true";
     let at_once = "persistence true\nautosave_on_changes true\nautosave_interval 1";
-    for (lines, like_mosquitto, failure, count, cause) in [
-        ("", true, &restart, 50, Some(Cause::NoPersistence)),
-        ("", false, &kill, 50, Some(Cause::NoPersistence)),
-        (saves, true, &restart, 0, None),
-        (saves, true, &kill, 50, Some(Cause::NotSavedYet)),
-        (saves, true, &Failure::PowerLoss("a".to_owned()), 50, Some(Cause::NotSavedYet)),
-        (saves, false, &kill, 0, None),
-        (at_once, true, &kill, 0, None),
+    for (lines, like_mosquitto, failure, lost_count, cause) in [
+        ("", MOSQUITTO, &restart, 50, Some(Cause::NoPersistence)),
+        ("", TWINBOARD, &kill, 50, Some(Cause::NoPersistence)),
+        (saves, MOSQUITTO, &restart, 0, None),
+        (saves, MOSQUITTO, &kill, 50, Some(Cause::NotSavedYet)),
+        (saves, MOSQUITTO, &Failure::PowerLoss("a".to_owned()), 50, Some(Cause::NotSavedYet)),
+        (saves, TWINBOARD, &kill, 0, None),
+        (at_once, MOSQUITTO, &kill, 0, None),
     ] {
         assert_eq!(
-            lost(lines, like_mosquitto, 0, 0, failure),
-            (count, count, cause),
+            lost(lines, like_mosquitto, BROKER_A, BROKER_A, failure),
+            (lost_count, lost_count, cause),
             "{lines}, {failure}"
         );
     }
@@ -107,26 +115,26 @@ fn a_broker_loses_the_same_in_a_world() {
 #[test]
 fn a_bridge_loses_the_same_in_a_world() {
     use crate::broker::event::DropReason::{InFlight, QueueFull};
-    let out = (0, 1);
-    let into = (1, 0);
-    for (lines, like_mosquitto, (from, to), count, cause) in [
-        ("topic count out 2", false, out, 0, None),
-        ("topic count out 2", true, out, 2, Some(Cause::Dropped(InFlight))),
-        ("topic count out 2\nnotifications false", true, out, 0, None),
-        ("topic count out 1", true, out, 0, None),
+    let out = (BROKER_A, BROKER_B);
+    let into = (BROKER_B, BROKER_A);
+    for (lines, like_mosquitto, (from, to), lost_count, cause) in [
+        ("topic count out 2", TWINBOARD, out, 0, None),
+        ("topic count out 2", MOSQUITTO, out, 2, Some(Cause::Dropped(InFlight))),
+        ("topic count out 2\nnotifications false", MOSQUITTO, out, 0, None),
+        ("topic count out 1", MOSQUITTO, out, 0, None),
         (
             "topic count out 1\nmax_queued_messages 10",
-            true,
+            MOSQUITTO,
             out,
             40,
             Some(Cause::Dropped(QueueFull)),
         ),
-        ("topic count out 0", true, out, 50, Some(Cause::Qos0)),
-        ("topic count in 2", true, into, 0, None),
-        ("topic count in 1\ncleansession true", true, into, 50, Some(Cause::CleanSession)),
+        ("topic count out 0", MOSQUITTO, out, 50, Some(Cause::Qos0)),
+        ("topic count in 2", MOSQUITTO, into, 0, None),
+        ("topic count in 1\ncleansession true", MOSQUITTO, into, 50, Some(Cause::CleanSession)),
         (
             "topic count in 1\nbridge_protocol_version mqttv50",
-            true,
+            MOSQUITTO,
             into,
             50,
             Some(Cause::CleanSession),
@@ -134,6 +142,6 @@ fn a_bridge_loses_the_same_in_a_world() {
     ] {
         let bridge = format!("connection up\naddress localhost:2\nrestart_timeout 5\n{lines}");
         let found = lost(&bridge, like_mosquitto, from, to, &Failure::Cut("up".to_owned()));
-        assert_eq!(found, (count, count, cause), "{lines}");
+        assert_eq!(found, (lost_count, lost_count, cause), "{lines}");
     }
 }

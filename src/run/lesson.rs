@@ -175,6 +175,7 @@ pub fn check(folder: &Folder) -> Result<Vec<Mistake>, String> {
             }
         }
     }
+    // A question's variant for *What if…?* (`otherwise`) must make a difference.
     for (part, extras) in course.extras.iter().enumerate() {
         if let Some(task) = course.task(part)
             && let Some(otherwise) = &extras.otherwise
@@ -187,7 +188,7 @@ pub fn check(folder: &Folder) -> Result<Vec<Mistake>, String> {
     Ok(mistakes)
 }
 
-/// The engines that a lesson speaks of.
+/// The engines (kinds of brokers, such as mosquitto) for which a lesson has tasks of their own.
 pub fn engines(lesson: &Lesson) -> Vec<Engine> {
     let mut engines: Vec<Engine> = lesson.tasks().filter_map(|task| task.engine.clone()).collect();
     engines.dedup();
@@ -325,6 +326,7 @@ impl Checker<'_> {
         Ok(())
     }
 
+    /// Checks that the answers, which a learner clicks on the map, name parts of the system.
     fn check_places(&mut self, names: &[String], snapshot: &Snapshot) {
         let text = self.folder.files.get(LESSON_FILE).map_or("", String::as_str);
         for name in names.iter().filter(|name| !is_on_map(snapshot, name)) {
@@ -352,6 +354,7 @@ mod built_in_tests;
 mod tests {
     use super::*;
 
+    /// A correct lesson with one question: three messages are published, and three are counted.
     const CLAIM: &str = "# Title\n## One\n```toml\nquestion = \"How many?\"\nright = 3\n\
                          packet = { cable = \"bridge_to_broker2\", packet = \"PUBLISH\" }\n\
                          [[step]]\npublish = { program = \"counter\", count = 3 }\n\

@@ -4,6 +4,9 @@
 //! retained messages, persistent sessions, QoS 2, and persistence on disk. A [`Restart`] repeats
 //! what the user has just done in a simulated copy of the system, with some supports turned off.
 //! The fewest supports without which a state is lost are the explanation.
+//!
+//! A sensor is OK or KO, and the user clicks it. An *entry* is a numbered record in the trace of a
+//! run. A [`Story`] is a finished simulation, whose `end` is the final state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -143,6 +146,7 @@ impl Restart {
             .iter()
             .filter_map(|entry| Some((entry.at, step_of(&entry.event, &system)?)))
             .collect();
+        // A sensor's history gives its state before the failure, and its clicks during it.
         let mut before = Vec::new();
         for (_, name, program) in system.programs() {
             for sensor in program.setup.facts.buttons() {
@@ -172,6 +176,7 @@ impl Restart {
         let mut steps: Vec<_> = steps.into_iter().map(|(_, step)| step).collect();
         let has_other_states = before.iter().all(|state| state.is_ok)
             && !steps.iter().any(|step| matches!(step, StepAction::Set { .. }));
+        // The middle sensor of each program becomes KO.
         if has_other_states {
             for of_program in before.chunk_by_mut(|state, next| state.program == next.program) {
                 of_program[of_program.len() / 2].is_ok = false;
@@ -200,6 +205,7 @@ impl Restart {
         let settle =
             connected.map(|condition| StepAction::WaitUntil { condition, within: RECONNECT_TIME });
         let settle: Vec<_> = settle.chain([PAUSE]).collect();
+        // The run connects everything and sets the states. Then it repeats the steps with pauses.
         let preparation =
             settle.iter().cloned().chain(self.before.iter().map(ButtonState::step)).chain([PAUSE]);
         let restart =
@@ -312,6 +318,7 @@ fn start_of_failure(system: &System, commands: &[&Arc<Entry>]) -> usize {
         } else if action.effect == MarkEffect::Heals || is_start(&entry.event) {
             broken.remove(&part);
         }
+        // A board that gets power starts all its brokers and programs.
         if let Event::Power { board, on: true } = &entry.event {
             for node in
                 system.hosts.iter().filter(|host| host.name == *board).flat_map(|host| &host.nodes)

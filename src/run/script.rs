@@ -66,6 +66,7 @@ fn is_connecting(program: &str, snapshot: &Snapshot) -> bool {
 /// person does.
 fn is_console_busy(snapshot: &Snapshot) -> bool {
     snapshot.programs().any(|(_, program)| {
+        // A client that publishes once is ready only when it has ended.
         let is_ready = match program.setup.line().map(|line| &line.work) {
             None => true,
             Some(Work::Publish { count, .. }) => *count > 1 && program.is_online(),

@@ -1,6 +1,10 @@
 //! Plays the scripts of the built-in scenarios in simulated time. They must meet their
 //! expectations, lose no message wherever they are cut off, and need few snapshots of the simulated
 //! system.
+//!
+//! A `ScriptPlayer` plays steps in a `World`, the simulated system, and reports each with the
+//! reason if it has failed. `conclude` waits for messages in flight, and gives the *verdict* with
+//! its violations (`breaches`). `system.breaches` are those that a scenario provokes on purpose.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,6 +51,8 @@ fn has_fault(snapshot: &Snapshot) -> bool {
         || snapshot.hosts.iter().any(|host| host.disk.is_some() || host.nodes.iter().any(is_down))
 }
 
+/// After each step that leaves no fault active, a copy of the world is judged as if the script
+/// ended there.
 #[test]
 fn a_built_in_script_passes_wherever_it_is_cut_off() {
     let mut judged = 0;
@@ -141,7 +147,10 @@ fn snapshots(action: StepAction) -> (usize, bool) {
 
 #[test]
 fn a_script_needs_snapshots_only_when_something_has_happened() {
-    assert_eq!(snapshots(StepAction::Wait(Duration::from_hours(1))), (2, false));
+    let (count, failed) = snapshots(StepAction::Wait(Duration::from_hours(1)));
+    assert!(!failed);
+    // One snapshot is at the start, and one at the end of the wait.
+    assert_eq!(count, 2);
     let condition = Condition::Published { program: "counter".to_owned(), count: 1_000_000 };
     let within = Duration::from_mins(10);
     let (snapshots, failed) = snapshots(StepAction::WaitUntil { condition, within });

@@ -22,11 +22,13 @@ use crate::world::snapshot::{BridgeState, HostView, NodeView, RunState};
 
 /// How long the system may take to settle after the repair.
 const SETTLE_TIMEOUT: Duration = Duration::from_mins(3);
+/// How long the world runs on before it is first looked at.
 const FIRST_WAIT: Duration = Duration::from_secs(2);
 /// How long a balancer and its clients may take to find another broker.
 const SERVED_WITHIN: Duration = Duration::from_secs(15);
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
+/// A schedule that has been run, and its result.
 #[derive(Debug, Clone)]
 pub struct Attempt {
     pub seed: u64,
@@ -151,6 +153,7 @@ fn repair(world: &mut World) {
     for cable in faulty.map(|cable| cable.name) {
         world.execute(Command::Cable { cable, command: cable::CableCommand::Mend });
     }
+    // Spare parts need not run, and are left as they are.
     let system = world.system().without_spares();
     let hosts = snapshot.hosts.into_iter();
     let hosts = hosts.filter(|host| system.host_index(&host.name).is_ok());

@@ -141,6 +141,8 @@ impl Coverage {
 }
 
 impl State {
+    /// Returns the state after each possible delivery or fault. At the end of a path, it judges the
+    /// run; the violations that the scenario expects (`system.breaches`) do not count.
     fn visit(mut self, system: &System, depth: usize) -> Visit {
         let choices = if self.choices.len() < depth {
             self.world.choices(self.fault_allowed)

@@ -29,6 +29,7 @@ pub fn schedule(system: &System, seed: u64) -> Vec<Step> {
         times.push(at);
         generator.add_user_action(at);
     }
+    // The scenario limits the kinds of failures (`may`) and their number (`troubles`).
     let can_fail = system.brokers().next().is_some() || system.programs().next().is_some();
     if can_fail && !system.explore_limits.may.is_empty() && system.explore_limits.troubles > 0 {
         for _ in 0..=generator.below(u64::from(system.explore_limits.troubles)) {
@@ -87,6 +88,8 @@ impl Generator<'_> {
         self.steps.push(Step { say: None, at: Some(at), engine: None, action, line: 0 });
     }
 
+    /// Lets a random program publish numbers or change a sensor. One time in five, or if it can do
+    /// neither, it publishes a message for a bridge.
     fn add_user_action(&mut self, at: Duration) {
         let programs: Vec<_> = self.system.programs().collect();
         if programs.is_empty() {
@@ -148,6 +151,7 @@ impl Generator<'_> {
         Some(Message::new(topic, payload, qos, retain))
     }
 
+    /// Adds a random failure, and its repair.
     fn add_failure(&mut self, at: Duration) {
         let failure = self.choose(&self.system.explore_limits.may);
         match failure {

@@ -1,6 +1,9 @@
 //! Checks the search for failing runs. Random *schedules* of user actions and failures must not
 //! break the built-in scenarios, a shrunk schedule must need each of its steps, and no result may
 //! depend on the number of threads.
+//!
+//! A run fails if it breaks a *promise*, for example by losing an acknowledged message, or if the
+//! system does not recover.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -19,6 +22,7 @@ pub(crate) fn attempt(system: &Arc<System>, seed: u64, steps: Vec<Step>) -> Atte
     attempt_unless(&AtomicBool::new(false), system, seed, steps).expect("nothing ends it early")
 }
 
+/// Runs the schedule of each seed, until one fails.
 fn search(system: &Arc<System>, seeds: Range<u64>, threads: usize) -> SearchReport {
     let continue_after_failure = false;
     let must_end = Arc::default();
@@ -85,6 +89,7 @@ fn the_smallest_schedule_needs_each_of_its_steps() {
     }
 }
 
+/// Tries every order of the next six deliveries, with one thread and with two.
 #[test]
 fn every_order_and_cut_after_a_user_action() {
     let system = builtin_system("dual-board");

@@ -1,6 +1,10 @@
 //! Checks the built-in lessons. What they claim must also hold for mosquitto, both simulated and
 //! real. And each exercise must reject typical wrong solutions with one sentence that says what is
 //! missing.
+//!
+//! A lesson has *tasks*: questions, and exercises (`Answer::Change`), whose solution replaces a
+//! text in a file or is a line for the console. `check` and `Checker` play tasks, and report each
+//! claim that does not hold.
 
 use super::*;
 use crate::conf::builtin::LESSONS;
@@ -8,6 +12,7 @@ use crate::conf::scenario::SCENARIO_FILE;
 use crate::run::course::play;
 use crate::run::slices::finish;
 
+/// The files of a built-in lesson, with mosquitto as each of its brokers.
 fn with_mosquitto(name: &str) -> Folder {
     let mut folder = Folder::builtin_lesson(name).expect("built in");
     let scenario = folder.files.get_mut(SCENARIO_FILE).expect("a scenario");
@@ -45,6 +50,7 @@ fn each_part_holds_for_the_real_mosquitto() {
         }
         mistakes.iter().map(|mistake| format!("{name}: {mistake}")).collect::<Vec<_>>()
     };
+    // The questions of a lesson build on each other in one system. Each exercise gets its own.
     let mistakes: Vec<String> = std::thread::scope(|scope| {
         let mut threads = Vec::new();
         for (name, _) in LESSONS {
@@ -96,8 +102,8 @@ fn ask_for_notification(tasks: &mut [Task]) {
     }
 }
 
-/// For each exercise, two texts in place of the new text of its solution, each with the sentence
-/// that it gets.
+/// One row for each exercise, in order: its lesson, and two wrong solutions. Each of those is a
+/// text in place of the right one, and the end of the sentence that must reject it.
 const WRONG_SOLUTIONS: [(&str, [(&str, &str); 2]); 16] = [
     (
         "first-message",

@@ -7,6 +7,9 @@
 //! that connects.
 //!
 //! To add a trial, add it to a function that [`all`] calls.
+//!
+//! The number after the name in `one_board(name, 2)` is the QoS. A tally that is stopped counts
+//! from zero when it starts again.
 
 mod builder;
 

@@ -41,7 +41,7 @@ pub struct RunSpec {
     pub steps: Option<Vec<Step>>,
     /// Steps that a user did by hand, in addition.
     pub manual_steps: Vec<ManualStep>,
-    /// What windows show first.
+    /// The point of the run at which a window opens it.
     pub moment: Moment,
     /// The checksum of the trace up to that moment, where the run was saved.
     pub checksum: Option<u32>,

@@ -21,6 +21,7 @@ fn without_lines(mut spec: RunSpec) -> RunSpec {
     spec
 }
 
+/// Checks both forms: the TOML file, and the compact string `tb1:…` of a link.
 fn check_round_trip(spec: &RunSpec) {
     let text = spec.text().expect("a valid run");
     let read = RunSpec::read(&text).unwrap_or_else(|error| panic!("{text}\n{error}"));
@@ -146,6 +147,8 @@ fn check_damaged(short: &str) {
     assert!(error.starts_with("the link is damaged or incomplete: "), "{short}: {error}");
 }
 
+/// A saved run has a `digest` of its scenario's files, and may have a `checksum` of its trace. If
+/// the digest is wrong, the checksum decides what the user is told.
 #[test]
 fn a_run_opens_although_its_built_in_scenario_has_changed() {
     let open = |text: &str| {
@@ -186,6 +189,7 @@ fn a_link_opens_with_the_punctuation_of_a_chat_around_it() {
     assert_eq!(RunSpec::read(&format!("\"{string}\"")).map(|read| read.seed).ok(), Some(7));
 }
 
+/// `EQUIVALENT` pairs the digests in runs that were saved earlier with those of the present files.
 #[test]
 fn a_scenario_with_other_comments_has_not_changed() {
     for (saved, present) in crate::compat::digests::EQUIVALENT {

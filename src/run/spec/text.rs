@@ -144,6 +144,7 @@ impl RunSpec {
         if let Source::Builtin(_) = &self.scenario {
             write_key(&mut text, "digest", &quoted(&digest(&self.scenario.folder()?)));
         }
+        // An integer of TOML is an `i64`, so a larger seed is written as a string.
         let is_large = i64::try_from(self.seed).is_err();
         let seed = if is_large { format!("\"{}\"", self.seed) } else { self.seed.to_string() };
         write_key(&mut text, "seed", &seed);

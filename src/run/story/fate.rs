@@ -7,6 +7,10 @@
 //! This file finds the message that carries the change, and the causes inside a viewer: it has
 //! ignored the payload, or another message has overwritten the state. `way.rs` finds the causes on
 //! the way there.
+//!
+//! The [`Follower`] looks up a message's *journey*: all that has happened to it. A [`Way`] holds
+//! the journeys of one change, and a [`Position`] says where that is now. Events may be recorded
+//! slightly out of order, so comparisons allow for `REORDERED_TIME`.
 
 use std::time::Duration;
 
@@ -139,6 +143,7 @@ fn of_sensor(
     };
     let mut way = Way::new(follower, owner.program(), viewers.clone(), change.at, message);
     way.follow_republications();
+    // The first tile that lacks the change is explained. If there is none, the delivery is.
     let is_missing = |tile: &&Tile<'_>| {
         tile.is_wrong() || !tile.viewer.run.is_alive() && way.arrival(tile.viewer).is_none()
     };
@@ -193,6 +198,7 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<Positi
     if at < shown_at {
         return None;
     }
+    // The last PUBLISH to the viewer on the tile's topic has brought the wrong state.
     let receiver = Endpoint::Program(id.clone());
     let entries = snapshot.entries.since(change.number);
     let deliveries = entries.take_while(|entry| entry.at <= at + REORDERED_TIME).filter(|entry| {

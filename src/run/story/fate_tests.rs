@@ -3,6 +3,11 @@
 //! Most tests use the simulated dual board, where a click on sensor 2 must cross a bridge, and
 //! change the bridge's rule or disturb its link. They match types; `tests/golden/fates.txt` has the
 //! words.
+//!
+//! Sensor 2 belongs to `card1_monitor` on board 1, which publishes `sensors/card1`. Board 2 fetches
+//! that with the rule `sensors/card1 in 2`, for its own monitor and the display. `SimLab` runs such
+//! a system. A fate's `state` is that of the *hop*, the leg of the way, at which the message is
+//! now.
 
 use super::{Fate, Subject, Tone};
 use crate::broker::event::DropReason;
@@ -31,21 +36,24 @@ fn sensor_2() -> Subject {
     Subject::Sensor(NodeName::new("card1_monitor"), 2.into())
 }
 
+/// A built-in scenario, with a text replaced in all its files.
 fn changed(name: &str, old: &str, new: &str) -> SimLab {
     let mut folder = Folder::builtin(name).expect("built in");
     folder.files.values_mut().for_each(|text| *text = text.replace(old, new));
     SimLab::of(&folder)
 }
 
+/// The dual board with this rule for the messages from board 1.
 fn dual_board(rule: &str) -> SimLab {
     changed("dual-board", "sensors/card1 in 2", rule)
 }
 
+/// The state of a message that no rule of the bridge in the config of `board` forwards.
 fn no_rule(direction: Direction, board: &str) -> HopState {
     HopState::NoRule { direction, local: Endpoint::Board(HostName::new(board)) }
 }
 
-fn set(lab: &mut SimLab, cable: &str, command: CableCommand) {
+fn disturb_cable(lab: &mut SimLab, cable: &str, command: CableCommand) {
     lab.0.execute(Command::Cable { cable: CableName::new(cable), command });
 }
 
@@ -54,6 +62,7 @@ type Prepare<'a> = &'a dyn Fn(&mut SimLab);
 /// Clicks of sensor 2, each with its title and the state that it must end in.
 fn clicks() -> Vec<(&'static str, Snapshot, HopState)> {
     let hold = || CableCommand::Set(Fault::both(Hold::default()));
+    // The title, the bridge's rule, what happens before the click, and the expected state.
     let cases: [(_, _, Prepare<'_>, _); 11] = [
         ("all is well", "sensors/card1 in 2", &|_| {}, HopState::Delivered),
         ("the bridge is cut", "sensors/card1 in 2", &|lab| _ = lab.cut(BRIDGE), HopState::Queued),
@@ -75,7 +84,7 @@ fn clicks() -> Vec<(&'static str, Snapshot, HopState)> {
         (
             "a held packet",
             "sensors/card1 in 2",
-            &|lab| set(lab, BRIDGE, hold()),
+            &|lab| disturb_cable(lab, BRIDGE, hold()),
             HopState::Held(CableName::new(BRIDGE)),
         ),
         (
@@ -93,7 +102,7 @@ fn clicks() -> Vec<(&'static str, Snapshot, HopState)> {
         (
             "a silent cut",
             "sensors/card1 in 2",
-            &|lab| set(lab, BRIDGE, CableCommand::cut_silently()),
+            &|lab| disturb_cable(lab, BRIDGE, CableCommand::cut_silently()),
             HopState::Silenced,
         ),
     ];
@@ -169,6 +178,7 @@ fn the_words_are_those_of_the_golden_file() {
     crate::testing::manual::assert_golden("fates.txt", text.trim_start());
 }
 
+/// After two clicks, the displays show the true state although neither message has arrived.
 #[test]
 fn a_tile_that_is_right_by_chance_has_not_received_the_click() {
     let mut lab = dual_board("sensors/card1 in 2");
@@ -194,7 +204,7 @@ fn a_message_of_another_client_overwrites_a_state() {
 }
 
 /// Publishes one numbered message, and returns the state in which it ends up.
-fn count(lab: &mut SimLab) -> Option<HopState> {
+fn publish_number(lab: &mut SimLab) -> Option<HopState> {
     let snapshot =
         lab.execute(Command::Publish { program: NodeName::new("counter"), count: 1 }).snapshot();
     fate(&snapshot, &Subject::Message(NodeName::new("counter"))).state
@@ -203,10 +213,10 @@ fn count(lab: &mut SimLab) -> Option<HopState> {
 #[test]
 fn a_number_is_followed_like_a_state() {
     let mut lab = SimLab::builtin("counting");
-    assert_eq!(count(&mut lab), Some(HopState::Delivered));
-    assert_eq!(count(lab.cut("bridge_to_broker2")), Some(HopState::Queued));
+    assert_eq!(publish_number(&mut lab), Some(HopState::Delivered));
+    assert_eq!(publish_number(lab.cut("bridge_to_broker2")), Some(HopState::Queued));
     assert_eq!(
-        count(&mut changed("counting", "count out 2", "count in 2")),
+        publish_number(&mut changed("counting", "count out 2", "count in 2")),
         Some(no_rule(Direction::Out, "board1"))
     );
 }
@@ -214,7 +224,7 @@ fn a_number_is_followed_like_a_state() {
 #[test]
 fn a_queued_message_is_delivered_however_much_happens_meanwhile() {
     let mut lab = SimLab::builtin("counting");
-    assert_eq!(count(lab.cut("bridge_to_broker2")), Some(HopState::Queued));
+    assert_eq!(publish_number(lab.cut("bridge_to_broker2")), Some(HopState::Queued));
     for number in 0..300 {
         let topic = Topic::parse(&format!("other/{number}")).expect("a topic");
         let message = Message::new(topic, number.to_string(), QoS::AtMostOnce, false);
@@ -230,7 +240,7 @@ fn a_queued_message_is_delivered_however_much_happens_meanwhile() {
 #[test]
 fn a_queue_that_is_gone_is_a_loss_before_its_client_returns() {
     let mut lab = changed("counting", "persistence true", "persistence false");
-    assert_eq!(count(lab.cut("bridge_to_broker2")), Some(HopState::Queued));
+    assert_eq!(publish_number(lab.cut("bridge_to_broker2")), Some(HopState::Queued));
     let snapshot = lab.act("board1", Action::Restart).snapshot();
     let state = fate(&snapshot, &Subject::Message(NodeName::new("counter"))).state;
     assert_eq!(state, Some(HopState::Lost(Loss::QueueGone)));
@@ -239,7 +249,7 @@ fn a_queue_that_is_gone_is_a_loss_before_its_client_returns() {
 #[test]
 fn a_packet_on_another_cable_is_no_cause() {
     let mut lab = dual_board("sensors/card1 out 2");
-    set(&mut lab, "global_display", CableCommand::Set(Fault::both(Hold::default())));
+    disturb_cable(&mut lab, "global_display", CableCommand::Set(Fault::both(Hold::default())));
     let snapshot = lab.click("card2_monitor", 4).click("card1_monitor", 2).snapshot();
     assert_eq!(fate(&snapshot, &sensor_2()).state, Some(no_rule(Direction::In, "board2")));
     let held = fate(&snapshot, &Subject::Sensor(NodeName::new("card2_monitor"), 4.into())).state;

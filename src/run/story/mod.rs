@@ -58,6 +58,7 @@ pub(crate) struct Story {
     pub result: Vec<Scene>,
     /// The first trace entry of the last act.
     pub since: u64,
+    /// The state of the system when the run has ended.
     pub end: Snapshot,
     /// What the last act has waited for in vain.
     pub unmet: Option<String>,
@@ -82,6 +83,7 @@ impl Story {
             first_step = done.len();
             since = player.snapshot.entries.last_number() + 1;
             unmet = None;
+            // After a step that fails, the rest of the act is played as a new script.
             while let Some(remaining @ [_, ..]) = steps.get(done.len() - first_step..) {
                 let has_failed = play_until_failure(&mut player, remaining, &mut done).await;
                 if has_failed
@@ -168,6 +170,7 @@ impl Story {
         let mut all = BTreeMap::new();
         for (_, program) in self.end.programs() {
             let shown = &program.state.shown;
+            // A program is described by its last two messages, unless it has a summary to show.
             let new = shown.messages.iter().take(2).rev().filter(|message| message.at >= began);
             let last = new.map(|message| format!("{} \"{}\"", message.topic, message.payload));
             let last = last

@@ -99,6 +99,7 @@ impl Caption {
     pub(super) fn of_hop(journey: &Journey, hop: &Hop, state: &HopState, system: &System) -> Self {
         let broker = journey.visit_of(hop).map(|visit| visit.broker.name());
         let cable = hop.to.cable();
+        // The caption stands on the cable if the cause is there, and otherwise at the broker.
         let place = match state {
             HopState::Held(cable) | HopState::Stalled(cable) => Some(cable.as_str()),
             HopState::NoRule { .. }
@@ -108,6 +109,7 @@ impl Caption {
         };
         let is_retained = journey.visit_of(hop).is_some_and(|visit| visit.retain);
         let tone = match state {
+            // The client can still get a retained message when it subscribes.
             HopState::Lost(Loss::NoSession { .. }) if is_retained => Tone::Waits,
             HopState::Stalled(_) | HopState::Silenced => Tone::Lost,
             state if state.is_loss() => Tone::Lost,

@@ -4,6 +4,10 @@
 //! ends. [`deciding`] chooses about ten that answer the lesson's question, to be animated.
 //! [`result`] chooses the few that stay on the map afterwards. The *readers* of the [`Focus`] are
 //! the programs that the question is about.
+//!
+//! A scene's `place.id()` names a program, a broker or a bridge, and is empty for the whole system.
+//! Its *tone* is its kind: a packet to a broker is `Normal`, a message to a program `Delivered`,
+//! and a message that nobody wants `Ends`.
 
 use std::time::Duration;
 
@@ -23,7 +27,8 @@ const MAX_RESULTS: usize = 3;
 /// Whether the scene with an index can be left out.
 type Rule<'a> = &'a dyn Fn(&[Scene], usize) -> bool;
 
-/// The scenes that a learner has to see.
+/// The scenes that a learner has to see. Some rules always remove scenes. Others are applied in
+/// order, while the story is too long. `end` is the system's state after the run.
 pub(super) fn deciding(all: &[Scene], focus: &Focus, end: &Snapshot) -> Vec<Scene> {
     if end.found_loop.is_some() && all.iter().any(|scene| scene.caption.place.id().is_empty()) {
         return one_round(all, focus);
@@ -34,24 +39,15 @@ pub(super) fn deciding(all: &[Scene], focus: &Focus, end: &Snapshot) -> Vec<Scen
     let is_detail =
         |detail| move |scenes: &[Scene], index: usize| scenes[index].caption.detail == Some(detail);
     let has_trouble = all.iter().any(|scene| scene.message.is_some() && is_troubled(scene));
-    let always: [Rule<'_>; 4] = [
+    let omit_always: [Rule<'_>; 4] = [
         &is_detail(Detail::Connection),
-        // The numbers before and after a fault only let a subscriber count.
-        &|scenes, index| {
-            let is_number =
-                matches!(scenes[index].message, Some(SceneMessage::Numbers(_, (_, Some(_)))));
-            is_number
-                && has_trouble
-                && !all
-                    .iter()
-                    .any(|scene| is_troubled(scene) && scene.shares_message(&scenes[index]))
-        },
+        &|scenes, index| has_trouble && is_untroubled_burst(&scenes[index], all),
         &|scenes, index| {
             !focus.readers.contains(scenes[index].caption.place.id()) && is_echo(scenes, index, end)
         },
         &is_repeated_too_often,
     ];
-    let if_needed: [Rule<'_>; 6] = [
+    let omit_if_too_long: [Rule<'_>; 6] = [
         &is_detail(Detail::Handshake),
         &|scenes, index| scenes[index].caption.tone == Tone::Delivered && !is_focus(&scenes[index]),
         &is_detail(Detail::Retained),
@@ -59,8 +55,8 @@ pub(super) fn deciding(all: &[Scene], focus: &Focus, end: &Snapshot) -> Vec<Scen
         &|scenes, index| is_named_by_later_trouble(scenes, index, end),
         &is_replaced_later,
     ];
-    let scenes = always.into_iter().fold(all.to_vec(), without);
-    if_needed.into_iter().fold(scenes, |scenes, rule| {
+    let scenes = omit_always.into_iter().fold(all.to_vec(), without);
+    omit_if_too_long.into_iter().fold(scenes, |scenes, rule| {
         if scenes.len() > USUAL_SCENES { without(scenes, rule) } else { scenes }
     })
 }
@@ -74,6 +70,13 @@ fn without(scenes: Vec<Scene>, rule: Rule<'_>) -> Vec<Scene> {
 /// Whether something waits or is lost in a scene, and is not merely unwanted.
 fn is_troubled(scene: &Scene) -> bool {
     scene.caption.stop.is_some() && scene.caption.tone != Tone::Ends
+}
+
+/// Whether a scene is about numbered test messages from one step, of which none waits or is lost.
+/// Such numbers before and after a fault only let a subscriber count.
+fn is_untroubled_burst(scene: &Scene, all: &[Scene]) -> bool {
+    let is_burst = matches!(scene.message, Some(SceneMessage::Numbers(_, (_, Some(_)))));
+    is_burst && !all.iter().any(|other| is_troubled(other) && other.shares_message(scene))
 }
 
 /// Whether a scene brings a message to a broker, from a client or over a bridge.
@@ -190,6 +193,7 @@ fn one_round(all: &[Scene], focus: &Focus) -> Vec<Scene> {
         let follows = |next: &&Scene| {
             leads_to(hop, next) && next.caption.place.id() != hop.caption.place.id()
         };
+        // Of the bridges that lead on, the one towards the reader is preferred.
         next = hops().filter(follows).min_by_key(|next| !leads_to_reader(next));
     }
     // The note about the loop belongs to the whole system, so its place is empty.
@@ -206,6 +210,7 @@ fn one_round(all: &[Scene], focus: &Focus) -> Vec<Scene> {
 /// Nothing of it is red, because a right answer may be that a message is lost.
 pub(super) fn result(played: &[Scene], focus: &Focus, snapshot: &Snapshot) -> Vec<Scene> {
     let mut result = last_deliveries(played, focus);
+    // If a program shows a wrong state at the end, the last delivery says so.
     let wrong = snapshot.lab.breaches.iter().find(|breach| breach.kind == BreachKind::Shows);
     if let Some(breach) = wrong
         && let Some(last) = result.last_mut()
@@ -243,6 +248,7 @@ fn last_deliveries(played: &[Scene], focus: &Focus) -> Vec<Scene> {
 
 /// The scene that best explains a message that has not arrived, if there is one.
 fn final_stop(played: &[Scene], last_delivery: Option<Duration>) -> Option<&Scene> {
+    // A loss is not final if the same message reaches that receiver later.
     let is_final = |index: usize| match &played[index].caption.stop {
         Some(Stop::Missed(name)) => !played[index..].iter().any(|later| {
             later.has_arrived()
@@ -254,7 +260,8 @@ fn final_stop(played: &[Scene], last_delivery: Option<Duration>) -> Option<&Scen
     let lost = (0..played.len())
         .find(|index| played[*index].caption.tone == Tone::Lost && is_final(*index))
         .map(|index| &played[index]);
-    // That one client of several has another subscription is no result.
+    // An unwanted message counts if it comes after the last delivery, or stops at the very bridge
+    // or program that misses it. That some client has other subscriptions is no result.
     let is_result = |scene: &Scene| {
         Some(scene.at) > last_delivery
             || scene.caption.stop == Some(Stop::Missed(scene.caption.place.id().to_owned()))

@@ -118,14 +118,16 @@ impl<'a> Way<'a> {
             .iter()
             .filter_map(|viewer| Some((*viewer, self.arrival(viewer)?.1.arrived_at()?)));
         let (viewers, times): (Vec<_>, Vec<_>) = reached.unzip();
+        // The first subscriber that lacks the message is explained, if a hop says why.
         let mut missing = self.viewers.iter().copied();
         let missing = missing.find(|viewer| wants(viewer) && self.arrival(viewer).is_none());
-        let missing = missing.filter(|missing| self.stop_before(Some(missing)).is_some());
+        let missing = missing.filter(|missing| self.blocking_hop(Some(missing)).is_some());
         let has_trouble = missing.is_some()
-            || self.stop_before(None).is_some_and(|(_, hop)| !hop.state.is_unwanted());
+            || self.blocking_hop(None).is_some_and(|(_, hop)| !hop.state.is_unwanted());
         match times.into_iter().max() {
             None => self.stop(missing),
             Some(last) if !has_trouble => self.delivered(&viewers, last),
+            // Some viewers have it and others do not, so the caption says both.
             Some(_) => {
                 let mut position = self.stop(missing);
                 let delivered = text::delivered(&self.names(&viewers));
@@ -167,7 +169,7 @@ impl<'a> Way<'a> {
 
     /// Why the change has not reached `viewer`, or, without one, anybody.
     pub(super) fn stop(&self, viewer: Option<&ProgramView>) -> Position {
-        let stop = self.stop_before(viewer);
+        let stop = self.blocking_hop(viewer);
         let since = stop.and_then(|(journey, hop)| {
             hop.entries.last().map(|entry| entry.at).or(journey.visit_of(hop).map(|visit| visit.at))
         });
@@ -190,6 +192,8 @@ impl<'a> Way<'a> {
         }
     }
 
+    /// The caption of a message that a bridge has renamed with a prefix which the user has since
+    /// removed.
     fn prefix_is_gone(&self, journey: &Journey, viewer: Option<&ProgramView>) -> Caption {
         let (tone, why) = if journey.visits.iter().all(|visit| visit.retain) {
             (Tone::Waits, "The bridge brings the retained message when it connects again.")
@@ -235,7 +239,7 @@ impl<'a> Way<'a> {
 
     /// Of the hops that have not arrived, the one that is nearest to `viewer`; without a viewer,
     /// the worst one.
-    fn stop_before(&self, viewer: Option<&ProgramView>) -> Option<(&Journey, &Hop)> {
+    fn blocking_hop(&self, viewer: Option<&ProgramView>) -> Option<(&Journey, &Hop)> {
         let distances =
             distances(self.snapshot(), viewer.and_then(|viewer| self.snapshot().broker_of(viewer)));
         let stops =
@@ -288,6 +292,7 @@ impl<'a> Way<'a> {
         let snapshot = self.snapshot();
         let place = self.place(viewer);
         let system = &snapshot.system;
+        // The trace keeps only its newest entries, and may have forgotten the change.
         let is_old = snapshot.entries.iter().next().is_some_and(|first| first.at > self.began);
         // A held PUBLISH is not in the trace yet.
         let publishers = self

@@ -26,8 +26,10 @@ const PREFIXES: [&str; 3] = ["", "b1/ \"\"", "\"\" b2/"];
 /// the number of rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Act {
+    /// Toggles this sensor. Board 1 has the sensors 1 to 3, and board 2 the others.
     Click(u8),
     SetDirection(usize, &'static str),
+    /// The rule, and its new QoS.
     SetQos(usize, usize),
     SetPrefixes(usize, &'static str),
     AddRule(Rule),
@@ -91,6 +93,7 @@ struct Bridge {
 pub(super) struct Files {
     engine: Engine,
     bridge: Bridge,
+    /// The versions to which `Act::Undo` goes back, the newest last.
     earlier: Vec<Bridge>,
 }
 
@@ -101,6 +104,7 @@ impl Files {
         Self { engine, bridge: Bridge { rules, is_clean: false }, earlier: Vec::new() }
     }
 
+    /// The dual board with the present rules. Its bridge reconnects after a second.
     pub(super) fn system(&self) -> (System, Folder) {
         let mut folder = Folder::builtin("dual-board").expect("built in");
         let conf = folder.files.get_mut("board2.conf").expect("a file");

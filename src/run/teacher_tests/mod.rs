@@ -4,6 +4,10 @@
 //! sensors on *tiles*. A demo clicks sensors, edits the bridge and stops parts. Both brokers must
 //! end with the same displays and retained messages, unless the *label* that explains a wrong tile
 //! says that mosquitto differs. `TWINBOARD_DEMOS=0..200` chooses the seeds.
+//!
+//! At the start, the bridge's rule 0 is `sensors/card1 in 2`, and rule 1 is `sensors/all out 2`.
+//! `Click(2)` turns sensor 2 from OK to KO, which must cross by rule 0 to reach `global_display`.
+//! `Engine::Native` is Twinboard's broker.
 
 mod actions;
 
@@ -69,6 +73,7 @@ fn last_packet(snapshot: &Snapshot) -> Option<u64> {
     packets.next_back().map(|entry| entry.number)
 }
 
+/// Waits until the commands are done, all that can connect has, and no more packets pass.
 fn come_to_rest(player: &mut ScriptPlayer<'_, impl ScriptTarget<Error = Infallible>>) {
     for _ in 0..100 {
         let before = Arc::clone(&player.snapshot);
@@ -92,6 +97,8 @@ fn execute(player: &mut ScriptPlayer<'_, impl ScriptTarget<Error = Infallible>>,
     come_to_rest(player);
 }
 
+/// Plays a demo and repairs everything. Then it reads the displays, and each broker's retained
+/// messages with a new subscriber.
 fn play(target: &mut impl ScriptTarget<Error = Infallible>, mut files: Files, acts: &[Act]) -> End {
     let Ok(mut player) = ScriptPlayer::new(target);
     assert_eq!(player.start_error(), None);
@@ -165,6 +172,7 @@ fn unexplained_difference(ours: &End, mosquitto: &End) -> Option<String> {
         for key in ["board1", "board2"].map(|board| format!("{board} {topic}")) {
             let our_payload = ours.retained.get(&key);
             let their_payload = mosquitto.retained.get(&key);
+            // At the receiving broker, a difference is accepted if ours has the newest payload.
             if our_payload != their_payload && (our_payload != newest || key.starts_with(publisher))
             {
                 lines.push(format!("{key}: {our_payload:?}, mosquitto: {their_payload:?}"));
@@ -232,6 +240,7 @@ fn an_undone_prefix_heals_the_displays() {
 
 #[test]
 fn the_label_says_that_mosquitto_keeps_a_removed_rule_only_where_it_does() {
+    // `is_kept` says whether the click still crosses mosquitto's bridge without its rule.
     for (acts, is_kept) in [
         (&[Act::RemoveRule(0), Act::Click(2)][..], true),
         (&[Act::Cut, Act::Click(2), Act::SetDirection(0, "out")], true),

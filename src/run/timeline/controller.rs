@@ -86,10 +86,10 @@ pub struct Controller {
     pub(super) timeline: Timeline,
     pub(super) playing: bool,
     speed: Speed,
-    /// The requests that wait until `task` is done.
+    /// The requests that wait until `long_request` is done.
     requests: VecDeque<Request>,
     /// The long request that is in progress.
-    task: Option<LongRequest>,
+    long_request: Option<LongRequest>,
     /// The link to the run, and the result of saving it, after the user has asked for either.
     shared: Option<Arc<Shared>>,
     /// Why the last command failed.
@@ -97,6 +97,7 @@ pub struct Controller {
     /// A warning that this replay may differ from the run that was saved.
     note: Option<Arc<str>>,
     marks: Marks,
+    /// The result of the last *What if*: what each failure would lose.
     what_if: Option<Arc<[FailureOutcome]>>,
     /// The runs before the last fresh starts, newest first, each with its name among the archived
     /// states.
@@ -164,7 +165,7 @@ impl Controller {
             timeline,
             speed: Speed::default(),
             requests: VecDeque::new(),
-            task: None,
+            long_request: None,
             shared: None,
             error: None,
             note,
@@ -205,7 +206,7 @@ impl Controller {
 
     /// Real time has advanced by `passed`.
     pub fn advance(&mut self, passed: Duration) {
-        if self.playing && self.task.is_none() {
+        if self.playing && self.long_request.is_none() {
             let simulated = self.speed.scale(passed.min(MAX_CATCH_UP));
             self.timeline.play_until(self.timeline.moment().at + simulated);
         }
@@ -232,9 +233,9 @@ impl Controller {
                 );
             // Requests that wait depend on the time at which the jump ends.
             if stops_jump && self.requests.is_empty()
-                || matches!(self.task, Some(LongRequest::WhatIf(_)))
+                || matches!(self.long_request, Some(LongRequest::WhatIf(_)))
             {
-                self.task = None;
+                self.long_request = None;
             }
             if is_jump(&request) && self.requests.back().is_some_and(is_jump) {
                 self.requests.pop_back();
@@ -245,16 +246,16 @@ impl Controller {
 
     /// Whether a request is not carried out yet.
     pub(crate) fn is_busy(&self) -> bool {
-        self.task.is_some() || !self.requests.is_empty()
+        self.long_request.is_some() || !self.requests.is_empty()
     }
 
     /// Works on the requests until all are done, or until `has_time` says no after a slice. Breaks
     /// at [`Command::Quit`].
     pub(crate) fn work_while(&mut self, has_time: impl Fn() -> bool) -> ControlFlow<()> {
         loop {
-            if let Some(task) = self.task.take() {
-                self.task = self.work_on(task);
-                if self.task.is_some() && !has_time() {
+            if let Some(task) = self.long_request.take() {
+                self.long_request = self.work_on(task);
+                if self.long_request.is_some() && !has_time() {
                     return ControlFlow::Continue(());
                 }
                 continue;
@@ -292,7 +293,7 @@ impl Controller {
 
     fn begin_jump(&mut self, to: Duration) {
         self.timeline.rewind_before(to);
-        self.task = Some(LongRequest::CatchUp(to));
+        self.long_request = Some(LongRequest::CatchUp(to));
     }
 
     fn carry_out(&mut self, command: Command) -> Result<(), String> {
@@ -403,7 +404,7 @@ impl Controller {
             RunControl::Jump(at) => self.begin_jump(at),
             RunControl::WhatIf => {
                 self.playing = false;
-                self.task = Some(LongRequest::WhatIf(WhatIf::new(&self.timeline)));
+                self.long_request = Some(LongRequest::WhatIf(WhatIf::new(&self.timeline)));
             }
             RunControl::Share => self.shared = Some(Arc::new(self.shared(None))),
             RunControl::Save(path) => {
@@ -413,6 +414,7 @@ impl Controller {
         }
     }
 
+    /// What a user gets for sharing the run: its link, and a file name that is still free.
     fn shared(&self, saved: Option<Result<PathBuf, String>>) -> Shared {
         let spec = self.timeline.spec();
         let name = format!("{}-{}", spec.scenario.name(), spec.seed);
@@ -422,6 +424,7 @@ impl Controller {
         Shared { link: self.link(), proposed: unused.unwrap_or_default(), saved }
     }
 
+    /// The present state of the system, with that of the playback controls.
     pub fn snapshot(&mut self) -> Snapshot {
         let snapshot = self.timeline.snapshot();
         let Moment { position, at } = self.timeline.moment();

@@ -12,6 +12,9 @@
 //!
 //! To go back, the run is restored from the nearest checkpoint and played forward. The trace
 //! entries are kept, because the same run always has the same ones.
+//!
+//! Stepping skips *facts*, the entries that only record what no packet shows. A *notable* entry is
+//! one that the trace does not class as a detail.
 
 mod controller;
 mod sim_run;

@@ -202,7 +202,8 @@ impl SimRun {
         self.world.execute(command);
     }
 
-    /// The command of the next scheduled or manual step, if it is due.
+    /// The command of the next scheduled or manual step, if it is due. A manual step waits for the
+    /// turn after which the user did it, and a scheduled one for all events of its time.
     fn take_due_command(&mut self) -> Option<Command> {
         let now = self.now();
         let no_event_due = self.world.next_at().is_none_or(|at| at > now);
@@ -220,6 +221,7 @@ impl SimRun {
             return Some(command);
         }
         let command = to_command(&scheduled?.action);
+        // A message that loops for ever ends the schedule.
         if self.world.has_endless_loop() {
             self.schedule = self.schedule[..self.schedule_done].into();
             return None;

@@ -1,6 +1,10 @@
 //! Checks that a [`Timeline`], a simulated run that can be rewound, is deterministic: it has the
 //! same trace of packets and events after going back, after being saved and read, and as a plain
 //! run of the same steps. A *turn* is one event or one command.
+//!
+//! A timeline's *position* is the number of its turns so far. It plays the scenario's script,
+//! unless `with_steps` replaces that. Most tests use `dual-board`: two bridged brokers with three
+//! sensors each.
 
 use std::fmt::Write as _;
 
@@ -36,6 +40,7 @@ fn lines<'a>(entries: impl IntoIterator<Item = &'a Arc<Entry>>) -> String {
     text
 }
 
+/// The trace up to the present position, as lines of JSON.
 fn trace_text(timeline: &Timeline) -> String {
     lines(timeline.entries().iter().map(|entry| &entry.entry))
 }
@@ -110,6 +115,7 @@ fn a_schedule_plays_as_in_the_explorer() {
 #[test]
 fn the_trace_is_the_same_after_going_back() {
     let mut timeline = timeline(run_spec("dual-board", 1));
+    // For each position, this has the moment and the length of the trace on the first pass.
     let mut expected = vec![(timeline.moment(), trace_text(&timeline).len())];
     while timeline.run.now() < secs(20) && timeline.step() {
         assert_eq!(timeline.position(), expected.len() as u64, "one turn is one step");
@@ -119,6 +125,7 @@ fn the_trace_is_the_same_after_going_back() {
     let full_trace = trace_text(&timeline);
     let end = timeline.position();
     assert!(end > 2 * SPACING, "{end}: the run is too short for this test");
+    // `SPACING` is the distance between the checkpoints from which a run is restored.
     for position in [end - 1, end / 2, 3, 0, end / 3, end - 2, SPACING, SPACING + 1, end] {
         timeline.jump_to(position);
         let (moment, bytes) = expected[usize::try_from(position).expect("small")];

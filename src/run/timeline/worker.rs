@@ -46,6 +46,8 @@ pub fn play(
     })
 }
 
+/// The thread's loop: sends a snapshot, waits for a request or the next frame, and advances the
+/// run.
 fn run(mut controller: Controller, requests: &Receiver<Request>, snapshot_sender: SnapshotSender) {
     let mut advanced_at = Instant::now();
     let mut shown_position = None;
@@ -73,6 +75,7 @@ fn run(mut controller: Controller, requests: &Receiver<Request>, snapshot_sender
         let now = Instant::now();
         controller.advance(now - advanced_at);
         advanced_at = now;
+        // A request may change what is shown without moving the run, so it forces a snapshot.
         if first_request.is_some() || was_busy {
             shown_position = None;
         }

@@ -50,6 +50,7 @@ pub(super) fn fix(problem: &Problem, plan: &Plan, has_lost_network_thread: bool)
     }
     let library = plan.language.and_then(|language| in_library(problem, language));
     let option = match problem {
+        // A test that runs in the Lab window has no command-line options.
         _ if plan.is_in_lab => "",
         Problem::Ended(_) | Problem::EndedWithoutBroker(_) if !plan.is_supervised => {
             "; if a supervisor starts it again, test it with `--restart`"
@@ -64,6 +65,7 @@ pub(super) fn fix(problem: &Problem, plan: &Plan, has_lost_network_thread: bool)
     Some(format!("{}{library}{option}", in_mqtt(problem)?))
 }
 
+/// What to do, in terms of MQTT.
 fn in_mqtt(problem: &Problem) -> Option<String> {
     use Problem as P;
     let fix = match problem {
@@ -167,6 +169,7 @@ fn session_steps(needs: &[Need]) -> String {
     joined(steps, "and")
 }
 
+/// How to do it with the usual library of the language.
 fn in_library(problem: &Problem, language: Language) -> Option<&'static str> {
     use Language::{JavaScript, Python};
     use Problem as P;

@@ -58,6 +58,8 @@ impl Judge<'_> {
         differences
     }
 
+    /// Finds more or fewer open connections than usual. One that has only just begun does not
+    /// count.
     fn connection_difference(&self) -> Option<Problem> {
         let usual = self.profile.connections.len();
         let open = self.log.links_open_since(self.now.saturating_sub(GREETING));
@@ -73,6 +75,8 @@ impl Judge<'_> {
         }
     }
 
+    /// Finds subscriptions that are missing, replaced, or have a lower QoS. A filter that differs
+    /// only in a random id counts as the same.
     fn subscription_difference(&self) -> Option<Problem> {
         let before = &self.profile.subscriptions;
         let present = self.log.subscriptions();
@@ -110,6 +114,7 @@ impl Judge<'_> {
         })
     }
 
+    /// Finds the topics that had periodic messages (a *rhythm*), and have none since the recovery.
     fn silent_topics(&self) -> Option<Problem> {
         let series = &self.log.series;
         let recovered = self.recovered_at();
@@ -118,7 +123,8 @@ impl Judge<'_> {
         if silent.is_empty() { None } else { Some(Problem::StoppedPublishing(silent)) }
     }
 
-    /// The series that go on since the failure, and have no messages in the `calm` times.
+    /// The series that go on since the failure, and had no messages in the `calm` times, in which
+    /// nothing failed.
     pub(super) fn new_series(&self, calm: &[Range<Duration>]) -> impl Iterator<Item = &Series> {
         let new = self
             .log
@@ -146,6 +152,7 @@ impl Judge<'_> {
         Some(f64::from(series.messages(self.failure.start..Duration::MAX)) - usual)
     }
 
+    /// Finds a topic with clearly more messages than usual. A second timer would double their rate.
     fn too_frequent_topic(&self) -> Option<Problem> {
         self.countable_series().find_map(|(series, rhythm, rate)| {
             let recent = series.messages(self.now.saturating_sub(rhythm.window())..self.now);
@@ -154,7 +161,8 @@ impl Judge<'_> {
         })
     }
 
-    /// Whether a difference is only a backlog that the client works off slowly.
+    /// Whether a difference is only a backlog that the client works off slowly: since the failure
+    /// began, it has sent no more messages in total than usual.
     pub(super) fn is_backlog(&self, problem: &Problem) -> bool {
         let Problem::MoreMessages(topic) = problem else { return false };
         let mut on_topic = self.countable_series().filter(|(series, ..)| series.topic == *topic);
@@ -169,6 +177,7 @@ impl Judge<'_> {
         self.countable_series().filter(|(series, ..)| !is_status(series)).find_map(
             |(series, _, rate)| {
                 let count = -self.surplus(series, rate)?;
+                // More than half of the readings must be missing, and about one at least.
                 let tolerance = (rate * outage / 2.0).max(0.7);
                 if count > tolerance {
                     Some(Problem::DroppedReadings {
@@ -213,6 +222,7 @@ impl Judge<'_> {
         }
     }
 
+    /// Finds retained messages that the broker has lost, and the client has not published again.
     fn lost_retained(&self) -> Option<Problem> {
         let series = self.profile.retained.iter().map(|index| &self.log.series[*index]);
         let lost = series

@@ -105,6 +105,7 @@ pub(super) struct Process {
 }
 
 impl Log {
+    /// Takes in the next entry of the trace. `subject` names the client and its broker (`board`).
     pub(super) fn record(&mut self, subject: &Subject, entry: &Arc<Entry>) {
         let transition = self.tracker.record(entry);
         let follows_last_entry =
@@ -155,6 +156,7 @@ impl Log {
         }
     }
 
+    /// Records a *fact*: something that no packet shows, such as the start of a process.
     fn record_fact(&mut self, subject: &Subject, at: Duration, fact: Fact) {
         match fact {
             Fact::Attempts { cable, attempts } if cable == subject.cable() => {
@@ -188,6 +190,8 @@ impl Log {
         }
     }
 
+    /// Records a packet between any client and the broker. `transition` is what it has changed in
+    /// the tracker.
     fn record_packet(
         &mut self,
         subject: &Subject,
@@ -296,6 +300,7 @@ impl Log {
         }
     }
 
+    /// Adds a message of the client to the series of its topic, unless it is a retransmission.
     fn add_message(&mut self, at: Duration, topic: &Topic, publish: &Publish) {
         let message = (topic.clone(), PayloadDigest::of(&publish.payload));
         let earlier = publish.packet_id.and_then(|id| self.sent.insert(id, message.clone()));
@@ -314,6 +319,7 @@ impl Log {
     /// series.
     fn note_new_topic(&mut self, at: Duration, topic: &Topic) {
         let Some((last, since)) = self.newest_topic.replace((topic.clone(), at)) else { return };
+        // New topics in a quick burst are not counted.
         if at >= since + BEAT / 4 && differing_ids(last.as_str(), topic.as_str()).is_some() {
             let name = Topic::parse("topics that change").expect("a topic");
             if let Some(index) = self.indexes.get(&name).copied().or_else(|| self.add_topic(&name))

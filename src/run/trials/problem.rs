@@ -177,6 +177,7 @@ impl Severity {
 }
 
 impl Problem {
+    /// The grade of a trial whose worst problem this is.
     pub(super) fn grade(&self) -> Grade {
         match self {
             Self::BadPayload(payloads, _) if *payloads == [Payload::Large] => Grade::Warning,
@@ -204,6 +205,7 @@ impl Problem {
         }
     }
 
+    /// How the summary at the end of the report ranks the problem.
     pub(super) fn severity(&self, trial: Trial) -> Severity {
         Severity::Choice(match self {
             _ if self.is_failure() => return Severity::Failure,
@@ -224,7 +226,8 @@ impl Problem {
         })
     }
 
-    /// Whether two trials have shown one mistake.
+    /// Whether two trials have shown one mistake. Different symptoms count as one if they have the
+    /// same cause: handlers that are added at each connection, or reconnecting in two places.
     pub(super) fn is_same_as(&self, other: &Self) -> bool {
         let are_both = |test: fn(&Self) -> bool| test(self) && test(other);
         match (self, other) {

@@ -119,6 +119,7 @@ impl Rhythm {
             let Some((first, last)) = beats.first().zip(beats.last()) else { continue };
             lead = lead.max(first.at.saturating_sub(time.start));
             tail = tail.max(time.end.saturating_sub(last.at));
+            // A beat right after the connection is left out, if enough others remain.
             let is_greeting = beats.len() > 3 && first.at < time.start + GREETING;
             let pairs = beats.windows(2).skip(is_greeting.into());
             gaps.extend(
@@ -136,6 +137,7 @@ impl Rhythm {
         let tolerance = BEAT + period / if gaps.len() < 4 { 20 } else { 7 };
         let even: Vec<_> =
             gaps.iter().filter(|(gap, _)| gap.abs_diff(period) <= tolerance).collect();
+        // The series is even if four of five gaps are near the median.
         let is_even = 5 * even.len() >= 4 * gaps.len();
         let time: Duration = even.iter().map(|(gap, _)| *gap).sum();
         let messages: f64 = even.iter().map(|(_, messages)| f64::from(*messages)).sum();
@@ -150,7 +152,8 @@ impl Rhythm {
         silence <= self.longest * 3 / 2 + GREETING
     }
 
-    /// A message is overdue this long after a connection.
+    /// A message is overdue this long after a connection: the longest wait seen so far, and a
+    /// margin that is larger for an uneven series.
     pub(super) fn due(self) -> Duration {
         self.lead.max(self.longest) + self.longest * if self.rate.is_some() { 1 } else { 3 }
     }
@@ -173,7 +176,8 @@ impl Rhythm {
         })
     }
 
-    /// Whether a series is in this rhythm now, and a further message would be clearly out of it.
+    /// Whether this is a good moment to make the client answer: the series is in its rhythm, and a
+    /// prompt answer would come too early to be taken for the next regular message.
     pub(super) fn has_room(self, series: &Series, now: Duration) -> bool {
         let reaction = (self.period * 3 / 10).min(2 * GREETING);
         now + reaction <= series.last() + self.shortest()

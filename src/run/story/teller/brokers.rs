@@ -5,6 +5,10 @@
 //! The facts about a message come from its *journey*, which has a *visit* for each broker that it
 //! has reached, and from there a *hop* towards each receiver. A *cable* is the link of a program or
 //! a bridge, and has its name.
+//!
+//! The [`Teller`] reads the trace, and collects scenes with `add`. Its `end` is the system's state
+//! after the run, and `focus.readers` are the programs that the story is about. A hop's `delay` is
+//! the state in which it was held up, if it was.
 
 use super::Teller;
 use crate::broker::Event as BrokerEvent;
@@ -16,6 +20,7 @@ use crate::trace::{Endpoint, Entry, Event, names};
 use crate::verdict::journey::{Hop, HopState, Journey, Loss, Receiver, text};
 
 impl<'a> Teller<'a> {
+    /// Adds the scenes for one event of the broker on `board`.
     pub(super) fn tell_broker(&mut self, entry: &Entry, board: &HostName, event: &'a BrokerEvent) {
         match event {
             BrokerEvent::Published { .. } | BrokerEvent::Dropped { message: None, .. } => {
@@ -42,6 +47,7 @@ impl<'a> Teller<'a> {
         let cables =
             event.client().map(|client| self.follower.cables_of(board, client)).unwrap_or_default();
         let caption = match (event, &cables[..]) {
+            // No retained message follows this subscription.
             (BrokerEvent::Subscribed { client, filter, .. }, [.., name])
                 if self.is_named_client(name)
                     && self.memory.retained_at.get(client).copied() < self.now =>
@@ -162,7 +168,7 @@ impl<'a> Teller<'a> {
         let is_told = match state {
             HopState::Queued | HopState::Silenced => hop.delay.is_some(),
             HopState::Refused(_) | HopState::NoRule { .. } => true,
-            // The broker's own report has that scene.
+            // If the broker has reported the drop as an event, `tell_broker` makes its scene.
             HopState::Dropped(_) => {
                 hop.delay.is_some()
                     && !hop.entries.iter().any(|entry| matches!(entry.event, Event::Broker { .. }))

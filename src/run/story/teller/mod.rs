@@ -99,11 +99,21 @@ fn with_titles(action: &StepAction, system: &System) -> StepAction {
     action
 }
 
+/// Whether the message with this `key` comes again after a new connection or a handshake, which is
+/// among the scenes `between`. Then it is not merged with the `earlier` scene.
+fn is_new_attempt(key: Option<JourneyKey>, earlier: &Scene, between: &[Scene]) -> bool {
+    key.is_none_or(|key| earlier.journeys.contains(&key))
+        && between.iter().any(|scene| scene.is_packet() && scene.message.is_none())
+}
+
+/// When a step began. The `at` of a wait is its end.
 fn start_of(step: &Step) -> Duration {
     let done = step.at.unwrap_or_default();
     if let StepAction::Wait(time) = step.action { done.saturating_sub(time) } else { done }
 }
 
+/// Collects the scenes of one story. `end` is the system's state after the run, with its trace, and
+/// `follower` looks up journeys there.
 struct Teller<'a> {
     end: &'a Snapshot,
     follower: Follower<'a>,
@@ -176,11 +186,9 @@ impl<'a> Teller<'a> {
             .scenes
             .iter()
             .rposition(|scene| scene.caption.tone == Tone::Step || is_same(scene));
-        // What comes again after a new connection or a handshake is a scene of its own.
         if let Some([same, later @ ..]) = found.map(|at| &mut self.scenes[at..])
             && is_same(same)
-            && !(key.is_none_or(|key| same.journeys.contains(&key))
-                && later.iter().any(|scene| scene.is_packet() && scene.message.is_none()))
+            && !is_new_attempt(key, same, later)
         {
             same.until = at;
             same.payloads.push(payload);
@@ -198,6 +206,8 @@ impl<'a> Teller<'a> {
         }
     }
 
+    /// Adds the scene of a step. Short waits and needless repairs get none, and publishing shows in
+    /// its packets.
     fn tell_step(&mut self, at: Duration, step: &Step) {
         let place = match &step.action {
             StepAction::Wait(time) if *time >= LONG_WAIT => String::new(),

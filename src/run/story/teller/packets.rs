@@ -4,6 +4,9 @@
 //!
 //! PUBLISH, CONNACK and DISCONNECT get scenes. Another packet gets one only if a fault has hit it,
 //! or if it is an acknowledgement on the cable that the story is about.
+//!
+//! The [`Teller`] reads the trace, and collects scenes with `add`. Its `focus` says what the story
+//! is about. A scene with a [`Detail`] is routine, and may be left out later.
 
 use super::{HANDSHAKE, Teller};
 use crate::cable::{Direction, PacketOutcome};
@@ -23,6 +26,7 @@ impl<'a> Teller<'a> {
         }
     }
 
+    /// Adds the scene of a packet, if it gets one.
     pub(super) fn tell_packet(&mut self, entry: &Entry, event: &'a PacketEvent) {
         let Some(packet) = event.packet() else { return };
         let cable = event.connection.cable.as_str();
@@ -76,6 +80,7 @@ impl<'a> Teller<'a> {
         self.memory.reconnected.remove(cable);
         let Some(journey) = self.journey(entry) else { return };
         let Some(topic) = event.topic() else { return };
+        // The numbered test messages of one step form a *burst*, which is told as one scene.
         if let Ok(number) = CountMessage::parse(&journey.payload) {
             let is_its_step = |step: &Step| {
                 let StepAction::Publish { program, .. } = &step.action else { return false };

@@ -5,7 +5,9 @@
 //! it sends the command again and expects the same answers. If an answer is a retained state, the
 //! trial `restore` checks that a restart of the program does not overwrite it.
 //!
-//! A *series* is the client's messages on one topic, and a regular series has a [`Rhythm`].
+//! A *series* is the client's messages on one topic, and is known by its index in the player's
+//! `log`. It is *regular*, and has a [`Rhythm`], if the client has published it periodically in the
+//! `calm` times, in which nothing failed. There, only an *extra* message can be an answer.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -72,6 +74,7 @@ impl Player {
                 self.how_it_ended()
             ));
         }
+        // First choice: topics that are otherwise quiet.
         for index in self.possible_answers(second_sent) {
             let series = &self.log.series[index];
             let first_count = series.messages(first_sent..second_sent);
@@ -85,6 +88,7 @@ impl Player {
                 });
             }
         }
+        // Second choice: regular topics with an extra message after both commands.
         if self.answers.is_empty() {
             for &(series, rhythm) in &regular {
                 if [first_sent, second_sent]
@@ -127,7 +131,7 @@ impl Player {
     fn steady_rhythms(&self) -> Vec<(usize, Rhythm)> {
         let is_steady = |(index, rhythm): &(usize, Rhythm)| {
             let series = &self.log.series[*index];
-            // The beat after a greeting may come early.
+            // The first period after a connection may be short, so it is left out.
             let has_extra = |time: &Range<Duration>| {
                 rhythm.has_extra(series, time.start + GREETING + rhythm.period..time.end)
             };
@@ -150,7 +154,7 @@ impl Player {
         has_answered: impl Fn(&Self, Duration) -> bool,
     ) -> Duration {
         let longest = regular.iter().map(|(_, rhythm)| rhythm.period).max().unwrap_or_default();
-        self.until("none of its regular messages is due", 2 * longest, |player| {
+        self.wait_until("none of its regular messages is due", 2 * longest, |player| {
             regular
                 .iter()
                 .all(|(index, rhythm)| rhythm.has_room(&player.log.series[*index], player.now))
@@ -158,7 +162,10 @@ impl Player {
         .await;
         let sent = self.now;
         self.send(Step::Publish(self.plan.command.iter().cloned().collect())).await;
-        if self.until("it answers the command", limit, |player| has_answered(player, sent)).await {
+        if self
+            .wait_until("it answers the command", limit, |player| has_answered(player, sent))
+            .await
+        {
             // A second handler may take as long as the first one.
             self.pause("its answer is complete", GREETING + self.now.saturating_sub(sent)).await;
         }
@@ -169,15 +176,8 @@ impl Player {
     /// nothing if no answer is known.
     pub(super) async fn check_answers(&mut self) -> Option<Problem> {
         let first = self.answers.first()?.series;
-        let count = |player: &Self, answer: &Answer, sent| {
-            let series = &player.log.series[answer.series];
-            match answer.rhythm {
-                Some(rhythm) => rhythm.has_extra(series, sent..Duration::MAX).into(),
-                None => series.messages(sent..Duration::MAX),
-            }
-        };
         let is_complete = |player: &Self, sent| {
-            player.answers.iter().all(|answer| count(player, answer, sent) > 0)
+            player.answers.iter().all(|answer| player.answer_count(answer, sent) > 0)
         };
         let regular: Vec<_> = self
             .answers
@@ -192,18 +192,28 @@ impl Player {
         if chances > 1 && !is_complete(self, sent) {
             self.send_command(&regular, limit, is_complete).await;
         }
-        if self.answers.iter().all(|answer| count(self, answer, sent) == 0) {
+        if self.answers.iter().all(|answer| self.answer_count(answer, sent) == 0) {
             return Some(Problem::NoAnswer(self.log.series[first].topic.clone()));
         }
         self.answers.iter().find_map(|answer| {
             let topic = self.log.series[answer.series].topic.clone();
             let usual = answer.messages;
-            match count(self, answer, sent) {
+            match self.answer_count(answer, sent) {
                 0 => Some(Problem::Changed(format!("answers the command, but not on {topic}"))),
                 count if count > usual => Some(Problem::MoreAnswers { topic, count, usual }),
                 _ => None,
             }
         })
+    }
+
+    /// How many messages on the topic of `answer` have answered the command since it was `sent`. On
+    /// a regular topic, that is at most one.
+    fn answer_count(&self, answer: &Answer, sent: Duration) -> u32 {
+        let series = &self.log.series[answer.series];
+        match answer.rhythm {
+            Some(rhythm) => rhythm.has_extra(series, sent..Duration::MAX).into(),
+            None => series.messages(sent..Duration::MAX),
+        }
     }
 
     /// Changes the program's state with the command, restarts it, and checks that the state is
@@ -215,6 +225,7 @@ impl Player {
             self.check_answers().await;
         }
         let states = self.changed_states();
+        // Without rhythms, the restart does not wait for the regular messages.
         self.profile.rhythms.clear();
         self.restart().await;
         self.pause("it has published its state", SHORT_SLACK).await;

@@ -3,6 +3,10 @@
 //!
 //! A *status* is a message such as `online` on `lamp/status`. It is *stale* if neither a will nor a
 //! last message of the program has replaced it after the program's end.
+//!
+//! The [`Player`] runs the test. Its `profile` is the program's usual behaviour, learned in the
+//! `calm` times, in which nothing failed. Its `log` has what the broker retains, and for each topic
+//! the *series* of the program's messages, with the last payload.
 
 use std::time::Duration;
 
@@ -31,6 +35,44 @@ struct Status {
 }
 
 impl Player {
+    /// Ends the program, waits for its will, and reports a status that is stale.
+    pub(super) async fn play_ending(&mut self, trial: Trial) -> Findings {
+        let statuses = self.statuses();
+        let began = self.now;
+        let mut problems = Vec::new();
+        if trial == Trial::Stop {
+            self.send(Step::AskToStop).await;
+            if !self.wait_even_if_ended("it ends", STOP_TIME, |player| !player.log.runs()).await {
+                problems.push(Problem::NotStopped(STOP_TIME));
+            }
+        }
+        let took = self.now.saturating_sub(began);
+        // The broker's reports lag behind, so the statuses are not trusted right after the end.
+        let reported_by = began + took + STEADY_TIME;
+        // In the trial `stop`, this ends a program that has ignored SIGTERM.
+        self.kill().await;
+        let limit = self.profile.will_delay() + SHORT_SLACK;
+        self.wait_even_if_ended("its status says that it is gone", limit, |player| {
+            player.now >= reported_by && !statuses.iter().any(|status| player.is_stale(status))
+        })
+        .await;
+        if let Some(stale) = statuses.iter().find(|status| self.is_stale(status)) {
+            problems.push(self.why_stale(stale, began));
+        }
+        if !problems.is_empty() {
+            return Findings { success: None, problems };
+        }
+        let will = self.profile.wills().next().map(|will| &will.message.topic);
+        let topic = statuses.first().map(|status| &status.topic).or(will);
+        let success = match topic.map(|topic| (topic, self.log.retained.get(topic))) {
+            Some((topic, Some(payload))) => format!("{topic} says {}", quoted(payload)),
+            Some((topic, None)) => format!("nothing is retained on {topic}"),
+            None => format!("ended after {:.1} s", took.as_secs_f32()),
+        };
+        Findings::success(success)
+    }
+
+    /// Whether the trial `kill` has anything to check.
     pub(super) fn has_status(&self) -> bool {
         self.profile.wills().next().is_some() || !self.statuses().is_empty()
     }
@@ -39,15 +81,14 @@ impl Player {
     /// message that looks like a status.
     fn statuses(&self) -> Vec<Status> {
         let with_wills = self.profile.wills().map(|will| &will.message).filter_map(|will| {
-            let payload = self
-                .log
-                .retained
-                .get(&will.topic)
-                .filter(|retained| **retained != will.payload)?
-                .clone();
+            let retained = self.log.retained.get(&will.topic)?;
+            // The will's own payload means "offline".
+            if *retained == will.payload {
+                return None;
+            }
             Some(Status {
                 topic: will.topic.clone(),
-                payload,
+                payload: retained.clone(),
                 is_retained: true,
                 is_will_retained: Some(will.retain),
             })
@@ -83,8 +124,8 @@ impl Player {
         })
     }
 
-    /// A status without the retain flag. One that is repeated is a heartbeat, whose end says that
-    /// the program is gone.
+    /// A status without the retain flag. A message that the program repeats by itself does not
+    /// count: it is a heartbeat, whose absence tells subscribers that the program is gone.
     fn unretained_status(&self) -> Option<Status> {
         let series = self.log.series.iter().find(|series| {
             !series.is_retained
@@ -110,7 +151,7 @@ impl Player {
     }
 
     /// The mistake that has left a status stale. `began` is when the program was told to end.
-    fn staleness(&self, status: &Status, began: Duration) -> Problem {
+    fn why_stale(&self, status: &Status, began: Duration) -> Problem {
         let topic = status.topic.clone();
         let payload = quoted(&status.payload);
         let Some(is_will_retained) = status.is_will_retained else {
@@ -128,39 +169,5 @@ impl Player {
             WhyOnline::NoFarewell
         };
         Problem::StillOnline { topic, payload, why }
-    }
-
-    pub(super) async fn play_ending(&mut self, trial: Trial) -> Findings {
-        let statuses = self.statuses();
-        let began = self.now;
-        let mut problems = Vec::new();
-        if trial == Trial::Stop {
-            self.send(Step::AskToStop).await;
-            if !self.wait("it ends", STOP_TIME, |player| !player.log.runs()).await {
-                problems.push(Problem::NotStopped(STOP_TIME));
-            }
-        }
-        let took = self.now.saturating_sub(began);
-        self.kill().await;
-        let limit = self.profile.will_delay() + SHORT_SLACK;
-        self.wait("its status says that it is gone", limit, |player| {
-            player.now >= began + took + STEADY_TIME
-                && !statuses.iter().any(|status| player.is_stale(status))
-        })
-        .await;
-        if let Some(stale) = statuses.iter().find(|status| self.is_stale(status)) {
-            problems.push(self.staleness(stale, began));
-        }
-        if !problems.is_empty() {
-            return Findings { success: None, problems };
-        }
-        let will = self.profile.wills().next().map(|will| &will.message.topic);
-        let topic = statuses.first().map(|status| &status.topic).or(will);
-        let success = match topic.map(|topic| (topic, self.log.retained.get(topic))) {
-            Some((topic, Some(payload))) => format!("{topic} says {}", quoted(payload)),
-            Some((topic, None)) => format!("nothing is retained on {topic}"),
-            None => format!("ended after {:.1} s", took.as_secs_f32()),
-        };
-        Findings::success(success)
     }
 }

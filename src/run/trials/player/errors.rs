@@ -46,8 +46,8 @@ impl Player {
         Some(ended)
     }
 
-    /// Like [`Self::until`], for a goal that needs its network thread. If that has ended, the wait
-    /// is only as long as the program may need to start a new one.
+    /// Like [`Self::wait_until`], for a goal that needs the program's network thread. If that has
+    /// ended, the wait is only as long as the program may need to start a new one.
     pub(super) async fn until_network_thread_acts(
         &mut self,
         goal: &'static str,
@@ -56,12 +56,13 @@ impl Player {
     ) -> bool {
         let end = self.now + limit;
         let has_thread = |player: &Self| player.ended_network_thread().is_none();
-        self.until(goal, limit, |player| is_reached(player) || !has_thread(player)).await;
+        self.wait_until(goal, limit, |player| is_reached(player) || !has_thread(player)).await;
         if has_thread(self) {
             return is_reached(self);
         }
         let time_for_thread = (2 * SLACK).max(self.plan.patience).min(end.saturating_sub(self.now));
-        self.until(goal, time_for_thread, |player| is_reached(player) || has_thread(player)).await
-            && self.until(goal, end.saturating_sub(self.now), is_reached).await
+        self.wait_until(goal, time_for_thread, |player| is_reached(player) || has_thread(player))
+            .await
+            && self.wait_until(goal, end.saturating_sub(self.now), is_reached).await
     }
 }

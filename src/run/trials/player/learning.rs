@@ -3,6 +3,10 @@
 //!
 //! Watching cannot show everything, such as a topic with one message an hour. So this file also
 //! lists what the test has not checked, for the end of the report.
+//!
+//! The [`Player`] runs the test, and its `log` has a *series* of the client's messages for each
+//! topic. `plan.is_in_lab` means that the test was started from the Lab window, in a system that
+//! already runs. `plan.patience` is the option `--patience`, which lengthens the waits.
 
 use std::time::Duration;
 
@@ -27,11 +31,13 @@ impl Player {
             return Err(format!("Before any failure, it {}", self.how_it_ended()));
         }
         let takeovers = self.log.takeovers;
+        // A few takeovers may be chance, but not if most connections have replaced another one.
         if self.is_program() && takeovers > 3.max(self.log.connections_since(since).len() / 2) {
             let why = "Its connections have the same client id, and disconnect each other: \
                        give each its own id";
             return Err(why.to_owned());
         }
+        // It stays connected if one connection has lasted through the second half of the watch.
         self.profile.style = if self.has_ended() {
             Style::RunsOnce
         } else if self.log.links_open_since((since + self.now) / 2) == 0 {
@@ -47,6 +53,7 @@ impl Player {
         self.profile.learn(&self.log, &self.calm, self.now);
         self.profile.first_connections.clone_from(&self.profile.connections);
         if !self.plan.is_in_lab {
+            // What it sends right after connecting is compared with that of later connections.
             self.note_greeting(since, 0);
         }
         self.report(Update::Sentence(self.profile.describe(&self.log)));
@@ -80,7 +87,7 @@ impl Player {
         };
         // Somebody may have to set up a device first.
         let limit = if self.is_program() { GOOD_MINUTE } else { MAX_WAIT }.max(self.plan.patience);
-        self.until("it connects", limit, |player| {
+        self.wait_until("it connects", limit, |player| {
             connected_at(player).is_some() || player.log.other_protocol.is_some()
         })
         .await;
@@ -121,7 +128,8 @@ impl Player {
         }
     }
 
-    /// Waits until each topic has shown its rhythm, or has had the time for that.
+    /// Waits until each topic has shown whether its messages are periodic, or has had the time for
+    /// that.
     async fn watch(&mut self, since: Duration) {
         const GOAL: &str = "it has shown what it publishes regularly";
         let long_watch = if self.plan.is_thorough {
@@ -133,8 +141,9 @@ impl Player {
             Rhythm::of(series, std::slice::from_ref(&(since..player.now))).is_some()
         };
         self.pause(GOAL, long_watch.unwrap_or(SHORT_WATCH)).await;
+        // A client that does not subscribe is probably there to publish, and gets more time.
         if long_watch.is_none() && self.log.subscribes == 0 {
-            self.until(GOAL, SHORT_WATCH, |player| {
+            self.wait_until(GOAL, SHORT_WATCH, |player| {
                 player.log.series.iter().any(|series| is_regular(player, series))
             })
             .await;
@@ -146,12 +155,13 @@ impl Player {
                 [before, _] | [_, before, _] => before.at,
                 _ => return false,
             };
+            // The next message is expected after the same gap as the last, with some tolerance.
             let gap = series.last().saturating_sub(before) * 6 / 5 + GREETING;
             player.now < series.last() + long_watch.unwrap_or(gap) && !is_regular(player, series)
         };
         let topic_count = self.log.series.len();
         let limit = 2 * long_watch.unwrap_or(2 * SHORT_WATCH);
-        self.until(GOAL, limit, |player| {
+        self.wait_until(GOAL, limit, |player| {
             !player.log.series[..topic_count].iter().any(|series| may_repeat(player, series))
         })
         .await;
@@ -170,6 +180,7 @@ impl Player {
         times.sum()
     }
 
+    /// Reports what the test says nothing about.
     pub(super) fn report_unchecked(&self) {
         let Self { log, plan, .. } = self;
         let keeps_running = self.profile.style != Style::RunsOnce;

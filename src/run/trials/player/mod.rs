@@ -83,13 +83,16 @@ impl Findings {
     }
 }
 
+/// The state of one test.
 pub(super) struct Player {
     plan: Plan,
     looks: Receiver<Look>,
     updates: Sender<Update>,
     now: Duration,
     program: Option<CommandView>,
+    /// All that the client has done so far.
     log: Log,
+    /// The errors that the program has printed.
     tracebacks: Tracebacks,
     /// The part of the present trial in which a payload has done harm. The program's error is
     /// looked for there.
@@ -98,7 +101,9 @@ pub(super) struct Player {
     changed_id: Option<Problem>,
     /// The times in which nothing failed, and the client behaved as usual.
     calm: Vec<Range<Duration>>,
+    /// The client's usual behaviour, which it must show again after each failure.
     profile: Profile,
+    /// How the client answers the message of `--send`.
     answers: Vec<Answer>,
     /// The client's longest pause before an attempt to connect; none until it has come back from an
     /// outage.
@@ -136,6 +141,7 @@ impl Player {
         }
     }
 
+    /// Plays the whole test.
     pub(super) async fn play(mut self) {
         self.look().await;
         let gaps_before = self.log.gaps;
@@ -153,6 +159,7 @@ impl Player {
         }
     }
 
+    /// Plays one trial and grades it, unless it does not apply or cannot show anything new.
     async fn play_trial(&mut self, trial: Trial) -> Outcome {
         if let Some(why) = self.why_skipped(trial) {
             return Outcome::new(trial, Grade::Skipped, why);
@@ -174,6 +181,7 @@ impl Player {
         let error = self.error_of_trial(began, old_error.as_ref());
         let has_ended_later =
             findings.problems.iter().any(|problem| matches!(problem, Problem::Ended(_)));
+        // A program that has simply finished its work is not blamed for its end.
         if (!trial.needs_program() || has_ended_later) && self.also_ends_undisturbed().await {
             return Outcome::new(trial, Grade::Skipped, "it also ends if nothing fails");
         } else if self.log.gaps > gaps_before && !self.has_ended() {
@@ -203,7 +211,7 @@ impl Player {
             && self.start_new_process().await.is_some()
         {
             let usual = self.profile.first_connections.len();
-            self.until("it has all its connections", waits::SHORT_SLACK, |player| {
+            self.wait_until("it has all its connections", waits::SHORT_SLACK, |player| {
                 player.log.links().count() >= usual
             })
             .await;
@@ -246,6 +254,7 @@ impl Player {
     /// The problem to report without playing a trial, because its result is known already or it
     /// would take too long. None if the trial is to be played.
     fn why_not_worth_playing(&self, trial: Trial) -> Option<Problem> {
+        // After such a problem in one outage, the next would wait long only to find it again.
         let blocks = |problem: &Problem| {
             problem.is_slow_to_find()
                 || trial == Trial::Silence && matches!(problem, Problem::Ended(_))

@@ -4,6 +4,9 @@
 //! Each of them causes the failure, keeps it up until the client has tried to connect, repairs it,
 //! waits for the client to come back, and compares its behaviour with that from before. A *reading*
 //! is a message that the client publishes regularly.
+//!
+//! The [`Player`] runs the test. Its `log` has what the client has done, and its `profile` what the
+//! client does while nothing fails, such as the period (*rhythm*) of each reading.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -40,7 +43,9 @@ impl Outage {
 }
 
 impl Player {
+    /// Plays one of these trials, from the failure to the comparison.
     pub(super) async fn play_outage(&mut self, trial: Trial) -> Findings {
+        // The retained states that the message of `--send` has set must survive the outage.
         let states = self.changed_states();
         let processes_before = self.log.processes.len();
         let outage = self.cause_outage(trial).await;
@@ -71,6 +76,7 @@ impl Player {
             }
             problems.extend(self.problems_after_recovery(trial, &outage.time, differences).await);
         }
+        // Later trials derive their time limits from the client's longest pause.
         if trial.is_outage() {
             self.longest_pause = self.longest_pause.max(Some(pause));
             // On a silent link, the time to the first attempt is the keep-alive, and not a pause.
@@ -86,7 +92,9 @@ impl Player {
         Findings { success: Some(format!("{what} after {:.1} s", time.as_secs_f32())), problems }
     }
 
-    /// How long the client may take to connect after the repair.
+    /// How long the client may take to connect after the repair. If it has been trying, its
+    /// back-off may have grown to the length of the outage. If it has not, it has had its time
+    /// already.
     fn time_to_come_back(&self, trial: Trial, outage: &Outage) -> Duration {
         match (trial, outage.tried_after) {
             (Trial::Refusal, Some(_)) => self.usual_time_to_connect() + outage.length(),
@@ -134,6 +142,7 @@ impl Player {
         }
         let mut tried_after = None;
         if self.cannot_see_attempts(trial) {
+            // The outage must be so long that an attempt very likely falls into it.
             length += self.longest_pause.unwrap_or(2 * OUTAGE) + 2 * self.profile.start_time;
         } else {
             let has_tried = |player: &Self| attempts(player) > attempts_before;
@@ -171,6 +180,7 @@ impl Player {
     /// includes this reading, and the delay of the will unless that is too long.
     async fn await_reading(&mut self) -> Duration {
         let slowest = self.profile.rhythms.iter().max_by_key(|(_, rhythm)| rhythm.period);
+        // The outage begins this long before the reading, and ends as long after it.
         let mut lead = OUTAGE / 2;
         if let Some((&index, &rhythm)) = slowest {
             lead += rhythm.longest.saturating_sub(rhythm.period);
@@ -184,6 +194,7 @@ impl Player {
         (2 * lead).max(will_delay + GREETING)
     }
 
+    /// Stops the broker. For `late-broker`, it then starts the program anew.
     async fn stop_broker(&mut self, trial: Trial) {
         let is_late = trial == Trial::LateBroker;
         if is_late {
@@ -227,6 +238,7 @@ impl Player {
         let within = outage.length();
         let connections = self.profile.connections.len().max(1) as u64;
         let most = u64::from(MAX_ATTEMPTS_PER_SECOND) * within.max(OUTAGE).as_secs() * connections;
+        // A client that publishes this often need not ping, so only TCP notices the silence.
         let relies_on_tcp = self.profile.periods().any(|period| period < self.profile.keep_alive());
         match trial {
             Trial::Reset if attempts > most => vec![Problem::NoPause { attempts, within }],

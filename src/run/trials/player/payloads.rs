@@ -4,6 +4,10 @@
 //! Some harm shows at once: the program ends, loses its connection or stops acknowledging. *Hidden*
 //! harm shows only in what the client no longer does, and is looked for after the last payload. In
 //! both cases, a new process gets payloads again to find the *culprit*, which the report names.
+//!
+//! The [`Player`] runs the test. Its `log` has what the client has done, its `profile` what the
+//! client usually does, and `answers` how it answers the message of `--send`. `is_broken` marks a
+//! client that needs a new process, which only a program can get, and not a device.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -44,6 +48,7 @@ impl Player {
         topics.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
+    /// Plays the trial: sends all payloads, and looks for hidden harm if none has shown at once.
     pub(super) async fn play_payloads(&mut self) -> Findings {
         if self.subscribed_topics().len() > MAX_FILTERS {
             self.report(Update::Unchecked(format!(
@@ -64,6 +69,7 @@ impl Player {
             && let Some(harm) = self.hidden_harm(probes_with_reset).await
         {
             first_harm = Some(harm);
+            // The payloads after which the program has printed the worst errors are tried first.
             suspects.sort_by_key(|(_, error)| Reverse(*error));
             let payloads: Vec<_> = suspects.into_iter().map(|(payload, _)| payload).collect();
             if let Some(culprit) = self.find_culprit(&payloads, probes_with_reset).await {
@@ -144,6 +150,7 @@ impl Player {
         given: &[(Payload, Duration)],
         harm: &Problem,
     ) -> Option<Payload> {
+        // A single payload needs no confirmation.
         let [(_, first), .., (_, last)] = given else { return None };
         let delay = last.saturating_sub(*first) + GREETING;
         if !self.prepare_for_payload(true).await {
@@ -177,6 +184,7 @@ impl Player {
         let began = self.now;
         self.send(Step::Reset).await;
         let back = self.await_connection(began, limit).await;
+        // A program gets a new process before the next payload. A device must recover by itself.
         self.is_broken = self.is_program();
         if !self.is_broken {
             self.settle(&(began..back?)).await;
@@ -200,46 +208,49 @@ impl Player {
         let exits_before = self.log.exits;
         let expected = self.log.received + messages.len();
         let links = self.log.links_open_since(sent).min(self.profile.connections.len());
-        let unacknowledged = |player: &Self| player.log.unacknowledged();
-        let has_left = |player: &Self| player.log.links_open_since(sent) < links;
+        let has_lost_connection = |player: &Self| player.log.links_open_since(sent) < links;
         let has_lost_thread =
             |player: &Self| player.ended_network_thread().is_some_and(|(at, _)| *at > sent);
         let is_over = |player: &Self| {
-            has_left(player)
+            has_lost_connection(player)
                 || has_lost_thread(player)
-                || player.log.received >= expected && unacknowledged(player) == 0
+                || player.log.received >= expected && player.log.unacknowledged() == 0
         };
+
         self.send(Step::Publish(messages)).await;
         // A slow client has more time as long as it makes progress.
         let mut is_stuck = false;
         while !is_over(self) && !is_stuck && !self.has_ended() {
             let received = self.log.received;
-            let waiting = unacknowledged(self);
+            let waiting = self.log.unacknowledged();
             let has_progress = |player: &Self| {
-                unacknowledged(player) < waiting || received < expected.min(player.log.received)
+                player.log.unacknowledged() < waiting
+                    || received < expected.min(player.log.received)
             };
             is_stuck = !self
-                .until("it has the payload", slack, |player| {
+                .wait_until("it has the payload", slack, |player| {
                     is_over(player) || has_progress(player)
                 })
                 .await;
         }
-        self.until("the payload has had its effect", delay, |player| {
-            has_left(player) || has_lost_thread(player)
+        self.wait_until("the payload has had its effect", delay, |player| {
+            has_lost_connection(player) || has_lost_thread(player)
         })
         .await;
         self.pause("the payload has had its effect", STEADY_TIME).await;
-        if has_left(self) {
-            self.until("it ends", SHORT_SLACK, |player| {
+        if has_lost_connection(self) {
+            self.wait_until("it ends", SHORT_SLACK, |player| {
                 player.log.exits > exits_before || player.log.is_connected()
             })
             .await;
         }
-        if has_lost_thread(self) && !has_left(self) {
+
+        // The payload has had its time. The rest decides which harm it has done.
+        if has_lost_thread(self) && !has_lost_connection(self) {
             // An unacknowledged message shows that no new thread has taken over. Without such a
             // message, a reset must show it.
             let is_certain =
-                unacknowledged(self) > 0 || earlier_harm == Some(&Problem::NetworkThreadEnded);
+                self.log.unacknowledged() > 0 || earlier_harm == Some(&Problem::NetworkThreadEnded);
             let limit = slack + self.longest_pause.unwrap_or_default();
             let is_back = !is_certain && self.reset(limit).await.is_some();
             if self.log.exits == exits_before {
@@ -252,16 +263,17 @@ impl Player {
             // Some programs connect anew after each message.
             self.settle(&(sent..sent)).await;
             None
-        } else if has_left(self) {
+        } else if has_lost_connection(self) {
             Some(Problem::LostConnection)
-        } else if is_stuck && unacknowledged(self) > 0 {
-            Some(Problem::Unacknowledged(unacknowledged(self)))
+        } else if is_stuck && self.log.unacknowledged() > 0 {
+            Some(Problem::Unacknowledged(self.log.unacknowledged()))
         } else {
             None
         }
     }
 
-    /// Returns the harm that shows only in what the client no longer does.
+    /// Returns the harm that shows only in what the client no longer does: publish, answer, or, if
+    /// `probes_with_reset`, come back after its connection is reset.
     async fn hidden_harm(&mut self, probes_with_reset: bool) -> Option<Problem> {
         let failure = self.now..self.now;
         let mut problems = self.settle(&failure).await;
@@ -313,7 +325,7 @@ impl Player {
     /// next process.
     async fn discard_process(&mut self) {
         self.kill().await;
-        self.wait("the broker has noticed its end", STEADY_TIME, |_| false).await;
+        self.wait_even_if_ended("the broker has noticed its end", STEADY_TIME, |_| false).await;
         for client in std::mem::take(&mut self.log.sessions) {
             self.send(Step::EndSession(client)).await;
         }

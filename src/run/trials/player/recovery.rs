@@ -4,6 +4,10 @@
 //! Not every difference is caused by the failure: a program may publish ten readings and then stop
 //! anyway. So before a silent topic or a clean exit is held against a program, a new process that
 //! is left undisturbed shows whether it does the same.
+//!
+//! A *trial* is one failure that the [`Player`] causes. The player's `log` has the client's
+//! messages on each topic (a *series*). Its `profile` has the usual behaviour, such as the period
+//! (*rhythm*) of a series, as learned in the `calm` times, in which nothing failed.
 
 use std::mem::discriminant;
 use std::ops::Range;
@@ -32,6 +36,7 @@ pub(super) struct Greeting {
 }
 
 impl Player {
+    /// Compares the client's present behaviour with its profile, after a failure in this time.
     pub(super) fn judge(&self, failure: &Range<Duration>) -> Judge<'_> {
         Judge { log: &self.log, profile: &self.profile, failure: failure.clone(), now: self.now }
     }
@@ -42,12 +47,13 @@ impl Player {
             !player.has_ended() && (player.log.is_connected() || !player.profile.stays_connected())
         };
         if self.is_program() && (self.is_broken || !is_ready(self)) {
+            // These trials end the process anyway, so they do not wait for its regular messages.
             if trial.needs_program() {
                 self.profile.rhythms.clear();
             }
             self.restart().await;
         }
-        let is_ready = self.until("it connects", SLACK, is_ready).await;
+        let is_ready = self.wait_until("it connects", SLACK, is_ready).await;
         if is_ready && !self.is_broken {
             self.profile.learn(&self.log, &self.calm, self.now);
         }
@@ -56,7 +62,8 @@ impl Player {
 
     pub(super) async fn kill(&mut self) {
         self.send(Step::KillProgram).await;
-        self.wait("its connection ends", SLACK, |player| !player.log.is_connected()).await;
+        self.wait_even_if_ended("its connection ends", SLACK, |player| !player.log.is_connected())
+            .await;
         // A new process need not publish all that the old one has.
         self.profile.retained.clear();
     }
@@ -100,8 +107,9 @@ impl Player {
         let mut steady_since = None;
         let longest =
             self.profile.rhythms.values().map(|rhythm| rhythm.due()).max().unwrap_or_default();
+        // The client must have the time to connect, to subscribe and to publish its slowest topic.
         let limit = self.usual_time_to_connect() + longest + 2 * self.profile.setup_time + SLACK;
-        self.until("it subscribes and publishes as before", limit, |player| {
+        self.wait_until("it subscribes and publishes as before", limit, |player| {
             let judge = player.judge(failure);
             let since = began.max(judge.recovered_at().saturating_sub(GREETING));
             let is_over = judge.has_seen_enough()
@@ -116,6 +124,7 @@ impl Player {
             player.now >= *steady_since.get_or_insert(player.now) + STEADY_TIME
         })
         .await;
+        // A client that keeps reconnecting is never back for long enough to be compared.
         let made = self.log.connections_since(failure.end).len();
         if !self.judge(failure).has_seen_enough() && made > 3 * self.profile.connections.len() {
             return vec![Problem::KeepsReconnecting(made)];
@@ -176,7 +185,8 @@ impl Player {
         });
     }
 
-    /// Keeps the series on which another process still publishes regularly at this age.
+    /// Keeps those of the `silent` series that do not end by themselves: some process has still
+    /// published them regularly after it had run for `age`. If necessary, a new process shows that.
     async fn retain_lasting_series(&mut self, silent: &mut Vec<(usize, Topic)>, age: Duration) {
         let is_shown = |player: &Self| {
             silent.iter().any(|(index, _)| player.log.has_published_at_age(*index, age))
@@ -186,7 +196,7 @@ impl Player {
         {
             let due = silent.iter().map(|(index, _)| self.profile.rhythms[index].due()).max();
             let limit = age + due.unwrap_or_default() + SHORT_SLACK;
-            self.until(
+            self.wait_until(
                 "a new process shows whether it also stops publishing without a failure",
                 limit,
                 is_shown,

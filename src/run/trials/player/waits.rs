@@ -55,7 +55,7 @@ impl Player {
 
     /// Waits until `is_reached`, and returns whether that happened within `limit`. The user sees
     /// `goal` after "waiting until". A supervised program that ends meanwhile is started again.
-    pub(super) async fn wait(
+    pub(super) async fn wait_even_if_ended(
         &mut self,
         goal: &'static str,
         mut limit: Duration,
@@ -77,20 +77,21 @@ impl Player {
         true
     }
 
-    /// Like [`Self::wait`], but gives up as soon as the program has ended.
-    pub(super) async fn until(
+    /// Like [`Self::wait_even_if_ended`], but gives up as soon as the program has ended.
+    pub(super) async fn wait_until(
         &mut self,
         goal: &'static str,
         limit: Duration,
         mut is_reached: impl FnMut(&Self) -> bool,
     ) -> bool {
-        self.wait(goal, limit, |player| player.has_ended() || is_reached(player)).await
+        self.wait_even_if_ended(goal, limit, |player| player.has_ended() || is_reached(player))
+            .await
             && is_reached(self)
     }
 
     /// Lets this time pass, unless the program ends.
     pub(super) async fn pause(&mut self, goal: &'static str, time: Duration) {
-        self.until(goal, time, |_| false).await;
+        self.wait_until(goal, time, |_| false).await;
     }
 
     /// Whether the program has ended by itself, and its supervisor would start it again by now.
@@ -118,6 +119,7 @@ impl Player {
         // message.
         let ping = (self.profile.keep_alive() + SHORT_SLACK).min(MAX_WAIT);
         let message = 2 * self.profile.periods().min().unwrap_or_default() + SHORT_SLACK;
+        // A client that has failed to connect once is not waited for as long again.
         let usual = if has_given_up { 2 * SLACK } else { GOOD_MINUTE.max(ping) };
         usual.max(message).max(self.plan.patience + SHORT_SLACK) + self.back_off()
     }

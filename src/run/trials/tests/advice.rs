@@ -28,7 +28,7 @@ fn a_fix_asks_only_for_what_the_program_lacks() {
         ),
         (Habit::NeverNotices, Trial::Silence, "connect again if a PINGREQ gets no answer"),
     ] {
-        assert_eq!(play(only(trial), paho(habit)).0.outcomes[0].fixes, [expected], "{habit:?}");
+        assert_eq!(play(only(trial), paho(habit)).outcomes[0].fixes, [expected], "{habit:?}");
     }
 }
 
@@ -37,7 +37,7 @@ fn a_fix_asks_only_for_what_the_program_lacks() {
 #[test]
 fn a_javascript_program_that_misses_a_silent_link_is_told_of_its_option() {
     let plan = Plan { language: Some(Language::JavaScript), ..only(Trial::Silence) };
-    let results = play(plan, Model { period: PERIODS[0], ..paho(Habit::NeverNotices) }).0;
+    let results = play(plan, Model { period: PERIODS[0], ..paho(Habit::NeverNotices) });
     assert!(results.outcomes[0].fixes[0].contains("`reschedulePings: false`"));
 }
 
@@ -53,7 +53,7 @@ fn each_problem_is_listed_once_and_the_worst_first() {
         (Habit::NeedsUtf8, Trial::Payloads),
     ];
     let outcomes =
-        played.into_iter().flat_map(|(habit, trial)| play(only(trial), paho(habit)).0.outcomes);
+        played.into_iter().flat_map(|(habit, trial)| play(only(trial), paho(habit)).outcomes);
     let results = Results { outcomes: outcomes.collect(), ..Results::default() };
     let problems = results.listed_problems();
     let trials: Vec<_> = problems.iter().map(|problem| &problem.trials[..]).collect();

@@ -15,34 +15,42 @@ use crate::mqtt::{ClientId, Filter, Message, Packet, PacketId, Properties, Prope
 pub(super) struct Library {
     pub name: &'static str,
     pub keep_alive: u16,
-    /// When it gives up a silent link.
-    pub notices: u64,
-    /// Its first pause between two attempts is doubled up to the second one.
-    pub pauses: (u64, u64),
+    /// After this time, it gives up a connection on which nothing arrives.
+    pub silence_limit: u64,
+    /// The pause between two attempts to connect doubles from the first to the longest.
+    pub first_pause: u64,
+    pub longest_pause: u64,
 }
 
-const fn library(name: &'static str, keep_alive: u16, notices: u64, pauses: (u64, u64)) -> Library {
-    Library { name, keep_alive, notices, pauses }
+const fn library(
+    name: &'static str,
+    keep_alive: u16,
+    silence_limit: u64,
+    first_pause: u64,
+    longest_pause: u64,
+) -> Library {
+    Library { name, keep_alive, silence_limit, first_pause, longest_pause }
 }
 
 /// Libraries with their default settings. Where the program must reconnect by itself, it pauses for
 /// five seconds.
 pub(super) const LIBRARIES: [Library; 15] = [
-    library("paho Python", 60, 120, (1, 120)),
-    library("aiomqtt", 60, 120, (5, 5)),
-    library("paho C", 60, 150, (1, 60)),
-    library("paho Java", 60, 121, (1, 128)),
-    library("paho Go", 30, 40, (1, 600)),
-    library("MQTT.js", 60, 90, (1, 1)),
-    library("rumqttc", 60, 120, (5, 5)),
-    library("HiveMQ", 60, 120, (1, 120)),
-    library("MQTTnet", 15, 23, (5, 5)),
-    library("esp-mqtt", 120, 120, (10, 10)),
-    library("PubSubClient", 15, 30, (5, 5)),
-    library("ESPHome", 15, 15, (5, 5)),
-    library("Tasmota", 30, 60, (10, 120)),
-    library("umqtt.simple", 0, u64::MAX, (5, 5)),
-    library("umqtt.robust", 0, u64::MAX, (2, 2)),
+    // Name, keep-alive, silence limit, first pause, longest pause.
+    library("paho Python", 60, 120, 1, 120),
+    library("aiomqtt", 60, 120, 5, 5),
+    library("paho C", 60, 150, 1, 60),
+    library("paho Java", 60, 121, 1, 128),
+    library("paho Go", 30, 40, 1, 600),
+    library("MQTT.js", 60, 90, 1, 1),
+    library("rumqttc", 60, 120, 5, 5),
+    library("HiveMQ", 60, 120, 1, 120),
+    library("MQTTnet", 15, 23, 5, 5),
+    library("esp-mqtt", 120, 120, 10, 10),
+    library("PubSubClient", 15, 30, 5, 5),
+    library("ESPHome", 15, 15, 5, 5),
+    library("Tasmota", 30, 60, 10, 120),
+    library("umqtt.simple", 0, u64::MAX, 5, 5),
+    library("umqtt.robust", 0, u64::MAX, 2, 2),
 ];
 
 /// How the lamp differs from a plain, correct one: by a mistake, or by a harmless oddity.
@@ -50,6 +58,7 @@ pub(super) const LIBRARIES: [Library; 15] = [
 pub(super) enum Habit {
     Correct,
     RandomTopics,
+    /// It publishes events only in its first nine seconds.
     StartUpTopic,
     IrregularTopic,
     ManyTopics,
@@ -83,8 +92,10 @@ pub(super) enum Habit {
     LeavesSilently,
     IgnoresSigterm,
     ResetsState,
+    /// It publishes each event on a new topic, but only until it reconnects.
     EventsDie,
     LeavesAfterEachMessage,
+    /// It runs no network loop, and so never pings.
     NoLoop,
     ShortPause,
     QuickBackOff,
@@ -124,6 +135,7 @@ const TRACEBACK: &str = "Traceback (most recent call last):
 ValueError: bad
 ";
 
+/// A kind of lamp. `period` is the time between two temperature readings.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Model {
     pub library: Library,
@@ -136,7 +148,9 @@ pub(super) struct Lamp {
     model: Model,
     name: String,
     started: Duration,
+    /// The number of its open connection.
     link: Option<u64>,
+    /// How often it has connected.
     connections: usize,
     next_attempt: Duration,
     failed_attempts: usize,
@@ -144,8 +158,10 @@ pub(super) struct Lamp {
     last_heard: Duration,
     next_ping: Duration,
     next_reading: Duration,
+    /// The readings that wait for a connection.
     unsent: usize,
     pub is_on: bool,
+    /// Whether it still acknowledges commands, but no longer obeys them.
     is_deaf: bool,
     has_network_thread: bool,
     crashes_at: Duration,
@@ -167,7 +183,7 @@ impl Lamp {
             connections: 0,
             next_attempt: now,
             failed_attempts: 0,
-            pause: model.library.pauses.0,
+            pause: model.library.first_pause,
             last_heard: now,
             next_ping: now,
             next_reading: now + model.period,
@@ -184,10 +200,11 @@ impl Lamp {
     }
 
     /// Whether the lamp has this habit and has reconnected, which is when such a habit shows.
-    fn shows(&self, habit: Habit) -> bool {
+    fn has_after_reconnect(&self, habit: Habit) -> bool {
         self.has(habit) && self.connections > 1
     }
 
+    /// One tick of the main loop: connects or handles packets, and publishes what is due.
     pub(super) fn run(&mut self, network: &mut Network) -> Result<(), ()> {
         let now = network.now;
         match self.link {
@@ -198,7 +215,7 @@ impl Lamp {
             Some(_) if self.model.habit == Habit::NoLoop => return Ok(()),
             Some(link) if network.is_silent() => {
                 let silence = now.saturating_sub(self.last_heard).as_secs();
-                if silence >= self.model.library.notices && !self.has(Habit::NeverNotices) {
+                if silence >= self.model.library.silence_limit && !self.has(Habit::NeverNotices) {
                     network.close(link);
                     self.lose_link(network)?;
                 }
@@ -232,7 +249,7 @@ impl Lamp {
 
     fn lose_link(&mut self, network: &mut Network) -> Result<(), ()> {
         self.link = None;
-        self.wait(
+        self.schedule_attempt(
             network.now,
             self.has(Habit::NeverReconnects) || self.has(Habit::FinishesOrHangs),
         );
@@ -259,10 +276,10 @@ impl Lamp {
         self.has_network_thread = false;
     }
 
-    fn wait(&mut self, now: Duration, for_ever: bool) {
+    fn schedule_attempt(&mut self, now: Duration, for_ever: bool) {
         self.next_attempt =
             if for_ever { Duration::MAX } else { now + Duration::from_secs(self.pause) };
-        self.pause = self.model.library.pauses.1.min(2 * self.pause);
+        self.pause = self.model.library.longest_pause.min(2 * self.pause);
     }
 
     fn connect(&mut self, network: &mut Network) -> Result<(), ()> {
@@ -299,12 +316,13 @@ impl Lamp {
             Err(_) if self.has(Habit::NeedsBroker) && self.connections == 0 => return Err(()),
             Err(_) if self.has(Habit::ShortPause) => {}
             Err(is_refused) => {
-                self.wait(network.now, is_refused && self.has(Habit::GivesUpIfRefused));
+                self.schedule_attempt(network.now, is_refused && self.has(Habit::GivesUpIfRefused));
             }
         }
         Ok(())
     }
 
+    /// The connect callback: subscribes, and publishes the status and the state.
     fn greet(&mut self, network: &mut Network, link: u64) {
         self.link = Some(link);
         self.connections += 1;
@@ -333,12 +351,12 @@ impl Lamp {
                 self.publish(network, &format!("{index}/config"), "{}", true);
             }
         }
-        if !self.shows(Habit::OnlineOnce) {
+        if !self.has_after_reconnect(Habit::OnlineOnce) {
             let unretained = [Habit::OnlineNotRetained, Habit::OnlyAnnounces, Habit::Heartbeat];
             self.publish(network, "status", "online", !unretained.contains(&self.model.habit));
         }
-        self.is_on &= !self.shows(Habit::ResetsState);
-        if !self.shows(Habit::StateOnce) {
+        self.is_on &= !self.has_after_reconnect(Habit::ResetsState);
+        if !self.has_after_reconnect(Habit::StateOnce) {
             self.publish_state(network);
         }
     }
@@ -346,15 +364,16 @@ impl Lamp {
     /// How often the lamp does something that it should do once. With the habit `adds`, it does it
     /// once for each connection so far. With `stops`, it no longer does it after a reconnect.
     fn times(&self, adds: Habit, stops: Habit) -> usize {
-        if self.has(adds) { self.connections } else { (!self.shows(stops)).into() }
+        if self.has(adds) { self.connections } else { (!self.has_after_reconnect(stops)).into() }
     }
 
+    /// The network loop of a healthy connection: pings, and handles the messages that have arrived.
     fn serve(&mut self, network: &mut Network, packets: Vec<Packet>) -> Result<(), ()> {
-        let Library { name, keep_alive, pauses, .. } = self.model.library;
+        let Library { name, keep_alive, first_pause, .. } = self.model.library;
         self.last_heard = network.now;
         // paho Go goes on doubling its pause after a short connection.
         if name != "paho Go" || network.now > self.next_attempt + Duration::from_mins(1) {
-            self.pause = pauses.0;
+            self.pause = first_pause;
         }
         if keep_alive > 0 && network.now >= self.next_ping {
             self.next_ping = network.now + Duration::from_secs(keep_alive.into());
@@ -371,6 +390,7 @@ impl Lamp {
         Ok(())
     }
 
+    /// The message callback.
     fn handle(&mut self, network: &mut Network, publish: &Publish) -> Result<(), ()> {
         let payload = &publish.payload[..];
         let properties = || publish.properties.iter();
@@ -413,13 +433,15 @@ impl Lamp {
         Ok(())
     }
 
+    /// Publishes the readings that are due, and the events of some habits.
     fn measure(&mut self, network: &mut Network) {
         if network.now >= self.next_reading {
             self.next_reading += self.model.period;
             self.unsent += 1;
         }
         if self.link.is_some() && !network.is_silent() || self.has(Habit::DropsReadings) {
-            let topic = if self.shows(Habit::ChangesTopic) { "None" } else { "temperature" };
+            let topic =
+                if self.has_after_reconnect(Habit::ChangesTopic) { "None" } else { "temperature" };
             for _ in 0..std::mem::take(&mut self.unsent)
                 * self.times(Habit::AddsTimers, Habit::StopsPublishing)
             {
@@ -438,6 +460,7 @@ impl Lamp {
             Habit::IrregularTopic => [2, 3, 11, 30, 32, 58, 140].contains(&age.as_secs()),
             _ => false,
         };
+        // A tick lasts 250 ms, so events are published in the first tick of a second.
         if self.has(Habit::EventsDie) && self.connections == 1 && age.subsec_millis() < 250 {
             self.publish(network, &format!("events/{}", network.now.as_secs()), "1", false);
         }

@@ -2,6 +2,9 @@
 //!
 //! The client is a model of a lamp (`lamp.rs`). It reconnects like one of several real libraries,
 //! and has one *habit*: a mistake that the trials must find, or an oddity that they must accept.
+//!
+//! A *trial* is one failure that a test causes, such as `reset` or `restart`. Each test here gives
+//! `play` a plan, which chooses the trials, and a model. Most then look at the `first_finding`.
 
 mod advice;
 mod lamp;
@@ -20,7 +23,10 @@ use crate::trace::Event;
 use crate::trace::fact::Fact;
 use crate::world::lab_view::CommandView;
 
+const PAHO_PYTHON: Library = LIBRARIES[0];
+const PUB_SUB_CLIENT: Library = LIBRARIES[10];
 const TICK: Duration = Duration::from_millis(250);
+/// Times between two readings of the lamp.
 const PERIODS: [Duration; 4] = [
     Duration::from_millis(500),
     Duration::from_secs(3),
@@ -28,6 +34,7 @@ const PERIODS: [Duration; 4] = [
     Duration::from_mins(1),
 ];
 
+/// A full test with all trials, in which the lamp must answer `ON` on `lamp/set`.
 fn plan() -> Plan {
     let subject =
         Subject { board: HostName::new("broker"), who: Who::Program(NodeName::new("lamp")) };
@@ -41,16 +48,23 @@ fn plan() -> Plan {
     }
 }
 
+/// A quick test with one trial.
 fn only(trial: Trial) -> Plan {
     Plan { is_thorough: false, trials: vec![trial], ..plan() }
 }
 
+/// A lamp that uses paho Python, and has a reading every three seconds.
 fn paho(habit: Habit) -> Model {
-    Model { library: LIBRARIES[0], period: PERIODS[1], habit }
+    Model { library: PAHO_PYTHON, period: PERIODS[1], habit }
+}
+
+fn play(plan: Plan, model: Model) -> Results {
+    let (results, _) = play_timed(plan, model);
+    results
 }
 
 /// Plays a test, and returns its results and the simulated time that it has taken.
-fn play(plan: Plan, model: Model) -> (Results, Duration) {
+fn play_timed(plan: Plan, model: Model) -> (Results, Duration) {
     let program = plan.subject.program().expect("a program").clone();
     let mut network = Network::new(plan.subject.clone());
     let mut tester = Tester::new(plan);
@@ -117,7 +131,7 @@ fn models(habit: Habit) -> impl Iterator<Item = Model> {
     })
 }
 
-/// The first trial that is not `ok`, as "warn reset: …".
+/// The first trial that is not `ok`, as "warn reset: …". Empty if all are.
 fn first_finding(results: &Results) -> String {
     assert_eq!(results.failure, None);
     let found = results.outcomes.iter().find(|outcome| {
@@ -133,7 +147,7 @@ fn assert_findings(cases: &[(Habit, &str, &str)]) {
     let mut wrong = Vec::new();
     for &(habit, start, words) in cases {
         for model in models(habit) {
-            let results = play(plan(), model).0;
+            let results = play(plan(), model);
             let found = first_finding(&results);
             let has_failed = results.ruling() == TestRuling::Failed;
             if found.split(':').next() != Some(start)
@@ -157,7 +171,7 @@ fn a_correct_program_passes_with_each_library_and_period() {
     for (library, period) in
         LIBRARIES.into_iter().flat_map(|library| PERIODS.map(|period| (library, period)))
     {
-        let results = play(plan(), Model { library, period, habit: Habit::Correct }).0;
+        let results = play(plan(), Model { library, period, habit: Habit::Correct });
         let expected = if library.keep_alive == 0 {
             "warn silence: with a keep-alive of 0, it cannot notice a silent link"
         } else {
@@ -185,7 +199,7 @@ fn harmless_habits_are_no_difference() {
     assert_findings(&habits.map(|habit| (habit, "", "")));
     for habit in habits {
         assert_eq!(
-            first_finding(&play(Plan { command: None, ..only(Trial::Reset) }, paho(habit)).0),
+            first_finding(&play(Plan { command: None, ..only(Trial::Reset) }, paho(habit))),
             "",
             "{habit:?}"
         );
@@ -203,10 +217,11 @@ fn mistakes_in_connecting_are_found() {
         (Habit::ShortPause, "warn reset", "with none on a busy machine"),
         (Habit::GivesUpIfRefused, "warn refusal", "did not connect"),
     ]);
-    let dropped = Model { library: LIBRARIES[10], ..paho(Habit::NoLoop) };
-    assert!(first_finding(&play(plan(), dropped).0).starts_with("FAIL reset"));
+    let dropped = Model { library: PUB_SUB_CLIENT, ..paho(Habit::NoLoop) };
+    assert!(first_finding(&play(plan(), dropped)).starts_with("FAIL reset"));
+    // A lamp that publishes often may leave it to TCP to notice, and gets only a warning.
     let silence = |period| {
-        first_finding(&play(only(Trial::Silence), Model { period, ..paho(Habit::NeverNotices) }).0)
+        first_finding(&play(only(Trial::Silence), Model { period, ..paho(Habit::NeverNotices) }))
     };
     assert!(
         silence(Duration::from_hours(1)).starts_with("FAIL")
@@ -240,7 +255,7 @@ fn the_command_shows_whether_it_still_works() {
     ]);
     let mut plan = only(Trial::Reset);
     plan.command.iter_mut().for_each(|command| command.payload = "unknown".into());
-    let results = play(plan, paho(Habit::Correct)).0;
+    let results = play(plan, paho(Habit::Correct));
     assert!(
         results.introduction[1].contains("has no answer")
             && results.not_checked().is_some_and(|text| text.contains("acts on"))
@@ -250,7 +265,7 @@ fn the_command_shows_whether_it_still_works() {
 #[test]
 fn the_harmful_payload_is_named() {
     assert_eq!(
-        first_finding(&play(only(Trial::Payloads), paho(Habit::LeavesAfterEachMessage)).0),
+        first_finding(&play(only(Trial::Payloads), paho(Habit::LeavesAfterEachMessage))),
         ""
     );
     assert_findings(&[
@@ -284,21 +299,21 @@ fn an_answer_on_a_regular_topic_is_found_by_its_time() {
         let model = |habit| Model { period, ..paho(habit) };
         let plan = Plan { trials: vec![Trial::Reset, Trial::Restart, Trial::Payloads], ..plan() };
         for habit in [Habit::RegularState, Habit::AnswerResetsTimer] {
-            let results = play(plan.clone(), model(habit)).0;
+            let results = play(plan.clone(), model(habit));
             assert_eq!(
                 results.introduction[1], "It answers the command on lamp/state.",
                 "{habit:?} {period:?}"
             );
             assert_eq!(first_finding(&results), "", "{habit:?} {period:?}");
         }
-        let found = first_finding(&play(plan.clone(), model(Habit::RegularStateGoesDeaf)).0);
+        let found = first_finding(&play(plan.clone(), model(Habit::RegularStateGoesDeaf)));
         assert!(
             found.starts_with("FAIL reset") && found.contains("no longer answers"),
             "{period:?}: {found}"
         );
         let command =
             plan.command.clone().map(|command| Message { payload: "unknown".into(), ..command });
-        let ignored = play(Plan { command, ..plan }, model(Habit::RegularState)).0;
+        let ignored = play(Plan { command, ..plan }, model(Habit::RegularState));
         assert!(ignored.introduction[1].contains("has no answer"), "{period:?}");
     }
 }
@@ -309,7 +324,7 @@ fn a_persistent_session_under_a_random_id_is_found_once_by_any_trial() {
         [&Trial::ALL[..], &[Trial::Reset], &[Trial::Kill], &[Trial::Restart, Trial::Payloads]]
     {
         for (habit, count) in [(Habit::RandomId, 1), (Habit::TwoConnections, 0)] {
-            let results = play(Plan { trials: trials.to_vec(), ..plan() }, paho(habit)).0;
+            let results = play(Plan { trials: trials.to_vec(), ..plan() }, paho(habit));
             let found = results
                 .outcomes
                 .iter()
@@ -333,11 +348,11 @@ fn a_traceback_that_ends_the_network_thread_is_shown_and_ends_the_wait() {
     ] {
         let plan = Plan { trials: vec![trial], ..plan() };
         let model = |habit| Model { period: Duration::from_mins(1), ..paho(habit) };
-        let (results, time) = play(plan.clone(), model(habit));
+        let (results, time) = play_timed(plan.clone(), model(habit));
         let outcome = &results.outcomes[0];
         assert_eq!((outcome.grade, &outcome.error), (Grade::Failed, &error), "{habit:?}");
         assert!(outcome.fixes[0].contains("callback"), "{outcome:?}");
-        let silent_time = play(plan, model(silent)).1;
+        let silent_time = play_timed(plan, model(silent)).1;
         assert!(
             time + Duration::from_mins(1) < silent_time,
             "{habit:?}: {time:?}, {silent_time:?}"
@@ -348,7 +363,7 @@ fn a_traceback_that_ends_the_network_thread_is_shown_and_ends_the_wait() {
 #[test]
 fn a_program_that_prints_an_error_and_goes_on_is_not_at_fault() {
     for habit in [Habit::LogsErrors, Habit::RestartsThread] {
-        assert_eq!(first_finding(&play(plan(), paho(habit)).0), "", "{habit:?}");
+        assert_eq!(first_finding(&play(plan(), paho(habit))), "", "{habit:?}");
     }
 }
 
@@ -356,7 +371,6 @@ fn a_program_that_prints_an_error_and_goes_on_is_not_at_fault() {
 fn only_a_test_with_an_outage_says_that_long_ones_were_not_tried() {
     let says = |trial| {
         play(only(trial), paho(Habit::Correct))
-            .0
             .not_checked()
             .is_some_and(|text| text.contains("long outages"))
     };
@@ -367,7 +381,7 @@ fn only_a_test_with_an_outage_says_that_long_ones_were_not_tried() {
 fn the_end_of_its_work_is_not_blamed_on_a_payload() {
     let plan =
         Plan { trials: vec![Trial::Reset, Trial::Payloads], command: None, ..only(Trial::Reset) };
-    let results = play(plan, paho(Habit::FinishesOrHangs)).0;
+    let results = play(plan, paho(Habit::FinishesOrHangs));
     let grades: Vec<_> = results.outcomes.iter().map(|outcome| outcome.grade).collect();
     assert_eq!(grades, [Grade::Failed, Grade::Skipped], "{:?}", results.outcomes);
 }
@@ -376,7 +390,7 @@ fn the_end_of_its_work_is_not_blamed_on_a_payload() {
 fn a_supervisor_makes_up_for_a_program_that_ends() {
     for habit in [Habit::NeedsBroker, Habit::Crashes] {
         assert_eq!(
-            play(Plan { is_supervised: true, ..plan() }, paho(habit)).0.ruling(),
+            play(Plan { is_supervised: true, ..plan() }, paho(habit)).ruling(),
             TestRuling::Passed
         );
     }
@@ -385,12 +399,14 @@ fn a_supervisor_makes_up_for_a_program_that_ends() {
 #[test]
 fn patience_serves_slow_programs_and_a_failure_for_being_late_names_it() {
     let patient = |plan| Plan { patience: Duration::from_mins(5), ..plan };
-    let slow =
-        Model { library: Library { pauses: (120, 120), ..LIBRARIES[0] }, ..paho(Habit::Correct) };
-    assert!(play(only(Trial::Reset), slow).0.outcomes[0].fixes[0].contains("--patience"));
-    assert_eq!(first_finding(&play(patient(plan()), slow).0), "");
+    let slow = Model {
+        library: Library { first_pause: 120, longest_pause: 120, ..PAHO_PYTHON },
+        ..paho(Habit::Correct)
+    };
+    assert!(play(only(Trial::Reset), slow).outcomes[0].fixes[0].contains("--patience"));
+    assert_eq!(first_finding(&play(patient(plan()), slow)), "");
     let rare = |habit| {
-        play(patient(plan()), Model { period: Duration::from_mins(5), ..paho(habit) }).0.ruling()
+        play(patient(plan()), Model { period: Duration::from_mins(5), ..paho(habit) }).ruling()
     };
     assert_eq!(
         [Habit::Correct, Habit::StopsPublishing].map(rare),
@@ -401,16 +417,16 @@ fn patience_serves_slow_programs_and_a_failure_for_being_late_names_it() {
 #[test]
 fn a_usual_test_needs_five_simulated_minutes_and_a_hopeless_one_three() {
     let times = [Habit::Correct, Habit::NeverReconnects]
-        .map(|habit| play(Plan { command: None, ..plan() }, paho(habit)).1.as_secs());
+        .map(|habit| play_timed(Plan { command: None, ..plan() }, paho(habit)).1.as_secs());
     assert!(times[0] <= 300 && times[1] <= 180, "{times:?}");
 }
 
 #[test]
 fn what_was_not_decided_does_not_pass() {
     let model =
-        Model { library: Library { keep_alive: 3_600, ..LIBRARIES[0] }, ..paho(Habit::Correct) };
-    assert_eq!(play(only(Trial::Silence), model).0.ruling(), TestRuling::NotDecided);
-    let some = play(Plan { trials: vec![Trial::Reset, Trial::Silence], ..plan() }, model).0;
+        Model { library: Library { keep_alive: 3_600, ..PAHO_PYTHON }, ..paho(Habit::Correct) };
+    assert_eq!(play(only(Trial::Silence), model).ruling(), TestRuling::NotDecided);
+    let some = play(Plan { trials: vec![Trial::Reset, Trial::Silence], ..plan() }, model);
     assert_eq!(some.summary(), "PASSED: 1 of 2 trials, not decided: silence");
 }
 
@@ -419,7 +435,7 @@ fn a_fix_names_a_library_only_for_its_language() {
     let names_paho = |program: &str| {
         let plan =
             Plan { language: Language::of(&[program.to_owned()]), ..only(Trial::LateBroker) };
-        play(plan, paho(Habit::NeedsBroker)).0.outcomes[0].fixes[0].contains("paho")
+        play(plan, paho(Habit::NeedsBroker)).outcomes[0].fixes[0].contains("paho")
     };
     assert_eq!(
         ["venv/bin/python3.12", "./lamp.py", "node", "./lamp"].map(names_paho),

@@ -21,6 +21,7 @@ use crate::trace::{CableEnds, Endpoint, Entry, Event, Trace, TraceBuilder};
 
 pub(super) struct Network {
     pub now: Duration,
+    /// The trace entries that the tester has not yet taken.
     pub entries: Vec<Arc<Entry>>,
     /// What the program has printed.
     pub output: String,
@@ -145,6 +146,7 @@ impl Network {
         self.cable == Step::Silence
     }
 
+    /// Closes all connections.
     pub(super) fn reset(&mut self) {
         self.record(Event::Cable { cable: self.subject.cable(), command: CableCommand::Reset });
         while let Some(&number) = self.inboxes.keys().next() {
@@ -173,6 +175,7 @@ impl Network {
         number
     }
 
+    /// Ends a connection without telling the broker. Returns whether it was open.
     fn end(&mut self, number: u64) -> bool {
         if let Some(event) = self.builder.connection_closed(number, String::new()) {
             self.record(event);
@@ -188,6 +191,7 @@ impl Network {
         }
     }
 
+    /// Gives the broker an input, saves its records at once, and carries out its outputs.
     fn input(&mut self, input: Input) {
         let Some(broker) = &mut self.broker else { return };
         let mut outputs = Vec::new();

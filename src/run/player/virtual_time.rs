@@ -1,0 +1,100 @@
+//! Lets a script be played in simulated time.
+//!
+//! The player of a script waits for *snapshots* of the world that runs the brokers and programs. In
+//! a simulated world, nothing happens by itself. So this file turns each wait into a jump: it
+//! simulates up to the time of the next snapshot that matters, and takes that snapshot.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::{ScriptTarget, WaitFor};
+use crate::system::command::Command;
+use crate::world::sim::World;
+use crate::world::snapshot::Snapshot;
+
+/// The shortest time between two snapshots of a simulated world.
+pub const SNAPSHOT_EVERY: Duration = Duration::from_millis(16);
+
+/// A world whose time passes only in [`VirtualTime::run_until`].
+pub trait VirtualTime {
+    fn now(&self) -> Duration;
+    /// When something happens next; none if nothing will.
+    fn next_at(&self) -> Option<Duration>;
+    /// See [`ScriptTarget::end_reason`].
+    fn end_reason(&self) -> Option<String> {
+        None
+    }
+    /// Carries out a command at once.
+    fn execute(&mut self, command: Command);
+    /// Simulates everything up to this time.
+    fn run_until(&mut self, until: Duration);
+    /// The current state, as scripts see it.
+    fn snapshot(&mut self) -> Snapshot;
+}
+
+impl VirtualTime for World {
+    fn now(&self) -> Duration {
+        World::now(self)
+    }
+
+    fn next_at(&self) -> Option<Duration> {
+        World::next_at(self)
+    }
+
+    fn execute(&mut self, command: Command) {
+        World::execute(self, command);
+    }
+
+    fn run_until(&mut self, until: Duration) {
+        World::run_until(self, until);
+    }
+
+    fn snapshot(&mut self) -> Snapshot {
+        World::snapshot(self)
+    }
+}
+
+impl<T: VirtualTime> ScriptTarget for T {
+    type Error = Infallible;
+
+    fn now(&self) -> Duration {
+        VirtualTime::now(self)
+    }
+
+    fn send(&mut self, command: Command) -> Result<(), Infallible> {
+        self.execute(command);
+        Ok(())
+    }
+
+    fn next_snapshot(
+        &mut self,
+        within: Duration,
+        wait_for: WaitFor,
+    ) -> Result<Option<Arc<Snapshot>>, Infallible> {
+        let now = VirtualTime::now(self);
+        let wait = match wait_for {
+            WaitFor::Command => SNAPSHOT_EVERY,
+            WaitFor::Change => {
+                // Snapshots have a fixed distance. Those before the next event would be equal to
+                // the last one.
+                let quiet = self.next_at().map_or(within, |at| at.saturating_sub(now).min(within));
+                let snapshots = quiet.as_nanos().div_ceil(SNAPSHOT_EVERY.as_nanos()).max(1);
+                SNAPSHOT_EVERY * u32::try_from(snapshots).unwrap_or(u32::MAX)
+            }
+            WaitFor::End => within,
+        };
+        if within > Duration::ZERO {
+            self.run_until(now + wait.min(within));
+        }
+        Ok(Some(Arc::new(self.snapshot())))
+    }
+
+    fn end_reason(&self) -> Option<String> {
+        VirtualTime::end_reason(self)
+    }
+
+    fn timeout_error(&self) -> Infallible {
+        unreachable!("a simulated world carries out each command at once")
+    }
+}
