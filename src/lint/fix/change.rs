@@ -194,26 +194,27 @@ impl BrokerOption {
 }
 
 impl Change {
-    /// Gives the rule with the index `at` another QoS.
-    pub(crate) fn qos(link: &Link<'_>, at: usize, qos: QoS) -> Self {
-        Self::rule(link, at, link.settings.rules[at].direction(), qos)
+    /// Gives the rule with this index another QoS.
+    pub(crate) fn qos(link: &Link<'_>, rule_index: usize, qos: QoS) -> Self {
+        Self::rule(link, rule_index, link.settings.rules[rule_index].direction(), qos)
     }
 
     /// Takes one direction from a rule: a `both` rule keeps the other one, and any other rule is
     /// removed.
-    pub(crate) fn without(link: &Link<'_>, at: usize, direction: Direction) -> Self {
-        let rule = &link.settings.rules[at];
+    pub(crate) fn without(link: &Link<'_>, rule_index: usize, direction: Direction) -> Self {
+        let rule = &link.settings.rules[rule_index];
         let other = if direction == Direction::Out { Direction::In } else { Direction::Out };
         if rule.goes(other) {
-            Self::rule(link, at, other, rule.qos())
+            Self::rule(link, rule_index, other, rule.qos())
         } else {
-            Self::Rule { link: link.number, rule: at, new: None }
+            Self::Rule { link: link.number, rule: rule_index, new: None }
         }
     }
 
-    pub(crate) fn rule(link: &Link<'_>, at: usize, direction: Direction, qos: QoS) -> Self {
-        let new = variant_of(&link.settings.rules[at], direction, qos);
-        Self::Rule { link: link.number, rule: at, new }
+    /// Gives a rule this direction and QoS.
+    pub(crate) fn rule(link: &Link<'_>, rule_index: usize, direction: Direction, qos: QoS) -> Self {
+        let new = variant_of(&link.settings.rules[rule_index], direction, qos);
+        Self::Rule { link: link.number, rule: rule_index, new }
     }
 
     /// Whether this kind of change can be safe. No arm has a wildcard for options, so that each new
@@ -226,6 +227,7 @@ impl Change {
             Self::Rule { link, rule, new: Some(ref new) } => {
                 let old = &links[link].settings.rules[rule];
                 match (old.qos(), new.qos()) {
+                    // More than the QoS has changed.
                     _ if variant_of(old, old.direction(), new.qos()).as_ref() != Some(new) => {
                         Unsafe(Hazard::ChangesRoutes)
                     }
@@ -296,12 +298,15 @@ impl Change {
             && changes.iter().all(|change| {
                 let conf = &system.nodes[change.node(links)].conf;
                 let is_old = conf.settings.limits.mosquitto_version == MosquittoVersion::V2_0;
-                !(matches!(source(conf), Source::VerneMq | Source::Toml | Source::Unseen)
-                    || is_old && change.needs_2_1()
-                    || change.option().is_some_and(|option| !conf.may_know(option)))
+                let cannot_read =
+                    matches!(source(conf), Source::VerneMq | Source::Toml | Source::Unseen)
+                        || is_old && change.needs_2_1()
+                        || change.option().is_some_and(|option| !conf.may_know(option));
+                !cannot_read
             })
     }
 
+    /// The drawback of the change, which the advice mentions.
     pub(super) fn cost(&self, system: &System, links: &[Link<'_>]) -> Option<Cost> {
         match self {
             Self::Bridge(_, BridgeOption::OutgoingRetain(false)) => Some(Cost::NotRetained),
@@ -327,6 +332,7 @@ impl Change {
 
     /// Changes the configuration of its broker, and returns the same change of the file.
     pub(super) fn apply(&self, links: &[Link<'_>], conf: &mut Config) -> Edit {
+        // An option is rewritten in its `old` line, or else added below the line `start`.
         let set = |old: Option<&usize>, start, (name, value): (&str, String)| match old {
             Some(line) => (*line, Action::Write(format!("{name} {value}"))),
             None => (start, Action::AddBelow(format!("{name} {value}"))),

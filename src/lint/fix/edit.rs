@@ -13,6 +13,8 @@ pub(crate) struct Edit {
     /// 0 stands for the beginning of the file.
     pub line: usize,
     action: Action,
+    /// Where the broker's config comes from: a file of its own, a compose file, an image, and so
+    /// on.
     source: Source,
 }
 
@@ -74,6 +76,7 @@ impl Edit {
             }
         };
         let texts: Vec<_> = edits.iter().map(text_of).collect();
+        // The last edit comes first, so that the line numbers of the others stay valid.
         for (Self { line, action, .. }, text) in edits.iter().zip(texts).rev() {
             match action {
                 Action::Write(_) => document.rewrite(*line, &text),
@@ -152,6 +155,7 @@ fn rewritten(old: &Entry<'_>, new: &str) -> String {
         return format!("{new}{}", value.find(" #").map_or("", |at| &value[at..]));
     }
     let read = |text: &str| mosquitto::rule(&Line::parse(1, text)?);
+    // If the old line with the new QoS parses to the new rule, the user's spelling is kept.
     if let Some(rule) = read(new)
         && let Some(new_value) = mosquitto::with_qos(value, rule.qos())
     {

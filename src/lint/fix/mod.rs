@@ -8,6 +8,10 @@
 //!
 //! A simulation knows only its model. So a verified fix is advice, and only `safety` decides what
 //! is applied.
+//!
+//! A *finding* is what `twinboard check` reports; a *loss* is one about messages that a failure
+//! would lose. A *link* is a bridge, and a *node* a broker. A config's *site* says how its broker
+//! is deployed, for example in a container.
 
 mod change;
 mod edit;
@@ -118,6 +122,7 @@ impl fmt::Display for Cost {
 /// The configurations that changes have made, by the numbers of their brokers.
 pub(super) type Changed = BTreeMap<usize, Config>;
 
+/// Where a config comes from, such as a plain file or a compose file.
 fn source(conf: &Config) -> Source {
     conf.site().map_or(Source::File, |site| site.source)
 }

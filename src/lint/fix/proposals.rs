@@ -1,6 +1,9 @@
 //! Lists the changes that may prevent each cause of lost messages, such as `persistence true` for a
 //! broker that saves nothing. The checks and the table of losses both ask here, so they propose the
 //! same changes. They simulate each proposal before they call it verified.
+//!
+//! A *node* is the index of a broker, and a *link* is a bridge. A config's *site* says how its
+//! broker is deployed, and so whether it has a place for its *store*, the file of its saved state.
 
 use super::{BridgeOption, BrokerOption, Change};
 use crate::broker::event::DropReason;
@@ -15,6 +18,7 @@ use crate::mqtt::{Direction, QoS};
 /// Sets of changes, the best one first.
 pub(in crate::lint) type Proposals = Vec<Vec<Change>>;
 
+/// The proposals for a broker that loses messages for this cause.
 pub(in crate::lint) fn for_broker(system: &System, node: usize, cause: Cause) -> Proposals {
     let conf = &system.nodes[node].conf;
     let Some(options) = for_store(conf, cause) else { return Vec::new() };
@@ -73,6 +77,7 @@ pub(in crate::lint) fn for_bridge(link: &Link<'_>, ways: &[Way], cause: Cause) -
             .map(|keep_session| concat(&qos_1, keep_session))
             .collect(),
         Cause::CleanSession => {
+            // A persistent session may reveal a second cause, so it is also tried with its fixes.
             let more = [Vec::new(), qos_1, vec![local_state]];
             let sessions = sessions(link, is_incoming);
             sessions
@@ -85,6 +90,7 @@ pub(in crate::lint) fn for_bridge(link: &Link<'_>, ways: &[Way], cause: Cause) -
             vec![qos_1]
         }
         Cause::Dropped(DropReason::InFlight) => vec![qos_1, vec![local_state]],
+        // What remains is a longer queue at the sending brokers.
         _ => vec![
             ways.iter().filter_map(|way| link.sender(way.direction)).map(longer_queue).collect(),
         ],

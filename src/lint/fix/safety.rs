@@ -10,6 +10,10 @@
 //! A fix must pass three tests: its kind can be safe, the files meet the conditions of that kind,
 //! and a simulation with all accepted fixes finds nothing worse. The simulation can only reject a
 //! fix.
+//!
+//! A *node* is a broker, and a *link* a bridge. A *walk* records where one simulated test message
+//! goes, and a *way* what some rules of a bridge lose in a cut. A *gap* is a setting that `check`
+//! did not follow. A config's `site()` says how its broker is deployed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -281,6 +285,7 @@ impl<'a> Baseline<'a> {
     /// What stands against QoS 1 for a rule. A QoS 0 message is sent at once, but with QoS 1 it
     /// needs a place in flight or in the queue.
     fn risk_of_raising_qos(&self, link: &Link<'_>, rule: usize) -> Option<Risk> {
+        // A broker is tight if its config lets it queue less than mosquitto does by default.
         let is_tight = |node: &usize| {
             let Config { settings, lines, .. } = &self.system.nodes[*node].conf;
             let limits = &settings.limits;
@@ -317,6 +322,8 @@ impl<'a> Baseline<'a> {
         if has_limit { Some(Risk::SizeLimit(name.clone())) } else { None }
     }
 
+    /// What stands against `bridge_outgoing_retain false`. The bridge must have one address, which
+    /// certainly leads to the broker that refuses the flag.
     fn risk_of_clearing_retain(&self, link: &Link<'_>) -> Option<Risk> {
         let is_remote_certain = match (&link.settings.addresses[..], link.conf.site()) {
             ([only], Some(site)) => {
@@ -336,6 +343,7 @@ impl<'a> Baseline<'a> {
         }
     }
 
+    /// What stands against persistence for a broker.
     fn risk_of_saving(&self, node: usize, fix: &Fix) -> Option<Risk> {
         let broker = &self.system.nodes[node];
         self.risk_at_broker(node)
@@ -461,6 +469,7 @@ impl<'a> Baseline<'a> {
             else {
                 return Some(Risk::Stops(sent.topic.clone()));
             };
+            // Brokers outside the files have the indexes after those of the system.
             let mut outside = new.iter().filter(|((site, _), _)| *site >= self.system.nodes.len());
             let differs = outside.find(|(place, qos)| {
                 old.get(place).is_none_or(|old| **qos > QoS::AtLeastOnce.max(*old))

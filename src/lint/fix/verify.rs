@@ -3,6 +3,10 @@
 //!
 //! The changes are a fix if their finding is gone, and no new one has appeared. New notes on losses
 //! do not count, because a message that is now queued can be lost with that queue.
+//!
+//! A *loss* is a finding about messages that a failure would lose. The checks read *walks*: each
+//! records where one simulated test message goes, with a *hop* for each bridge that it crosses.
+//! Brokers are known by their indexes (*sites*). One simulation of a proposal is a *try*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -127,6 +131,7 @@ impl Before<'_> {
         for changes in readable.take(*tries_left) {
             *tries_left -= 1;
             let Some(fix) = self.verify(finding, changes) else { continue };
+            // No other proposal can be better.
             if fix.rank() == 0 {
                 return Some(fix);
             }
@@ -151,6 +156,7 @@ impl Before<'_> {
         let new_counts = counts(&remaining);
         let is_new =
             |other: &Finding| matters(other) && new_counts.get(other.id) > old_counts.get(other.id);
+        // This is how many findings of the same check may remain.
         let max_count = match finding.id {
             // A loop that stays is as bad as two.
             "loop" => 0,

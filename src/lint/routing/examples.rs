@@ -5,6 +5,9 @@
 //! `a/b`, and prefixes can rename a topic on its way. So each set of topics that a rule, a shared
 //! subscription or an ACL names is followed backwards through the rules that could bring it there.
 //! A few topics of each resulting set are the examples. A *site* is the index of a broker.
+//!
+//! For example, if a bridge (a *link*) adds the prefix `far/`, and the receiving broker has a rule
+//! for `far/a/#`, then `a/x` is tried at the sending broker.
 
 use std::collections::{BTreeSet, VecDeque};
 

@@ -183,6 +183,7 @@ impl Walks {
                 is_complete = false;
                 break;
             }
+            // An example begins with QoS 2, and is repeated with a lower one if that is refused.
             let mut next = Some(QoS::ExactlyOnce);
             while let Some(qos) = next {
                 let walk = walker.walk(site, None, topic.clone(), qos);
@@ -232,6 +233,8 @@ impl<'a> Walker<'a> {
         Self::build(system, true)
     }
 
+    /// Simulates each broker, and a stand-in for each address outside the system. Then connects the
+    /// bridges and the programs.
     fn build(system: &'a System, has_services: bool) -> Self {
         let links: Vec<_> = system.links().collect();
         let mut names: Vec<_> = system.nodes.iter().map(|node| node.name.clone()).collect();
@@ -573,6 +576,7 @@ impl<'a> Walker<'a> {
         let length_at = |step: &usize| topic_at(step).as_str().len();
         let shorter: Vec<_> =
             passes.iter().filter(|step| length_at(step) < hop.sent_topic.as_str().len()).collect();
+        // A growing topic may still leave the loop, until it is deeper than any filter.
         if shorter.len() <= self.max_depth.min(20) + 1 {
             return None;
         }
@@ -674,20 +678,11 @@ fn parse_mark(mark: &[u8]) -> Option<usize> {
 /// The settings with which a broker is simulated, still without its bridges. If the files do
 /// not say who may do what, everybody may do everything.
 fn settings_of(system: &System, node: &Node) -> Settings {
-    let options = ["use_identity_as_username", "use_subject_as_username"];
-    let mut mistakes = system.mistakes.iter().chain(&node.conf.notes);
-    // Listeners on one port have the rules of the last one here.
-    let ports: BTreeSet<_> = node.conf.listeners.iter().map(|listener| listener.port).collect();
-    let is_unknown = ports.len() < node.conf.listeners.len()
-        && !node.conf.settings.access.by_port.is_empty()
-        || !node.conf.origins.half_certificates.is_empty()
-        || node.conf.has_security_plugin()
-        || options.iter().any(|option| node.conf.lines.options.contains_key(option))
-        || mistakes.any(|mistake| {
-            ["password_file", "acl_file"].iter().any(|option| mistake.text.starts_with(option))
-                && is_about_unreadable(&mistake.message)
-        });
-    let access = if is_unknown { Arc::default() } else { Arc::clone(&node.conf.settings.access) };
+    let access = if is_access_unknown(system, node) {
+        Arc::default()
+    } else {
+        Arc::clone(&node.conf.settings.access)
+    };
     Settings {
         access,
         persistence: false,
@@ -695,4 +690,21 @@ fn settings_of(system: &System, node: &Node) -> Settings {
         service: None,
         ..node.conf.settings.clone()
     }
+}
+
+/// Whether something that cannot be simulated decides who may do what at a broker, such as a
+/// plugin, a certificate or an unreadable ACL file.
+fn is_access_unknown(system: &System, node: &Node) -> bool {
+    let options = ["use_identity_as_username", "use_subject_as_username"];
+    let mut mistakes = system.mistakes.iter().chain(&node.conf.notes);
+    // Listeners on one port have the rules of the last one here.
+    let ports: BTreeSet<_> = node.conf.listeners.iter().map(|listener| listener.port).collect();
+    ports.len() < node.conf.listeners.len() && !node.conf.settings.access.by_port.is_empty()
+        || !node.conf.origins.half_certificates.is_empty()
+        || node.conf.has_security_plugin()
+        || options.iter().any(|option| node.conf.lines.options.contains_key(option))
+        || mistakes.any(|mistake| {
+            ["password_file", "acl_file"].iter().any(|option| mistake.text.starts_with(option))
+                && is_about_unreadable(&mistake.message)
+        })
 }
