@@ -23,7 +23,8 @@ pub static ALARM: Kind = Kind {
     read,
 };
 
-/// Reads the keys of an alarm in `scenario.toml`.
+/// Reads an alarm's settings in `scenario.toml`. Returns its description and its constructor, or
+/// `None` after a mistake, which `keys` records.
 fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     for key in ["topic", "range"] {
         if !keys.has(key) {
@@ -63,6 +64,7 @@ struct Alarm {
     /// `ok`, `low` or `high`; none before the first number.
     verdict: Option<&'static str>,
     published: u64,
+    /// Whether the broker has acknowledged the latest verdict.
     is_acknowledged: bool,
 }
 
@@ -155,7 +157,7 @@ mod tests {
         let keys = "topic = 'air'\nkey = 'c'\nrange = [10, 30]";
         let mut alarm = Setup::parse(&ALARM, "alarm", keys).expect("an alarm").start(0, None);
         alarm.handle(Duration::ZERO, Input::Connected { session_present: false });
-        let said =
+        let published =
             ["{\"c\": 20}", "{\"c\": 30}", "{\"c\": 30.5}", "{}", "{\"c\": 40}", "{\"c\": 9}"].map(
                 |text| {
                     let topic = Topic::parse("air").expect("a topic");
@@ -168,10 +170,10 @@ mod tests {
                     )
                 },
             );
-        let said = said
+        let published = published
             .map(|payload| payload.map(|payload| String::from_utf8_lossy(&payload).into_owned()));
         assert_eq!(
-            said.each_ref().map(Option::as_deref),
+            published.each_ref().map(Option::as_deref),
             [Some("ok"), None, Some("high"), None, None, Some("low")]
         );
         let again = alarm.handle(Duration::ZERO, Input::Connected { session_present: true });

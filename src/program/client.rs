@@ -54,6 +54,8 @@ struct RawPublication {
     every: Option<f64>,
 }
 
+/// Reads a client's settings. Returns its description and its constructor, or `None` after a
+/// mistake. `keys` records the mistakes, and some `?` come late so that it finds several at once.
 fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     let qos = keys.qos();
     let filters = keys.take::<Vec<String>>("topics").unwrap_or_default();
@@ -81,6 +83,7 @@ fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     Some((facts, start(move |_, _| client.clone())))
 }
 
+/// Checks a message under the key `will` or `publish`.
 fn publication(
     keys: &mut Keys,
     key: &str,
@@ -110,6 +113,7 @@ pub struct Client {
     subscriptions: Vec<(Filter, QoS)>,
     publications: Vec<Publication>,
     state: ProgramState,
+    /// Knows whether a new connection needs a SUBSCRIBE.
     resubscribe: Resubscribe,
     published: u64,
     received: u64,

@@ -1,7 +1,8 @@
 //! The program kind `command`: a program of the user, in any language, which the lab runs as a
 //! process (`engine/own_program.rs`). This file reads its keys in `scenario.toml`. The lab cannot
 //! look inside the process, so a [`Mirror`] infers the sensor values for the program's window from
-//! clicks and packets. A sensor's *place* is its index in the key `sensors`.
+//! clicks and packets. A sensor's *place* is its index in the key `sensors`. The program's *own*
+//! sensors can be clicked; the others belong to other boards, and are only shown.
 //!
 //! ```text
 //! click ---> Mirror ---> a line for its standard input: {"sensor_2": false}
@@ -39,7 +40,7 @@ pub(crate) static COMMAND: Kind = Kind {
 /// For so long after a click, a message with another value is one that was on its way before the click.
 #[cfg(any(feature = "live", test))]
 const CLICK_TIME: Duration = Duration::from_secs(2);
-/// The most topics that [`Mirror::own_topics`] remembers.
+/// The most topics that [`Mirror::published_topics`] remembers.
 #[cfg(any(feature = "live", test))]
 const MAX_TOPICS: usize = 100;
 
@@ -109,6 +110,8 @@ fn take_command(keys: &mut Keys) -> Option<Vec<String>> {
     Some(words)
 }
 
+/// Reads the program's settings. Returns its description and the constructor of its [`Mirror`], or
+/// `None` after a mistake, which `keys` records.
 fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     let Some(words) = take_command(keys) else {
         let help = Some("write each word by itself: `command = [\"python3\", \"card1.py\"]`");
@@ -135,6 +138,8 @@ fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
         ..Facts::new(ConnectOptions { client_id, ..ConnectOptions::default() }, &shown(&words))
     };
     let topics = read::declare_topics(keys, &sensors, &mut facts)?;
+    // A sensor is bound if it names a `topic` itself. If several sensors have the same JSON key,
+    // only topics tell them apart, so an entry of `topics` binds them, too.
     let is_bound = sensors.iter().enumerate().map(|(place, sensor)| {
         let shares_key = sensors.iter().filter(|other| other.key == sensor.key).count() > 1;
         let binding_topics = if shares_key { &topics } else { &keys.own_topics };
@@ -153,9 +158,9 @@ pub(crate) struct Mirror {
     settings: Arc<Settings>,
     state: ProgramState,
     /// By the places of the sensors.
-    known: Vec<MirroredSensor>,
+    mirrored: Vec<MirroredSensor>,
     /// The topics on which the program has published.
-    own_topics: BTreeSet<Topic>,
+    published_topics: BTreeSet<Topic>,
     random: u64,
 }
 
@@ -177,8 +182,8 @@ impl Mirror {
                 if sensor.is_own() { &mut state.own_sensors } else { &mut state.remote_sensors };
             list.push(sensor.unknown(place));
         }
-        let known = vec![MirroredSensor::default(); settings.sensors.len()];
-        Self { settings, state, known, own_topics: BTreeSet::new(), random: seed }
+        let mirrored = vec![MirroredSensor::default(); settings.sensors.len()];
+        Self { settings, state, mirrored, published_topics: BTreeSet::new(), random: seed }
     }
 
     /// Gives an own sensor a value, or its next one. Returns the line that tells the program.
@@ -194,27 +199,28 @@ impl Mirror {
             sensors.find(|(_, sensor)| sensor.name == *name && sensor.is_own())?;
         let value = match wanted {
             Some(wanted) => sensor.value_for(wanted)?,
-            None => next_value(sensor, self.known[place].value.as_ref(), &mut self.random),
+            None => next_value(sensor, self.mirrored[place].value.as_ref(), &mut self.random),
         };
         let line = format!("{{{}: {value}}}\n", Value::from(sensor.key.as_str()));
-        self.known[place].clicked = Some(now);
+        self.mirrored[place].clicked = Some(now);
         self.set(now, place, value, Origin::Clicked);
         Some(line)
     }
 
-    /// The program has published a message.
+    /// Takes the values from a message that the program has published. Right after a click, only
+    /// the clicked value is taken.
     #[cfg(any(feature = "live", test))]
     pub(crate) fn published(&mut self, now: Duration, topic: &Topic, payload: &[u8]) {
-        if self.own_topics.len() < MAX_TOPICS {
-            self.own_topics.insert(topic.clone());
+        if self.published_topics.len() < MAX_TOPICS {
+            self.published_topics.insert(topic.clone());
         }
         for (place, value) in self.values_in(topic, payload) {
-            let known = &mut self.known[place];
-            known.is_published = true;
-            if known.value.as_ref() == Some(&value)
-                || known.clicked.is_none_or(|at| now >= at + CLICK_TIME)
+            let mirrored = &mut self.mirrored[place];
+            mirrored.is_published = true;
+            if mirrored.value.as_ref() == Some(&value)
+                || mirrored.clicked.is_none_or(|at| now >= at + CLICK_TIME)
             {
-                known.clicked = None;
+                mirrored.clicked = None;
                 self.set(now, place, value, Origin::Measured);
             }
         }
@@ -223,12 +229,12 @@ impl Mirror {
     /// Takes values from a message to the program, unless the mirror may already have newer ones.
     fn received(&mut self, now: Duration, topic: &Topic, payload: &[u8], retain: bool) {
         for (place, value) in self.values_in(topic, payload) {
-            let known = &self.known[place];
+            let mirrored = &self.mirrored[place];
             let is_news = if self.settings.sensors[place].is_own() {
-                !known.is_published && known.clicked.is_none()
+                !mirrored.is_published && mirrored.clicked.is_none()
             } else {
                 // Its own messages come back later than what they are about.
-                known.value.is_none() || !self.own_topics.contains(topic)
+                mirrored.value.is_none() || !self.published_topics.contains(topic)
             };
             if is_news {
                 self.set(now, place, value, if retain { Origin::Restored } else { Origin::Live });
@@ -240,7 +246,7 @@ impl Mirror {
     /// its key.
     fn values_in(&self, topic: &Topic, payload: &[u8]) -> Vec<(usize, Value)> {
         let Ok(text) = std::str::from_utf8(payload) else { return Vec::new() };
-        if !(1..MAX_BYTES).contains(&text.len()) || self.known.is_empty() {
+        if !(1..MAX_BYTES).contains(&text.len()) || self.mirrored.is_empty() {
             return Vec::new();
         }
         let message = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
@@ -269,15 +275,15 @@ impl Mirror {
 
     fn set(&mut self, now: Duration, place: usize, value: Value, origin: Origin) {
         let ProgramState { own_sensors, remote_sensors, updated, .. } = &mut self.state;
-        let known = &mut self.known[place];
+        let mirrored = &mut self.mirrored[place];
         let mut sensors = own_sensors.iter_mut().chain(remote_sensors);
         let Some(shown) = sensors.find(|sensor| sensor.place == place) else { return };
-        if known.value.as_ref() != Some(&value) {
+        if mirrored.value.as_ref() != Some(&value) {
             self.settings.sensors[place].show(shown, &value, origin, now);
         }
         // A program whose payloads the lab cannot read would never be done with a click.
-        shown.unsent = known.clicked.is_some() && known.is_published;
-        known.value = Some(value);
+        shown.unsent = mirrored.clicked.is_some() && mirrored.is_published;
+        mirrored.value = Some(value);
         *updated = Some(now);
     }
 }

@@ -1,6 +1,10 @@
 //! What happened to a program: the difference of its states before and after an input.
 //!
 //! This file knows nothing of how a program changes its state.
+//!
+//! A program is one of the lab's MQTT clients. Whoever runs it calls [`Event::between`] after each
+//! input, and records the events in the *trace*, the history of the run. A *counter* is the test
+//! publisher of 1, 2, 3 …, and a *tally* the subscriber that checks these numbers.
 
 use std::fmt;
 
@@ -95,6 +99,7 @@ impl Event {
         if after.restored && !before.restored {
             events.push(Self::Restored);
         }
+        // Counters and tallies report events themselves. `told` counts these reports.
         let (told, last) = &after.shown.told;
         if before.shown.told.0 != *told
             && let Some(event) = last

@@ -45,11 +45,14 @@ pub struct Keys {
     /// Where each key's value is, also when it was taken.
     places: BTreeMap<String, usize>,
     mistakes: Vec<KeyMistake>,
+    /// Whether the program is built in or the user's. This and the following fields are filled by
+    /// the kind's `read`, beside what that returns.
     pub(super) source: Source,
     /// The key that each sensor has in messages.
     pub(super) of_sensors: BTreeMap<SensorName, String>,
     /// The topics that sensors name with their key `topic`.
     pub(super) own_topics: Vec<SensorTopic>,
+    /// Readers for the sensors of other boards, which a window shows as tiles.
     pub(super) tiles: Vec<TileReader>,
     pub(super) sensors: Vec<super::sensors::Sensor>,
 }

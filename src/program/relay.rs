@@ -44,6 +44,8 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 /// How many checks in a row must fail.
 const MAX_FAILED_CHECKS: u32 = 2;
 
+/// Reads a worker's settings in `scenario.toml`. Returns its description and its constructor, or
+/// `None` after a mistake, which `keys` records.
 fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     let topic = keys.parse("topic", DEFAULT_TOPIC, Topic::parse);
     let to = keys.parse("to", "done", Topic::parse);
@@ -124,6 +126,8 @@ impl Worker {
         topics.map(|topic| (Filter::from(topic), QoS::AtLeastOnce)).collect()
     }
 
+    /// Handles a message by its topic: the state of the bridge, a copy of the primary's input, a
+    /// result of the primary, or else a message to work on.
     fn receive(&mut self, now: Duration, topic: &Topic, payload: Bytes) {
         if Some(topic) == self.bridge_topic.as_ref() {
             self.is_connected_to_primary = payload == "1";

@@ -2,6 +2,11 @@
 //! has no connection and no clock. [MQTT 3.1.1, sections 4.3 and 4.4]
 //!
 //! The simulated world uses it for all clients, and the driver for those with MQTT 5 and those of the console.
+//!
+//! The owner calls [`Session::connect`] for each new connection, gives each received packet to
+//! [`Session::packet`], and sends what that and [`Session::send_pending`] return. A *program*, one
+//! of the lab's client state machines, makes requests with [`Session::push`] and gets the results
+//! from [`Session::take_events`]. The *console* imitates `mosquitto_pub` and `mosquitto_sub`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -20,6 +25,7 @@ use crate::mqtt::{Filter, Message, Packet, PacketId, Properties, Property, QoS, 
 #[derive(Debug, Clone)]
 pub struct Session {
     pub options: ConnectOptions,
+    /// The login, and whether the client stands for one that sends HTTP requests.
     pub link: Link,
     /// How long the broker keeps the session, in seconds. Only MQTT 5 has it.
     pub expiry_s: u32,
@@ -34,7 +40,7 @@ pub struct Session {
     pub is_stopped: bool,
     /// The keep-alive interval of a program.
     pub(crate) keep_alive: Duration,
-    /// Set for a `mosquitto_sub` of the console.
+    /// For a `mosquitto_sub` of the console: whether it has received all that it waits for.
     pub(super) progress: Option<SubscriberProgress>,
     /// The broker's Receive Maximum.
     broker_window: usize,
@@ -161,7 +167,8 @@ impl Session {
         }
     }
 
-    /// The DISCONNECT with which it leaves.
+    /// The DISCONNECT with which the client leaves. An interrupted `mosquitto_sub` with MQTT 5 asks
+    /// for its will to be published.
     pub(crate) fn farewell(&self) -> Packet {
         let is_interrupted = self.progress.as_ref().is_some_and(|progress| !progress.has_enough());
         let keeps_will = is_interrupted && self.options.level == ProtocolLevel::V5;

@@ -34,6 +34,7 @@ macro_rules! flags {
     };
 }
 
+// The short name, the long name, the values, the only tool that has the flag, and the help text.
 flags! {
     "-t" "--topic" "TOPIC" None, "the topic; mosquitto_sub takes several filters";
     "-m" "--message" "TEXT" Some(Pub), "the payload";
@@ -198,6 +199,7 @@ fn tool(word: &str) -> Option<Tool> {
     Tool::ALL.into_iter().find(|tool| name.trim_end_matches(".exe") == tool.name())
 }
 
+/// The flag that `word` names, or an explanation of why this tool does not take it.
 fn find(tool: Tool, word: &str) -> Result<&'static Flag, String> {
     let name = tool.name();
     let shown = shortened(word, MAX_QUOTED);

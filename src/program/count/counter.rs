@@ -54,10 +54,13 @@ impl Input {
 impl ProgramState {
     /// Whether it is a counter that has stopped at its limit.
     pub(crate) fn is_at_limit(&self) -> bool {
-        matches!(self.shown.told.1, Some(Event::LimitReached { .. }))
+        let (_, last_event) = &self.shown.told;
+        matches!(last_event, Some(Event::LimitReached { .. }))
     }
 }
 
+/// Reads a counter's settings in `scenario.toml`. Returns its description and its constructor, or
+/// `None` after a mistake, which `keys` records.
 fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     let topic = keys.parse("topic", DEFAULT_TOPIC, Topic::parse);
     let every = interval(keys);
@@ -139,6 +142,7 @@ struct Counter {
     /// acknowledged. So numbers can be lost.
     resend_last: Option<usize>,
     state: ProgramState,
+    /// Names this process in each payload, so that a restart at 1 is not taken for duplicates.
     run: CounterRun,
     /// The last number that was counted.
     published: u64,
@@ -173,6 +177,7 @@ impl Counter {
         parts.join(" · ")
     }
 
+    /// Updates the numbers in the counter's window.
     fn show(&mut self) {
         let Self { state, run, published, acknowledged, waiting, .. } = self;
         let open = *published - *acknowledged;
@@ -256,6 +261,7 @@ impl Counter {
     fn count_one(&mut self, now: Duration) -> Option<Output> {
         self.published += 1;
         self.state.updated = Some(now);
+        // Only tests plant this bug, to check that the lab detects it.
         if defect::is_planted(Defect::CountsUnacknowledged) {
             self.acknowledged += 1;
         }
@@ -279,6 +285,8 @@ impl Counter {
         }
     }
 
+    /// The sentence in the window that says why the counter does not count; empty if nothing stops
+    /// it.
     fn note(&self) -> String {
         if self.next.is_none() {
             return "Counting begins with the first connection.".to_owned();
@@ -301,7 +309,7 @@ impl Counter {
 impl Program for Counter {
     fn handle(&mut self, now: Duration, input: Input) -> Vec<Output> {
         let mut outputs = Vec::new();
-        let published = self.published;
+        let published_before = self.published;
         match input {
             Input::Connected { session_present } => {
                 self.state.connection = ConnectionState::Online { since: now, session_present };
@@ -318,6 +326,7 @@ impl Program for Counter {
             // This is `Input::KEEP_COUNTING`.
             Input::PublishNumbers(0) => {
                 self.limit = None;
+                // Withdraws the event `LimitReached`.
                 self.state.shown.told.1 = None;
                 self.next = self.next.map(|due| due.max(now));
                 self.state.shown.about = self.about().into();
@@ -348,7 +357,7 @@ impl Program for Counter {
         self.state.note = self.note();
         self.show();
         if let Some(limit) = self.limit
-            && (published + 1..=self.published).contains(&limit)
+            && (published_before + 1..=self.published).contains(&limit)
         {
             self.state.shown.tell(Event::LimitReached { limit });
         }

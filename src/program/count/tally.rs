@@ -54,6 +54,8 @@ const MAX_SHOWN_RUNS: usize = 3;
 const MAX_POINTS: usize = 600;
 const POINT_EVERY: Duration = Duration::from_millis(100);
 
+/// Reads a tally's settings in `scenario.toml`. Returns its description and its constructor, or
+/// `None` after a mistake, which `keys` records.
 fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     if keys.has("topic") && keys.has("topics") {
         let what = "this program has both `topic` and `topics`";
@@ -207,6 +209,7 @@ impl Tally {
         format!("{} · QoS {}{clean}", filters.join(", "), self.qos.level())
     }
 
+    /// Updates what the tally's window shows.
     fn show(&mut self) {
         let Counted { received, missing, doubled, out_of_order, retained, last_anomaly, .. } =
             &self.count;
@@ -243,6 +246,7 @@ impl Tally {
         self.done_at = if self.waiting.is_empty() { None } else { Some(now + least + more) };
     }
 
+    /// Adds a point to the chart in the window, unless the last point is too recent.
     fn add_to_history(&mut self, now: Duration, n: u64) {
         let points = &mut self.state.shown.points;
         let is_due = points.back().is_none_or(|(last, _)| now >= *last + POINT_EVERY);
@@ -255,6 +259,7 @@ impl Tally {
         }
     }
 
+    /// Counts one message: finds out how its number fits into its run, and updates the sums.
     fn receive(&mut self, now: Duration, topic: &Topic, payload: &[u8], retain: bool) {
         let CountMessage { n, run } = match CountMessage::parse(payload) {
             Ok(message) => message,

@@ -1,5 +1,10 @@
 //! Tests of the counter, a program that publishes 1, 2, 3 …, and of the tally, which subscribes to
 //! these numbers and reports those that are missing, duplicated or out of order.
+//!
+//! There is no broker: a test gives a program its inputs at chosen times. Settings (`keys`) are
+//! TOML, as in `scenario.toml`. A program's `deadline` is when it next wants `Input::Time`, and
+//! `Token(n)` stands for the publication of the number n. A *run* is the sequence of numbers since
+//! one start of a counter.
 
 use std::time::Duration;
 
@@ -13,6 +18,14 @@ use crate::program::{
 };
 
 const NO_NUMBERS: [u64; 0] = [];
+
+// The flag Session Present of a CONNACK.
+const RESUMED_SESSION: bool = true;
+const NEW_SESSION: bool = false;
+
+// The retain flag of a received message.
+const RETAINED: bool = true;
+const LIVE: bool = false;
 
 fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
@@ -30,76 +43,97 @@ fn connected(session_present: bool) -> Input {
     Input::Connected { session_present }
 }
 
-struct Bench(Box<dyn Program>);
+/// The seed from which the counter makes the name of its run.
+const SEED: u64 = 0x3f9a;
+
+/// The numbers in a counter's window.
+#[derive(Debug, PartialEq)]
+struct Counts {
+    published: u64,
+    acknowledged: u64,
+    /// Requested with `Input::PublishNumbers`, but not counted yet.
+    waiting: u64,
+}
+
+/// A counter under test.
+struct Bench {
+    counter: Box<dyn Program>,
+}
 
 impl Bench {
     /// By default, ten numbers per second with QoS 2.
     fn new(keys: &str) -> Self {
         let keys =
             if keys.contains("rate") { keys.to_owned() } else { format!("rate = 10\n{keys}") };
-        Self(Setup::parse(&COUNTER, "counter", &keys).expect("valid keys").start(0x3f9a, None))
+        let setup = Setup::parse(&COUNTER, "counter", &keys).expect("valid keys");
+        Self { counter: setup.start(SEED, None) }
     }
 
     /// Handles an input at a time in milliseconds. Returns the numbers that are published.
-    fn numbers(&mut self, at: u64, input: Input) -> Vec<u64> {
+    fn input_at(&mut self, at: u64, input: Input) -> Vec<u64> {
         let published = |output| match output {
             Output::Publish(Token(n), Message { payload, .. }) => {
                 let message = CountMessage::parse(&payload).expect("a number");
-                assert_eq!((message.n, message.run), (n, CounterRun::new(0x3f9a)));
+                assert_eq!((message.n, message.run), (n, CounterRun::new(SEED)));
                 n
             }
             Output::Subscribe(_) => panic!("a counter subscribes to nothing"),
         };
-        self.0.handle(ms(at), input).into_iter().map(published).collect()
+        self.counter.handle(ms(at), input).into_iter().map(published).collect()
     }
 
     fn count(&self, name: &str) -> u64 {
-        self.0.state().shown.number(name).expect("a known number")
+        self.counter.state().shown.number(name).expect("a known number")
     }
 
-    /// How many numbers are published, acknowledged and waiting.
-    fn counts(&self) -> (u64, u64, u64) {
-        (self.count("published"), self.count("acknowledged"), self.count("waiting"))
+    fn counts(&self) -> Counts {
+        Counts {
+            published: self.count("published"),
+            acknowledged: self.count("acknowledged"),
+            waiting: self.count("waiting"),
+        }
     }
 }
 
 #[test]
 fn a_counter_counts_at_its_rate_from_its_first_connection() {
     let mut bench = Bench::new("");
-    assert_eq!(bench.0.deadline(), None);
-    assert_eq!(bench.numbers(5, disconnected()), NO_NUMBERS);
-    assert!(bench.0.state().note.contains("first connection"));
-    assert_eq!(bench.numbers(20, connected(false)), NO_NUMBERS);
+    assert_eq!(bench.counter.deadline(), None);
+    assert_eq!(bench.input_at(5, disconnected()), NO_NUMBERS);
+    assert!(bench.counter.state().note.contains("first connection"));
+    assert_eq!(bench.input_at(20, connected(NEW_SESSION)), NO_NUMBERS);
     for (at, n) in [(20, 1), (120, 2), (220, 3)] {
-        assert_eq!(bench.0.deadline(), Some(ms(at)));
-        assert_eq!(bench.numbers(at - 1, Input::Time), NO_NUMBERS);
-        assert_eq!(bench.numbers(at, Input::Time), [n]);
+        assert_eq!(bench.counter.deadline(), Some(ms(at)));
+        assert_eq!(bench.input_at(at - 1, Input::Time), NO_NUMBERS);
+        assert_eq!(bench.input_at(at, Input::Time), [n]);
     }
     // After a late input, all numbers that were due are published at once.
-    assert_eq!(bench.numbers(525, Input::Time), [4, 5, 6]);
-    assert_eq!(bench.0.deadline(), Some(ms(620)));
-    assert_eq!(bench.counts(), (6, 0, 0));
+    assert_eq!(bench.input_at(525, Input::Time), [4, 5, 6]);
+    assert_eq!(bench.counter.deadline(), Some(ms(620)));
+    assert_eq!(bench.counts(), Counts { published: 6, acknowledged: 0, waiting: 0 });
+    // The second acknowledgement of 2, and that of the unpublished 9, do not count.
     for n in [2, 1, 2, 9] {
-        assert_eq!(bench.numbers(530, Input::Acknowledged(Token(n))), NO_NUMBERS);
+        assert_eq!(bench.input_at(530, Input::Acknowledged(Token(n))), NO_NUMBERS);
     }
-    assert_eq!((bench.counts(), bench.count("unacknowledged")), ((6, 2, 0), 4));
-    assert_eq!(bench.0.state().note, "");
+    assert_eq!(bench.counts(), Counts { published: 6, acknowledged: 2, waiting: 0 });
+    assert_eq!(bench.count("unacknowledged"), 4);
+    assert_eq!(bench.counter.state().note, "");
 }
 
 #[test]
 fn unacknowledged_numbers_are_published_again() {
     for present in [true, false] {
         let mut bench = Bench::new("");
-        bench.numbers(0, connected(false));
-        assert_eq!(bench.numbers(100, Input::Time), [1, 2]);
-        bench.numbers(110, Input::Acknowledged(Token(1)));
-        bench.numbers(150, disconnected());
+        bench.input_at(0, connected(NEW_SESSION));
+        assert_eq!(bench.input_at(100, Input::Time), [1, 2]);
+        bench.input_at(110, Input::Acknowledged(Token(1)));
+        bench.input_at(150, disconnected());
         // Counting continues without a connection.
-        assert_eq!(bench.numbers(300, Input::Time), NO_NUMBERS);
-        assert_eq!(bench.numbers(310, Input::PublishNumbers(1)), NO_NUMBERS);
-        assert_eq!(bench.counts(), (5, 1, 0));
-        assert_eq!(bench.numbers(350, connected(present)), [2, 3, 4, 5]);
-        assert_eq!(bench.numbers(400, Input::Time), [6]);
+        assert_eq!(bench.input_at(300, Input::Time), NO_NUMBERS);
+        assert_eq!(bench.input_at(310, Input::PublishNumbers(1)), NO_NUMBERS);
+        assert_eq!(bench.counts(), Counts { published: 5, acknowledged: 1, waiting: 0 });
+        assert_eq!(bench.input_at(350, connected(present)), [2, 3, 4, 5]);
+        assert_eq!(bench.input_at(400, Input::Time), [6]);
     }
 }
 
@@ -107,58 +141,59 @@ fn unacknowledged_numbers_are_published_again() {
 fn counting_waits_while_too_much_is_unacknowledged() {
     let most = u64::try_from(counter::MAX_UNACKNOWLEDGED).expect("it is small");
     let mut bench = Bench::new("");
-    bench.numbers(0, connected(false));
+    bench.input_at(0, connected(NEW_SESSION));
     assert_eq!(
-        bench.numbers(0, Input::PublishNumbers(most + 1)).len(),
+        bench.input_at(0, Input::PublishNumbers(most + 1)).len(),
         counter::MAX_UNACKNOWLEDGED
     );
-    assert_eq!((bench.counts(), bench.0.deadline()), ((most, 0, 1), None));
-    assert!(bench.0.state().note.contains("counting waits for the broker"));
-    assert_eq!(bench.numbers(5_000, Input::Time), NO_NUMBERS);
-    assert_eq!(bench.numbers(10_000, Input::Acknowledged(Token(1))), NO_NUMBERS);
-    assert_eq!(bench.0.deadline(), Some(Duration::ZERO));
-    assert_eq!(bench.numbers(10_000, Input::Time), [most + 1]);
+    assert_eq!(bench.counts(), Counts { published: most, acknowledged: 0, waiting: 1 });
+    assert_eq!(bench.counter.deadline(), None);
+    assert!(bench.counter.state().note.contains("counting waits for the broker"));
+    assert_eq!(bench.input_at(5_000, Input::Time), NO_NUMBERS);
+    assert_eq!(bench.input_at(10_000, Input::Acknowledged(Token(1))), NO_NUMBERS);
+    assert_eq!(bench.counter.deadline(), Some(Duration::ZERO));
+    assert_eq!(bench.input_at(10_000, Input::Time), [most + 1]);
     // The rate continues from now. The numbers that were due in the meantime are skipped.
-    bench.numbers(20_000, Input::Acknowledged(Token(2)));
-    assert_eq!(bench.0.deadline(), Some(ms(20_000)));
-    bench.numbers(20_000, Input::Acknowledged(Token(3)));
-    assert_eq!(bench.numbers(20_000, Input::Time), [most + 2]);
-    assert_eq!(bench.0.deadline(), Some(ms(20_100)));
+    bench.input_at(20_000, Input::Acknowledged(Token(2)));
+    assert_eq!(bench.counter.deadline(), Some(ms(20_000)));
+    bench.input_at(20_000, Input::Acknowledged(Token(3)));
+    assert_eq!(bench.input_at(20_000, Input::Time), [most + 2]);
+    assert_eq!(bench.counter.deadline(), Some(ms(20_100)));
 }
 
 #[test]
 fn with_qos_0_counting_needs_a_connection() {
     let mut bench = Bench::new("qos = 0");
-    bench.numbers(0, connected(false));
-    assert_eq!(bench.numbers(100, Input::Time), [1, 2]);
-    assert_eq!(bench.counts(), (2, 2, 0));
-    bench.numbers(150, disconnected());
-    assert_eq!(bench.0.deadline(), None);
-    assert_eq!(bench.numbers(160, Input::PublishNumbers(2)), NO_NUMBERS);
-    assert_eq!(bench.counts(), (2, 2, 2));
-    assert!(bench.0.state().note.contains("does not count while it is offline"));
-    assert_eq!(bench.numbers(900, connected(true)), NO_NUMBERS);
-    assert_eq!(bench.numbers(900, Input::Time), [3, 4, 5]);
-    assert_eq!(bench.0.deadline(), Some(ms(1_000)));
+    bench.input_at(0, connected(NEW_SESSION));
+    assert_eq!(bench.input_at(100, Input::Time), [1, 2]);
+    assert_eq!(bench.counts(), Counts { published: 2, acknowledged: 2, waiting: 0 });
+    bench.input_at(150, disconnected());
+    assert_eq!(bench.counter.deadline(), None);
+    assert_eq!(bench.input_at(160, Input::PublishNumbers(2)), NO_NUMBERS);
+    assert_eq!(bench.counts(), Counts { published: 2, acknowledged: 2, waiting: 2 });
+    assert!(bench.counter.state().note.contains("does not count while it is offline"));
+    assert_eq!(bench.input_at(900, connected(RESUMED_SESSION)), NO_NUMBERS);
+    assert_eq!(bench.input_at(900, Input::Time), [3, 4, 5]);
+    assert_eq!(bench.counter.deadline(), Some(ms(1_000)));
 }
 
 #[test]
 fn a_limit_ends_the_rate_but_not_requests() {
     let mut bench = Bench::new("limit = 2");
-    bench.numbers(0, connected(false));
-    assert_eq!(bench.numbers(0, Input::Time), [1]);
-    let before = bench.0.state().clone();
-    assert_eq!(bench.numbers(900, Input::Time), [2]);
-    assert_eq!(Event::between(&before, bench.0.state()), [Event::LimitReached { limit: 2 }]);
-    assert_eq!(bench.0.state().note, "The limit of 2 is reached.");
-    assert_eq!(bench.0.deadline(), None);
-    let before = bench.0.state().clone();
-    assert_eq!(bench.numbers(950, Input::PublishNumbers(2)), [3, 4]);
-    assert_eq!(Event::between(&before, bench.0.state()), []);
+    bench.input_at(0, connected(NEW_SESSION));
+    assert_eq!(bench.input_at(0, Input::Time), [1]);
+    let before = bench.counter.state().clone();
+    assert_eq!(bench.input_at(900, Input::Time), [2]);
+    assert_eq!(Event::between(&before, bench.counter.state()), [Event::LimitReached { limit: 2 }]);
+    assert_eq!(bench.counter.state().note, "The limit of 2 is reached.");
+    assert_eq!(bench.counter.deadline(), None);
+    let before = bench.counter.state().clone();
+    assert_eq!(bench.input_at(950, Input::PublishNumbers(2)), [3, 4]);
+    assert_eq!(Event::between(&before, bench.counter.state()), []);
     let mut bench = Bench::new("rate = 0");
-    bench.numbers(0, connected(false));
-    assert_eq!(bench.0.deadline(), None);
-    assert_eq!(bench.numbers(7, Input::PublishNumbers(3)), [1, 2, 3]);
+    bench.input_at(0, connected(NEW_SESSION));
+    assert_eq!(bench.counter.deadline(), None);
+    assert_eq!(bench.input_at(7, Input::PublishNumbers(3)), [1, 2, 3]);
 }
 
 fn tally() -> Box<dyn Program> {
@@ -201,20 +236,21 @@ fn a_tally_subscribes_once_per_session() {
     let filter = Filter::parse("count/#").expect("a filter");
     let subscribe = || vec![Output::Subscribe(vec![(filter.clone(), QoS::AtLeastOnce)])];
     // A new process subscribes even if an earlier one left a session.
-    assert_eq!(tally.handle(ms(0), connected(true)), subscribe());
+    assert_eq!(tally.handle(ms(0), connected(RESUMED_SESSION)), subscribe());
     tally.handle(ms(1), Input::Subscribed);
     tally.handle(ms(2), disconnected());
-    assert_eq!(tally.handle(ms(3), connected(true)), []);
-    assert_eq!(tally.handle(ms(4), connected(false)), subscribe());
+    assert_eq!(tally.handle(ms(3), connected(RESUMED_SESSION)), []);
+    assert_eq!(tally.handle(ms(4), connected(NEW_SESSION)), subscribe());
     // The connection ended before SUBACK, so it subscribes again.
     tally.handle(ms(5), disconnected());
-    assert_eq!(tally.handle(ms(6), connected(true)), subscribe());
+    assert_eq!(tally.handle(ms(6), connected(RESUMED_SESSION)), subscribe());
     assert!(matches!(tally.state().connection, ConnectionState::Online { .. }));
 }
 
 #[test]
 fn counts_of_a_tally() {
-    // Received, missing, doubled, out of order, retained.
+    // A message is (number, run, retain flag). The expected sums are (received, missing, doubled,
+    // out of order, retained).
     let check = |messages: &[(u64, u64, bool)], expected: (u64, u64, u64, u64, u64)| {
         let mut tally = tally();
         for (n, run, retain) in messages {
@@ -226,7 +262,7 @@ fn counts_of_a_tally() {
         let foot = tally.state().shown.foot.clone().map(|(text, _)| text);
         assert_eq!(foot, Some(format!("Refreshed: {retained}")));
     };
-    let live = |numbers: &[u64]| numbers.iter().map(|n| (*n, 1, false)).collect::<Vec<_>>();
+    let live = |numbers: &[u64]| numbers.iter().map(|n| (*n, 1, LIVE)).collect::<Vec<_>>();
     check(&[], (0, 0, 0, 0, 0));
     check(&live(&[1, 2, 3]), (3, 0, 0, 0, 0));
     check(&live(&[57, 58]), (2, 0, 0, 0, 0));
@@ -235,12 +271,12 @@ fn counts_of_a_tally() {
     check(&live(&[1, 5, 3]), (3, 2, 0, 1, 0));
     check(&live(&[5, 2]), (2, 2, 0, 1, 0));
     // Each run counts separately: a restarted counter begins with 1.
-    check(&[(1, 1, false), (2, 1, false), (1, 2, false), (2, 2, false)], (4, 0, 0, 0, 0));
-    check(&[(1, 1, false), (1, 2, false), (1, 1, false), (3, 2, false)], (3, 1, 1, 0, 0));
+    check(&[(1, 1, LIVE), (2, 1, LIVE), (1, 2, LIVE), (2, 2, LIVE)], (4, 0, 0, 0, 0));
+    check(&[(1, 1, LIVE), (1, 2, LIVE), (1, 1, LIVE), (3, 2, LIVE)], (3, 1, 1, 0, 0));
     // Retained messages are sent to each new subscription. They are not duplicates.
-    check(&[(4, 1, true), (5, 1, false), (5, 1, true), (6, 1, false)], (2, 0, 0, 0, 2));
+    check(&[(4, 1, RETAINED), (5, 1, LIVE), (5, 1, RETAINED), (6, 1, LIVE)], (2, 0, 0, 0, 2));
     // Without the retain flag, the same message counts as a duplicate.
-    check(&[(4, 1, false), (4, 1, false)], (1, 0, 1, 0, 0));
+    check(&[(4, 1, LIVE), (4, 1, LIVE)], (1, 0, 1, 0, 0));
 }
 
 #[test]
@@ -248,7 +284,7 @@ fn a_member_of_a_group_misses_nothing() {
     let keys = "topic = '$share/workers/count'";
     let mut tally = Setup::parse(&TALLY, "tally", keys).expect("valid keys").start(0, None);
     for n in [1, 3, 7, 7] {
-        tally.handle(ms(1), message(n, 1, false));
+        tally.handle(ms(1), message(n, 1, LIVE));
     }
     assert_eq!(counted(tally.state()), [3, 0, 1, 0], "the others get the other numbers");
 }
@@ -257,7 +293,7 @@ fn a_member_of_a_group_misses_nothing() {
 fn a_tally_shows_its_last_runs_and_the_last_anomaly() {
     let mut tally = tally();
     for (n, run) in [(3, 1), (1, 2), (4, 1), (1, 3), (1, 4), (6, 1)] {
-        tally.handle(ms(9), message(n, run, false));
+        tally.handle(ms(9), message(n, run, LIVE));
     }
     let lines: Vec<_> = tally.state().shown.lines.iter().map(|line| line.text.as_str()).collect();
     let expected = [
@@ -308,7 +344,7 @@ fn the_first_tenth_and_hundredth_anomaly_are_events() {
     let mut events = Vec::new();
     for _ in 0..150 {
         let before = tally.state().clone();
-        tally.handle(ms(1), message(1, 1, false));
+        tally.handle(ms(1), message(1, 1, LIVE));
         events.extend(Event::between(&before, tally.state()));
     }
     let counts: Vec<_> = events
@@ -326,7 +362,7 @@ fn many_runs_take_little_memory() {
     let mut tally = tally();
     for run in 0..1_000 {
         for n in [1, 3] {
-            tally.handle(ms(1), message(n, run, false));
+            tally.handle(ms(1), message(n, run, LIVE));
         }
     }
     assert_eq!(counted(tally.state()), [2_000, 1_000, 0, 0]);

@@ -30,7 +30,9 @@ const MAX_ANSWER_BYTES: usize = 64 * 1024;
 /// The tokio task of one such program.
 pub(super) struct HttpTask {
     pub(super) limits: Limits,
+    /// Runs the program's state machine.
     pub(super) host: ProgramHost,
+    /// Has the user name and the password.
     pub(super) link: Link,
     pub(super) addresses: watch::Receiver<Vec<SocketAddr>>,
     pub(super) commands: mpsc::Receiver<Command>,
@@ -48,6 +50,8 @@ pub(super) struct Publication {
 type Working = Pin<Box<dyn Future<Output = Option<Result<(), String>>> + Send>>;
 
 impl HttpTask {
+    /// Serves the program until it is stopped. `work` is the running request or the pause after a
+    /// failure. While there is neither, `is_busy` is false and `work` never finishes.
     pub(super) async fn run(mut self) {
         self.input(CAN_PUBLISH);
         let mut pause = self.limits.first_wait;

@@ -8,6 +8,10 @@
 //! The task dials again by itself. It does not know what the program does, and of MQTT only what
 //! [`Input`] and [`super::Output`] contain. Only `client` and `outbox` use rumqttc; `session_client` has the programs with
 //! MQTT 5 and those of the console, and `http` those that send HTTP requests.
+//!
+//! A *program* is an MQTT client written as a pure state machine. [`spawn`] starts its task, whose
+//! main loop is `Task::run`. `ProgramHost` gives the program its inputs, and reports its state. The
+//! traits `Connection` and `Outbox` hide which MQTT client is used.
 
 mod client;
 mod handle;
@@ -291,6 +295,8 @@ enum NextStep {
 }
 
 impl<C: Connection> Task<C> {
+    /// Connects again and again, to each address in turn, until the program is stopped. The pause
+    /// between attempts doubles up to a limit, and is reset by a stable connection.
     async fn run(mut self) {
         let mut wait = self.limits.first_wait;
         for attempt in 0_usize.. {
@@ -331,6 +337,8 @@ impl<C: Connection> Task<C> {
 
     /// One connection, from the dial to its end.
     async fn connection(&mut self, address: SocketAddr) -> NextStep {
+        // The filters that the program subscribes to in a resumed session. rumqttd sends no
+        // retained messages for them, so they are fetched before the program learns of SUBACK.
         let mut resubscribed = Vec::new();
         let mut online_since = None;
         let mut stop = None;
@@ -344,7 +352,7 @@ impl<C: Connection> Task<C> {
                 if event == ClientEvent::Input(Input::Subscribed)
                     && self.restore(address, std::mem::take(&mut resubscribed)).await.is_err()
                 {
-                    // The program must not take this for a broker that retains nothing.
+                    // Close the connection, or the program would believe that nothing is retained.
                     events.extend(self.client.take(None));
                     continue;
                 }
@@ -405,6 +413,7 @@ impl<C: Connection> Task<C> {
             {
                 stop.disconnect_sent = outbox.disconnect();
             }
+            // `select!` also evaluates disabled branches, so `now` stands in for a missing time.
             let limit = stop.as_ref().map_or_else(Instant::now, |stop| stop.limit);
             let unanswered_since = outbox.unanswered_since();
             let answer_limit = unanswered_since.unwrap_or_else(Instant::now) + limits.answer;

@@ -86,6 +86,7 @@ async fn until(handle: &Handle, condition: impl Fn(&ProgramState) -> bool) {
     assert!(reached, "the program did not reach the expected state: {:#?}", handle.state());
 }
 
+/// For each sensor, whether it is OK; `None` while it is unknown.
 fn states(program: &ProgramState) -> Vec<Option<bool>> {
     program.sensors().map(|sensor| sensor.state).collect()
 }
@@ -157,6 +158,8 @@ async fn a_click_whose_pubrel_was_never_sent_counts() {
     for id in [1, 2, 3, 4] {
         let mut earlier = broker.connect();
         earlier.set_read_timeout(Some(LIMIT)).expect("a timeout");
+        // Play the killed process: CONNECT as `card1_monitor` with a persistent session, send a
+        // retained PUBLISH of QoS 2 with this packet id, and vanish after PUBREC.
         earlier.write_all(b"\x10\x19\0\x04MQTT\x04\0\0\x3c\0\x0dcard1_monitor").expect("it reads");
         earlier.read_exact(&mut [0; 4]).expect("CONNACK");
         let state = id % 2 == 0;

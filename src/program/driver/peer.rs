@@ -1,6 +1,6 @@
 //! A scripted broker for the tests of the driver, which connects programs to brokers. A test holds
 //! the broker's end of a TCP connection, and sends and expects each packet as raw bytes. `kind` is
-//! always the first byte of a packet: 0x50 is PUBREC, 0x62 PUBREL and 0x70 PUBCOMP.
+//! always the first byte of a packet.
 
 use std::time::Duration;
 
@@ -10,6 +10,16 @@ use tokio::time::timeout;
 
 /// The time limit of each wait. A test that waits this long has failed.
 pub(super) const LIMIT: Duration = Duration::from_secs(20);
+
+// The first bytes of packets.
+pub(super) const CONNECT: u8 = 0x10;
+pub(super) const CONNACK: u8 = 0x20;
+pub(super) const PUBREC: u8 = 0x50;
+pub(super) const PUBREL: u8 = 0x62;
+pub(super) const PUBCOMP: u8 = 0x70;
+pub(super) const SUBSCRIBE: u8 = 0x82;
+pub(super) const SUBACK: u8 = 0x90;
+pub(super) const DISCONNECT: u8 = 0xe0;
 
 pub(super) struct Peer(pub(super) TcpStream);
 
@@ -73,8 +83,8 @@ impl Peer {
 
     /// Completes the handshake of a PUBLISH of QoS 2.
     pub(super) async fn complete(&mut self, id: u16) {
-        self.answer(0x50, id).await;
-        self.expect(0x62, id).await;
-        self.answer(0x70, id).await;
+        self.answer(PUBREC, id).await;
+        self.expect(PUBREL, id).await;
+        self.answer(PUBCOMP, id).await;
     }
 }

@@ -69,6 +69,7 @@ impl Connection for SessionClient {
     type Outbox = SessionOutbox;
 
     fn dial(&mut self, address: SocketAddr) {
+        // Discard the packets that were meant for the last connection.
         while self.wire.packets.try_recv().is_ok() {}
         self.wire.address = address;
         self.wire.socket = None;
@@ -84,6 +85,8 @@ impl Connection for SessionClient {
         &mut self.outbox
     }
 
+    /// Gives a received packet to the session, or ends the connection after a refusal, an error or
+    /// a timeout (`None`). Returns what the program must learn.
     fn take(&mut self, event: Option<Self::Event>) -> Vec<ClientEvent> {
         let outbox = &mut self.outbox;
         let end = match event {

@@ -1,5 +1,11 @@
 //! Tests of the driver with a scripted broker. The tests write each packet of the broker, so that
 //! they can trigger every known problem of rumqttc.
+//!
+//! The *driver* is the task that connects a program, a pure state machine, to a broker through
+//! rumqttc. A test holds both sides of it. `bench` controls the program, and sees each input that
+//! the program gets. `peer` is the broker's end of the TCP connection: `expect_publish` returns the
+//! packet id, `answer` sends an acknowledgement, and `complete` finishes a QoS 2 handshake. A
+//! `Token` is the number by which a program knows one of its publications.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -10,7 +16,9 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::peer::{LIMIT, Peer};
+use super::peer::{
+    CONNACK, CONNECT, DISCONNECT, LIMIT, PUBCOMP, PUBREC, PUBREL, Peer, SUBACK, SUBSCRIBE,
+};
 use super::{Command, Handle, Limits, Report, spawn};
 use crate::mqtt::{ClientId, Filter, Message, QoS, Topic};
 use crate::net::RetainedQuery;
@@ -20,8 +28,17 @@ use crate::program::{
     Token,
 };
 
-/// How many PUBRELs a new process sends when it resumes a session.
+/// A new process that resumes a session sends a PUBREL for each packet id that its predecessor may
+/// have left open.
 const INITIAL_PUBRELS: u16 = MAX_IN_FLIGHT;
+
+// The flag Session Present of a CONNACK.
+const RESUMED_SESSION: bool = true;
+const NEW_SESSION: bool = false;
+
+// The flag DUP of a PUBLISH.
+const DUP: bool = true;
+const NO_DUP: bool = false;
 
 /// A program that passes all inputs to the test. `Toggle(n)` publishes "n" with token n, and
 /// `Toggle(0)` subscribes. `PublishNumbers(n)` sets a deadline in `n` ms.
@@ -89,7 +106,7 @@ impl Bench {
     /// A probe that is connected with a new session.
     async fn connected() -> (Self, Peer) {
         let mut bench = Self::new().await;
-        let peer = bench.accept(false, 0).await;
+        let peer = bench.accept(NEW_SESSION).await;
         (bench, peer)
     }
 
@@ -110,13 +127,18 @@ impl Bench {
         Self { listener, addresses, handle, inputs, reports }
     }
 
+    /// Accepts the next connection, and answers its CONNECT.
+    async fn accept(&mut self, session_present: bool) -> Peer {
+        self.accept_with_pubrels(session_present, 0).await
+    }
+
     /// Accepts the next connection, and answers its CONNECT and so many PUBRELs.
-    async fn accept(&mut self, session_present: bool, pubrels: u16) -> Peer {
+    async fn accept_with_pubrels(&mut self, session_present: bool, pubrels: u16) -> Peer {
         let mut peer = self.accept_unanswered().await;
-        peer.send(&[0x20, 2, u8::from(session_present), 0]).await;
+        peer.send(&[CONNACK, 2, u8::from(session_present), 0]).await;
         for id in 1..=pubrels {
-            assert_eq!(peer.receive().await, (0x62, id.to_be_bytes().to_vec()));
-            peer.answer(0x70, id).await;
+            assert_eq!(peer.receive().await, (PUBREL, id.to_be_bytes().to_vec()));
+            peer.answer(PUBCOMP, id).await;
         }
         assert_eq!(self.input().await, Input::Connected { session_present });
         peer
@@ -126,7 +148,7 @@ impl Bench {
     async fn reconnect(&mut self, peer: Peer, session_present: bool) -> Peer {
         drop(peer);
         self.expect_disconnected().await;
-        self.accept(session_present, 0).await
+        self.accept(session_present).await
     }
 
     /// Accepts the next connection and reads its CONNECT, without an answer.
@@ -135,14 +157,16 @@ impl Bench {
         let mut peer = Peer(accepted.expect("a connection").0);
         let (kind, body) = peer.receive().await;
         // Level 4, clean session 0, keep-alive 60, client id "probe". [MQTT 3.1.1, section 3.1]
-        assert_eq!((kind, &body[..]), (0x10, &b"\0\x04MQTT\x04\0\0\x3c\0\x05probe"[..]));
+        assert_eq!((kind, &body[..]), (CONNECT, &b"\0\x04MQTT\x04\0\0\x3c\0\x05probe"[..]));
         peer
     }
 
+    /// Waits for the next input that the driver gives the program.
     async fn input(&mut self) -> Input {
         timeout(LIMIT, self.inputs.recv()).await.expect("an input").expect("it runs")
     }
 
+    /// Makes the program publish `number`, and does not wait for that.
     fn toggle(&self, number: u8) {
         self.handle
             .send(Command::Input(Input::Toggle(SensorName::from(number))))
@@ -155,10 +179,15 @@ impl Bench {
         assert_eq!(self.input().await, Input::Toggle(SensorName::from(number)));
     }
 
+    /// Makes the program subscribe, which is what the number 0 means to a [`Probe`].
+    async fn subscribe(&mut self) {
+        self.publish(0).await;
+    }
+
     /// Makes the program publish `number`, and completes the handshake.
     async fn publish_and_complete(&mut self, peer: &mut Peer, number: u8) {
         self.publish(number).await;
-        let id = peer.expect_publish(false, number).await;
+        let id = peer.expect_publish(NO_DUP, number).await;
         peer.complete(id).await;
         assert_eq!(self.input().await, Input::Acknowledged(Token(number.into())));
     }
@@ -179,34 +208,34 @@ fn message(payload: &'static [u8]) -> Input {
 #[tokio::test]
 async fn a_pubrel_that_an_earlier_process_left_is_completed() {
     let mut bench = Bench::new().await;
-    let mut peer = bench.accept(true, INITIAL_PUBRELS).await;
+    let mut peer = bench.accept_with_pubrels(RESUMED_SESSION, INITIAL_PUBRELS).await;
     for id in [7, 1, 65_535, 7] {
-        peer.answer(0x62, id).await;
-        peer.expect(0x70, id).await;
+        peer.answer(PUBREL, id).await;
+        peer.expect(PUBCOMP, id).await;
     }
     // The same connection still works.
-    peer.send_publish(false, 1, b"on").await;
-    peer.expect(0x50, 1).await;
+    peer.send_publish(NO_DUP, 1, b"on").await;
+    peer.expect(PUBREC, 1).await;
     assert_eq!(bench.input().await, message(b"on"));
 }
 
 #[tokio::test]
 async fn a_resent_message_is_delivered_once() {
     let (mut bench, mut peer) = Bench::connected().await;
-    peer.send_publish(false, 9, b"first").await;
-    peer.expect(0x50, 9).await;
+    peer.send_publish(NO_DUP, 9, b"first").await;
+    peer.expect(PUBREC, 9).await;
     assert_eq!(bench.input().await, message(b"first"));
 
-    let mut peer = bench.reconnect(peer, true).await;
-    peer.send_publish(true, 9, b"first").await;
-    peer.expect(0x50, 9).await;
-    peer.answer(0x62, 9).await;
-    peer.expect(0x70, 9).await;
+    let mut peer = bench.reconnect(peer, RESUMED_SESSION).await;
+    peer.send_publish(DUP, 9, b"first").await;
+    peer.expect(PUBREC, 9).await;
+    peer.answer(PUBREL, 9).await;
+    peer.expect(PUBCOMP, 9).await;
     // After its PUBREL the id is free for an equal message …
-    peer.send_publish(false, 9, b"first").await;
+    peer.send_publish(NO_DUP, 9, b"first").await;
     assert_eq!(bench.input().await, message(b"first"));
     // … and a broker that lost its state may use it for another message at any time.
-    peer.send_publish(false, 9, b"other").await;
+    peer.send_publish(NO_DUP, 9, b"other").await;
     assert_eq!(bench.input().await, message(b"other"));
 }
 
@@ -214,9 +243,9 @@ async fn a_resent_message_is_delivered_once() {
 async fn a_new_session_knows_no_delivered_ids() {
     let mut bench = Bench::new().await;
     for _ in 0..2 {
-        let mut peer = bench.accept(false, 0).await;
-        peer.send_publish(false, 1, b"equal").await;
-        peer.expect(0x50, 1).await;
+        let mut peer = bench.accept(NEW_SESSION).await;
+        peer.send_publish(NO_DUP, 1, b"equal").await;
+        peer.expect(PUBREC, 1).await;
         assert_eq!(bench.input().await, message(b"equal"));
         drop(peer);
         bench.expect_disconnected().await;
@@ -230,7 +259,7 @@ async fn messages_before_a_lost_connection_are_delivered_first() {
     peer.send(b"\x34\x07\0\x01t\0\x09in\x20\x02\0\0").await;
     assert_eq!(bench.input().await, message(b"in"));
     bench.expect_disconnected().await;
-    bench.accept(false, 0).await;
+    bench.accept(NEW_SESSION).await;
 }
 
 #[tokio::test]
@@ -238,9 +267,9 @@ async fn without_a_session_nothing_is_resent() {
     let (mut bench, mut peer) = Bench::connected().await;
     bench.publish(1).await;
     bench.publish(2).await;
-    peer.expect_publish(false, 1).await;
+    peer.expect_publish(NO_DUP, 1).await;
 
-    let mut peer = bench.reconnect(peer, false).await;
+    let mut peer = bench.reconnect(peer, NEW_SESSION).await;
     bench.publish_and_complete(&mut peer, 3).await;
 }
 
@@ -248,12 +277,12 @@ async fn without_a_session_nothing_is_resent() {
 async fn with_a_session_a_publication_is_resent_as_a_duplicate_and_first() {
     let (mut bench, mut peer) = Bench::connected().await;
     bench.publish(1).await;
-    let id = peer.expect_publish(false, 1).await;
+    let id = peer.expect_publish(NO_DUP, 1).await;
 
-    let mut peer = bench.reconnect(peer, true).await;
+    let mut peer = bench.reconnect(peer, RESUMED_SESSION).await;
     bench.publish(2).await;
-    assert_eq!(peer.expect_publish(true, 1).await, id);
-    let next = peer.expect_publish(false, 2).await;
+    assert_eq!(peer.expect_publish(DUP, 1).await, id);
+    let next = peer.expect_publish(NO_DUP, 2).await;
     for (id, token) in [(id, 1), (next, 2)] {
         peer.complete(id).await;
         assert_eq!(bench.input().await, Input::Acknowledged(Token(token)));
@@ -271,7 +300,7 @@ async fn publications_in_flight_are_limited_and_in_order() {
             // This expects PUBREL next. A publication above the limit would come before it.
             peer.complete(open.pop_front().expect("the limit is reached")).await;
         }
-        let id = peer.expect_publish(false, number).await;
+        let id = peer.expect_publish(NO_DUP, number).await;
         assert!(
             (1..=MAX_IN_FLIGHT).contains(&id) && !open.contains(&id),
             "{id} is in use: {open:?}"
@@ -303,13 +332,13 @@ async fn publications_are_resent_in_order() {
         if number > limit {
             peer.complete(open.pop_front().expect("the limit is reached")).await;
         }
-        open.push_back(peer.expect_publish(false, number).await);
+        open.push_back(peer.expect_publish(NO_DUP, number).await);
     }
     drop(peer);
     while !matches!(bench.input().await, Input::Disconnected { .. }) {}
-    let mut peer = bench.accept(true, 0).await;
+    let mut peer = bench.accept(RESUMED_SESSION).await;
     for number in first..=last {
-        assert_eq!(Some(peer.expect_publish(true, number).await), open.pop_front());
+        assert_eq!(Some(peer.expect_publish(DUP, number).await), open.pop_front());
     }
 }
 
@@ -330,15 +359,15 @@ async fn qos_0_waits_for_no_answer() {
 async fn a_lost_answer_is_noticed_in_spite_of_later_answers() {
     let mut bench =
         Bench::with_limits(Limits { answer: Duration::from_millis(200), ..LIMITS }).await;
-    let mut peer = bench.accept(false, 0).await;
+    let mut peer = bench.accept(NEW_SESSION).await;
     bench.toggle(1);
-    let lost = peer.expect_publish(false, 1).await;
+    let lost = peer.expect_publish(NO_DUP, 1).await;
     let mut number = 1;
     loop {
         number += 1;
         bench.toggle(number);
         // PUBLISH is answered by PUBREC, and PUBREL by PUBCOMP.
-        for answer in [0x50, 0x70] {
+        for answer in [PUBREC, PUBCOMP] {
             let Some((_, body)) = peer.try_receive().await else {
                 assert!(
                     u16::from(number) < MAX_IN_FLIGHT,
@@ -346,7 +375,7 @@ async fn a_lost_answer_is_noticed_in_spite_of_later_answers() {
                 );
                 return;
             };
-            let id = if answer == 0x50 { &body[3..5] } else { &body[..] };
+            let id = if answer == PUBREC { &body[3..5] } else { &body[..] };
             let id = u16::from_be_bytes([id[0], id[1]]);
             assert_ne!(id, lost);
             peer.answer(answer, id).await;
@@ -359,26 +388,26 @@ async fn a_lost_answer_is_noticed_in_spite_of_later_answers() {
 async fn a_publication_in_flight_is_not_sent_twice() {
     let (mut bench, mut peer) = Bench::connected().await;
     bench.publish(1).await;
-    let id = peer.expect_publish(false, 1).await;
+    let id = peer.expect_publish(NO_DUP, 1).await;
 
     // With the session, 1 is resent by rumqttc, and another output of it changes nothing.
-    let mut peer = bench.reconnect(peer, true).await;
+    let mut peer = bench.reconnect(peer, RESUMED_SESSION).await;
     bench.publish(1).await;
     bench.publish(2).await;
-    assert_eq!(peer.expect_publish(true, 1).await, id);
-    peer.expect_publish(false, 2).await;
+    assert_eq!(peer.expect_publish(DUP, 1).await, id);
+    peer.expect_publish(NO_DUP, 2).await;
     peer.complete(id).await;
     assert_eq!(bench.input().await, Input::Acknowledged(Token(1)));
 
     // Without the session, nothing is in flight.
-    let mut peer = bench.reconnect(peer, false).await;
+    let mut peer = bench.reconnect(peer, NEW_SESSION).await;
     bench.publish_and_complete(&mut peer, 2).await;
 }
 
 #[tokio::test]
 async fn deadlines_work_with_and_without_a_connection() {
     let mut bench = Bench::new().await;
-    let peer = bench.accept(false, 0).await;
+    let peer = bench.accept(NEW_SESSION).await;
     let wait = async |bench: &mut Bench| {
         bench.handle.send(Command::Input(Input::PublishNumbers(5))).expect("it accepts commands");
         assert_eq!(bench.input().await, Input::PublishNumbers(5));
@@ -394,6 +423,7 @@ async fn deadlines_work_with_and_without_a_connection() {
     assert!(silent.is_err(), "expected one Time, got {silent:?}");
 }
 
+/// An injected message is one that `Command::Publish` sends over the program's connection.
 #[tokio::test]
 async fn a_program_does_not_notice_injected_messages() {
     let mut bench = Bench::new().await;
@@ -402,20 +432,20 @@ async fn a_program_does_not_notice_injected_messages() {
         let message = Message::new(topic.clone(), payload, qos, true);
         bench.handle.send(Command::Publish(message)).expect("it accepts commands");
     };
-    let mut peer = bench.accept(false, 0).await;
+    let mut peer = bench.accept(NEW_SESSION).await;
     inject(&bench, "7", QoS::ExactlyOnce);
     inject(&bench, "", QoS::AtMostOnce);
     inject(&bench, "8", QoS::ExactlyOnce);
     bench.publish(1).await;
-    let first = peer.expect_publish(false, 7).await;
+    let first = peer.expect_publish(NO_DUP, 7).await;
     assert_eq!(peer.receive().await, (0x31, b"\0\x01t".to_vec()), "a deletion");
-    let second = peer.expect_publish(false, 8).await;
-    let own = peer.expect_publish(false, 1).await;
+    let second = peer.expect_publish(NO_DUP, 8).await;
+    let own = peer.expect_publish(NO_DUP, 1).await;
     peer.complete(first).await;
     // An injected message is resent with the session like any other.
-    let mut peer = bench.reconnect(peer, true).await;
-    assert_eq!(peer.expect_publish(true, 8).await, second);
-    assert_eq!(peer.expect_publish(true, 1).await, own);
+    let mut peer = bench.reconnect(peer, RESUMED_SESSION).await;
+    assert_eq!(peer.expect_publish(DUP, 8).await, second);
+    assert_eq!(peer.expect_publish(DUP, 1).await, own);
     peer.complete(second).await;
     peer.complete(own).await;
     assert_eq!(bench.input().await, Input::Acknowledged(Token(1)));
@@ -425,47 +455,47 @@ async fn a_program_does_not_notice_injected_messages() {
 async fn after_a_lost_connection_pubrel_follows_pubrec() {
     let (mut bench, mut peer) = Bench::connected().await;
     bench.publish(1).await;
-    let id = peer.expect_publish(false, 1).await;
-    peer.answer(0x50, id).await;
+    let id = peer.expect_publish(NO_DUP, 1).await;
+    peer.answer(PUBREC, id).await;
     assert_eq!(bench.input().await, Input::Acknowledged(Token(1)));
-    peer.expect(0x62, id).await;
+    peer.expect(PUBREL, id).await;
 
-    let mut peer = bench.reconnect(peer, true).await;
-    peer.expect(0x62, id).await;
-    peer.answer(0x70, id).await;
+    let mut peer = bench.reconnect(peer, RESUMED_SESSION).await;
+    peer.expect(PUBREL, id).await;
+    peer.answer(PUBCOMP, id).await;
     bench.publish(2).await;
-    assert_ne!(peer.expect_publish(false, 2).await, id);
+    assert_ne!(peer.expect_publish(NO_DUP, 2).await, id);
 }
 
 #[tokio::test]
 async fn a_pubrel_that_always_ends_the_connection_is_given_up() {
     let (mut bench, mut peer) = Bench::connected().await;
     bench.publish(1).await;
-    let id = peer.expect_publish(false, 1).await;
-    peer.answer(0x50, id).await;
+    let id = peer.expect_publish(NO_DUP, 1).await;
+    peer.answer(PUBREC, id).await;
     assert_eq!(bench.input().await, Input::Acknowledged(Token(1)));
     for _ in 0..super::client::MAX_PUBRELS {
-        peer.expect(0x62, id).await;
+        peer.expect(PUBREL, id).await;
         drop(peer);
         bench.expect_disconnected().await;
-        peer = bench.accept(true, 0).await;
+        peer = bench.accept(RESUMED_SESSION).await;
     }
     bench.publish(2).await;
-    peer.expect_publish(false, 2).await;
+    peer.expect_publish(NO_DUP, 2).await;
 }
 
 #[tokio::test]
 async fn a_subscription_is_one_packet_and_its_refusal_ends_the_connection() {
     let (mut bench, mut peer) = Bench::connected().await;
-    bench.publish(0).await;
+    bench.subscribe().await;
     let (kind, body) = peer.receive().await;
-    assert_eq!((kind, &body[2..]), (0x82, &b"\0\x03t/#\x02"[..]));
-    peer.send(&[0x90, 3, body[0], body[1], 2]).await;
+    assert_eq!((kind, &body[2..]), (SUBSCRIBE, &b"\0\x03t/#\x02"[..]));
+    peer.send(&[SUBACK, 3, body[0], body[1], 2]).await;
     assert_eq!(bench.input().await, Input::Subscribed);
 
-    bench.publish(0).await;
+    bench.subscribe().await;
     let (_, body) = peer.receive().await;
-    peer.send(&[0x90, 3, body[0], body[1], 0x80]).await;
+    peer.send(&[SUBACK, 3, body[0], body[1], 0x80]).await; // failure
     assert!(bench.expect_disconnected().await.contains("access rules"));
     assert_eq!(peer.try_receive().await, None);
 }
@@ -474,8 +504,8 @@ async fn a_subscription_is_one_packet_and_its_refusal_ends_the_connection() {
 async fn a_large_message_does_not_end_the_connection() {
     let (mut bench, mut peer) = Bench::connected().await;
     let large: &'static [u8] = vec![b'x'; 3_000_000].leak();
-    peer.send_publish(false, 1, large).await;
-    peer.expect(0x50, 1).await;
+    peer.send_publish(NO_DUP, 1, large).await;
+    peer.expect(PUBREC, 1).await;
     assert_eq!(bench.input().await, message(large));
 }
 
@@ -498,7 +528,7 @@ async fn waits_grow_while_connections_are_lost_at_once() {
     let mut bench = Bench::new().await;
     let mut dialled = Vec::new();
     for _ in 0..4 {
-        drop(bench.accept(true, 0).await);
+        drop(bench.accept(RESUMED_SESSION).await);
         bench.expect_disconnected().await;
         dialled.push(Instant::now());
     }
@@ -511,10 +541,10 @@ async fn waits_grow_while_connections_are_lost_at_once() {
 async fn reasons_are_readable() {
     let mut bench = Bench::new().await;
     let mut peer = bench.accept_unanswered().await;
-    peer.send(&[0x20, 2, 0, 5]).await;
+    peer.send(&[CONNACK, 2, 0, 5]).await; // not authorized
     let reason = bench.expect_disconnected().await;
     assert!(reason.contains("allow_anonymous true"), "{reason}");
-    drop(bench.accept(false, 0).await);
+    drop(bench.accept(NEW_SESSION).await);
     let reason = bench.expect_disconnected().await;
     assert!(reason.contains("closed the connection") || reason.contains("cut"), "{reason}");
 }
@@ -528,7 +558,7 @@ async fn a_change_of_address_and_retry_now_end_the_wait() {
     let other = TcpSocket::new_v4().expect("a socket");
     other.bind(SocketAddr::from(([127, 0, 0, 1], 0))).expect("a free port");
     let unused = other.local_addr().expect("it is bound");
-    drop(bench.accept(false, 0).await);
+    drop(bench.accept(NEW_SESSION).await);
     bench.expect_disconnected().await;
     bench.addresses.send(vec![unused]).expect("it runs");
     let reason = format!("no broker listens at {unused}: start it");
@@ -537,21 +567,21 @@ async fn a_change_of_address_and_retry_now_end_the_wait() {
     assert_eq!(bench.expect_disconnected().await, reason);
     let listening = bench.listener.local_addr().expect("it is bound");
     bench.addresses.send(vec![listening]).expect("it runs");
-    bench.accept(false, 0).await;
+    bench.accept(NEW_SESSION).await;
 }
 
 #[tokio::test]
 async fn a_polite_stop_waits_for_what_was_published() {
     let mut bench = Bench::with_limits(Limits { stop: Duration::from_hours(1), ..LIMITS }).await;
-    let mut peer = bench.accept(false, 0).await;
+    let mut peer = bench.accept(NEW_SESSION).await;
     bench.publish(1).await;
     bench.publish(2).await;
     let stopped = tokio::spawn(bench.handle.stop());
-    let open = [peer.expect_publish(false, 1).await, peer.expect_publish(false, 2).await];
+    let open = [peer.expect_publish(NO_DUP, 1).await, peer.expect_publish(NO_DUP, 2).await];
     for id in open {
         peer.complete(id).await;
     }
-    assert_eq!(peer.receive().await, (0xe0, Vec::new()));
+    assert_eq!(peer.receive().await, (DISCONNECT, Vec::new()));
     drop(peer);
     timeout(LIMIT, stopped).await.expect("it ends").expect("without a panic");
 }
@@ -560,7 +590,7 @@ async fn a_polite_stop_waits_for_what_was_published() {
 async fn a_polite_stop_does_not_wait_for_ever() {
     let (mut bench, mut peer) = Bench::connected().await;
     bench.publish(1).await;
-    peer.expect_publish(false, 1).await;
+    peer.expect_publish(NO_DUP, 1).await;
     timeout(LIMIT, bench.handle.stop()).await.expect("it ends");
     assert_eq!(peer.try_receive().await, None);
 }
@@ -590,32 +620,32 @@ async fn without_an_address_the_program_does_not_dial() {
     let addresses = bench.addresses.send_replace(Vec::new());
     assert!(bench.expect_disconnected().await.contains("could not start"));
     bench.handle.send(Command::RetryNow).expect("it runs");
-    bench.publish(0).await;
+    bench.subscribe().await;
     let dialled = timeout(Duration::from_millis(100), bench.accept_unanswered()).await;
     assert!(dialled.is_err(), "it dialled without an address");
     bench.addresses.send_replace(addresses);
-    bench.accept(false, 0).await;
+    bench.accept(NEW_SESSION).await;
 }
 
 #[tokio::test]
 async fn after_a_lost_answer_the_program_reconnects() {
     let mut bench = Bench::with_limits(Limits { answer: Duration::from_secs(1), ..LIMITS }).await;
-    let mut peer = bench.accept(false, 0).await;
-    bench.publish(0).await;
-    assert_eq!(peer.receive().await.0, 0x82);
+    let mut peer = bench.accept(NEW_SESSION).await;
+    bench.subscribe().await;
+    assert_eq!(peer.receive().await.0, SUBSCRIBE);
     assert!(bench.expect_disconnected().await.contains("unanswered"), "no SUBACK");
-    let mut peer = bench.accept(true, 0).await;
+    let mut peer = bench.accept(RESUMED_SESSION).await;
     bench.publish(1).await;
-    let id = peer.expect_publish(false, 1).await;
+    let id = peer.expect_publish(NO_DUP, 1).await;
     assert!(bench.expect_disconnected().await.contains("unanswered"), "no PUBREC");
-    let mut peer = bench.accept(true, 0).await;
-    peer.expect_publish(true, 1).await;
-    peer.answer(0x50, id).await;
+    let mut peer = bench.accept(RESUMED_SESSION).await;
+    peer.expect_publish(DUP, 1).await;
+    peer.answer(PUBREC, id).await;
     assert_eq!(bench.input().await, Input::Acknowledged(Token(1)));
     assert!(bench.expect_disconnected().await.contains("unanswered"), "no PUBCOMP");
-    let mut peer = bench.accept(true, 0).await;
-    peer.expect(0x62, id).await;
-    peer.answer(0x70, id).await;
+    let mut peer = bench.accept(RESUMED_SESSION).await;
+    peer.expect(PUBREL, id).await;
+    peer.answer(PUBCOMP, id).await;
     bench.publish_and_complete(&mut peer, 2).await;
     let silent = timeout(Duration::from_millis(1_500), bench.inputs.recv()).await;
     assert!(silent.is_err(), "no answer is missing, but got {silent:?}");
@@ -627,15 +657,15 @@ async fn an_injected_message_is_published_until_it_is_acknowledged() {
     // There is no connection yet.
     let message = Message::new(Topic::parse("t").expect("a topic"), "7", QoS::ExactlyOnce, true);
     bench.handle.send(Command::Publish(message)).expect("it accepts commands");
-    let mut peer = bench.accept(false, 0).await;
-    peer.expect_publish(false, 7).await;
+    let mut peer = bench.accept(NEW_SESSION).await;
+    peer.expect_publish(NO_DUP, 7).await;
     // The broker has lost the session, and the message with it.
-    let mut peer = bench.reconnect(peer, false).await;
-    let id = peer.expect_publish(false, 7).await;
+    let mut peer = bench.reconnect(peer, NEW_SESSION).await;
+    let id = peer.expect_publish(NO_DUP, 7).await;
     peer.complete(id).await;
-    let mut peer = bench.reconnect(peer, false).await;
+    let mut peer = bench.reconnect(peer, NEW_SESSION).await;
     bench.publish(1).await;
-    peer.expect_publish(false, 1).await;
+    peer.expect_publish(NO_DUP, 1).await;
 }
 
 #[tokio::test]
@@ -645,7 +675,7 @@ async fn a_refusal_is_not_taken_for_a_broker_without_retained_messages() {
     tokio::spawn(async move {
         let mut peer = Peer(listener.accept().await.expect("a connection").0);
         // CONNACK, SUBACK with a failure, and PINGRESP.
-        for answer in [&[0x20, 2, 0, 0][..], &[0x90, 3, 0, 1, 0x80], &[0xd0, 0]] {
+        for answer in [&[CONNACK, 2, 0, 0][..], &[SUBACK, 3, 0, 1, 0x80], &[0xd0, 0]] {
             if peer.try_receive().await.is_some() {
                 peer.send(answer).await;
             }

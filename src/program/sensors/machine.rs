@@ -16,6 +16,10 @@
 //! - A known own sensor is never changed by a message. An unknown one takes what the first topic says that knows it, or
 //!   else its start value, but only when all other boards that may know it have been heard.
 //! - A sensor of another board follows its first topic. The others only fill it while it is unknown.
+//!
+//! Start reading at `handle`, near the end: it applies one input, and then publishes the topics
+//! that are marked `must_publish`. A topic with the setting `always` causes publications even if
+//! its message changes nothing. `defect::is_planted` is false, except in tests that plant a bug.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -43,6 +47,7 @@ const MAX_ECHOES: usize = 8;
 #[derive(Debug, Clone)]
 pub struct Sensors {
     settings: Arc<SensorSettings>,
+    /// The topics on which others can set the sensors, and the board's online message.
     remote: Arc<Remote>,
     /// Whether its sensors and topics are fixed, so that only the publisher of a message can be wrong.
     is_built_in: bool,
@@ -56,6 +61,7 @@ pub struct Sensors {
     bridge_topic: Option<Topic>,
     /// Whether the bridge is connected; `None` until the broker has reported that.
     bridge: Option<bool>,
+    /// The clicks that the broker has not acknowledged yet.
     clicks: Clicks,
     /// How many publications were made, without fences.
     published: u64,
@@ -88,13 +94,13 @@ struct TopicState {
 }
 
 /// A value for a sensor, and where it comes from.
-struct Found {
+struct SourcedValue {
     value: Value,
     origin: Origin,
     message: Option<StateMessage>,
 }
 
-impl Found {
+impl SourcedValue {
     /// What a topic said last about the sensor at `place`.
     fn on(topic: &SensorTopic, state: &TopicState, place: usize, origin: Origin) -> Option<Self> {
         let (value, kept) = state.known.get(&place)?.clone();
@@ -173,7 +179,7 @@ impl Sensors {
         }
     }
 
-    /// Takes over the last values of the topics.
+    /// Updates the sensors from the last values on their topics, by the rules in this file's head.
     fn merge(&mut self, now: Duration, origin: Origin) {
         for place in 0..self.values.len() {
             let found = if self.settings.sensors[place].is_own() {
@@ -181,7 +187,7 @@ impl Sensors {
             } else {
                 self.follow_remote(place, origin)
             };
-            let Some(Found { value, origin, message }) = found else { continue };
+            let Some(SourcedValue { value, origin, message }) = found else { continue };
             if self.values[place].as_ref() != Some(&value) {
                 self.set(place, value, origin, now);
                 if let Some(shown) = self.shown(place) {
@@ -194,14 +200,14 @@ impl Sensors {
     }
 
     /// The value with which an own sensor starts. Once the sensor is known, no message changes it.
-    fn restore_own(&self, place: usize) -> Option<Found> {
+    fn restore_own(&self, place: usize) -> Option<SourcedValue> {
         if self.values[place].is_some() {
             return None;
         }
         // A broker may have kept a value from before the user changed the values of the sensor.
         let mut kept = self
             .topics_of(place)
-            .filter_map(|(topic, state)| Found::on(topic, state, place, Origin::Restored));
+            .filter_map(|(topic, state)| SourcedValue::on(topic, state, place, Origin::Restored));
         if let Some(restored) = kept.find(|found| self.settings.sensors[place].has(&found.value)) {
             return Some(restored);
         }
@@ -209,15 +215,15 @@ impl Sensors {
         let all_heard =
             self.topics_of(place).all(|(topic, state)| topic.from.is_none() || state.was_heard);
         let value = self.settings.sensors[place].start.clone();
-        all_heard.then_some(Found { value, origin: Origin::Assumed, message: None })
+        all_heard.then_some(SourcedValue { value, origin: Origin::Assumed, message: None })
     }
 
     /// The value of another board's sensor. Its first topic decides; the others only fill it while it is unknown.
-    fn follow_remote(&self, place: usize, origin: Origin) -> Option<Found> {
+    fn follow_remote(&self, place: usize, origin: Origin) -> Option<SourcedValue> {
         let topics = if self.values[place].is_some() { 1 } else { usize::MAX };
         self.topics_of(place)
             .take(topics)
-            .find_map(|(topic, state)| Found::on(topic, state, place, origin))
+            .find_map(|(topic, state)| SourcedValue::on(topic, state, place, origin))
     }
 
     /// The topics that carry a sensor, in the order of the scenario.
@@ -226,7 +232,7 @@ impl Sensors {
     }
 
     /// Where the broker had kept the message that comes now; `None` for a live message.
-    fn kept(&mut self, retain: bool) -> Option<Kept> {
+    fn where_kept(&mut self, retain: bool) -> Option<Kept> {
         if retain || self.fence.is_back || self.backlog == Backlog::Over {
             self.backlog = Backlog::Over;
             return retain.then_some(Kept::Retained);
@@ -235,8 +241,9 @@ impl Sensors {
         Some(Kept::Session)
     }
 
+    /// Handles a message by its topic: the fence, the bridge's state, a command, or sensor values.
     fn receive(&mut self, now: Duration, topic: &Topic, payload: &Bytes, retain: bool) {
-        let kept = self.kept(retain);
+        let kept = self.where_kept(retain);
         if *topic == self.fence.topic {
             if self.fence.receive(payload) {
                 self.merge(now, Origin::Restored);
@@ -274,11 +281,11 @@ impl Sensors {
             if rules.topic != *topic || !rules.is_subscribed() {
                 continue;
             }
-            self.note_foreign(at, payload);
+            self.republish_if_foreign(at, payload);
             let parse =
                 if self.is_built_in { payload::parse } else { payload::parse_with_failures };
             match parse(payload, rules, &settings.sensors, settings.is_strict) {
-                Ok(found) => self.take(now, at, &found, kept),
+                Ok(found) => self.record_values(now, at, &found, kept),
                 // A device may send only the values that have changed.
                 Err(why) if why.lacks_keys && self.topics[at].was_heard && !self.is_built_in => {}
                 Err(why) => {
@@ -299,7 +306,13 @@ impl Sensors {
     }
 
     /// Takes the values of a message on the topic with the index `at`.
-    fn take(&mut self, now: Duration, at: usize, found: &payload::Found, kept: Option<Kept>) {
+    fn record_values(
+        &mut self,
+        now: Duration,
+        at: usize,
+        found: &payload::Found,
+        kept: Option<Kept>,
+    ) {
         let known = &mut self.topics[at].known;
         for (place, value) in found {
             if let Some(place) = place
@@ -311,20 +324,22 @@ impl Sensors {
         self.topics[at].was_heard = true;
         if self.fence.is_back {
             self.merge(now, Origin::Live);
+            // A message that confirms the shown values counts as an update, too.
             let agrees = |(place, value): &(Option<usize>, Value)| {
                 place.is_some_and(|place| self.values[place].as_ref() == Some(value))
             };
             if !found.is_empty() && found.iter().all(agrees) {
                 self.state.updated = Some(now);
             }
-            let always = self.settings.topics[at].always;
-            self.publish_soon(|_| always);
+            if self.settings.topics[at].always {
+                self.publish_soon(|_| true);
+            }
         }
     }
 
     /// A message from another client on our topic replaced our retained message, and the next process would restore from
     /// it. So we publish again.
-    fn note_foreign(&mut self, at: usize, payload: &Bytes) {
+    fn republish_if_foreign(&mut self, at: usize, payload: &Bytes) {
         if !self.settings.topics[at].publish {
             return;
         }
@@ -426,6 +441,7 @@ impl Sensors {
         outputs
     }
 
+    /// Begins a connection: marks all topics for publication, and returns the SUBSCRIBE.
     fn connected(&mut self, now: Duration, session_present: bool) -> Output {
         self.fence.reset();
         self.state.connection = ConnectionState::Online { since: now, session_present };

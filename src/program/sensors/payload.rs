@@ -3,6 +3,11 @@
 //! others, null only means that it does not know a value.
 //!
 //! This file does not know who sends the messages or what they change.
+//!
+//! [`encode`] writes a payload. [`parse`] reads one in two steps: it finds the values at the keys
+//! that the topic's settings name (`air.celsius`), and converts each to its sensor's type, so that
+//! `"ON"` becomes `true`. If that fails, an [`Unread`] tells the user why, and which setting would
+//! help.
 
 use std::fmt;
 
@@ -89,7 +94,7 @@ pub(crate) fn parse(
     let found = values(payload, topic, is_strict)?.into_iter();
     found
         .map(|(place, value)| {
-            Ok((place, checked(value, place.map(|at| &sensors[at]), topic, payload)?))
+            Ok((place, convert_for_sensor(value, place.map(|at| &sensors[at]), topic, payload)?))
         })
         .collect()
 }
@@ -116,14 +121,14 @@ pub(super) fn parse_with_failures(
         if reports_failure {
             found.push((place, FAILED.into()));
         } else if topic.is_plain || !value.is_null() {
-            found.push((place, checked(value, sensor, topic, payload)?));
+            found.push((place, convert_for_sensor(value, sensor, topic, payload)?));
         }
     }
     Ok(found)
 }
 
 /// A value of a payload as the type of its sensor, if this board shows that sensor.
-fn checked(
+fn convert_for_sensor(
     value: Value,
     sensor: Option<&Sensor>,
     topic: &SensorTopic,
@@ -133,15 +138,18 @@ fn checked(
     if topic.is_plain && sensor.values.is_any() {
         return Ok(String::from_utf8_lossy(payload).trim().into());
     }
-    check(&sensor.key, &sensor.values, value.clone()).map_err(|why| match leaves(&value).first() {
-        Some(key) if topic.is_plain => {
-            why.advising(format!("{} and read the topic as JSON", key_line(key)))
+    check(&sensor.key, &sensor.values, value.clone()).map_err(|why| {
+        match leaf_paths(&value).first() {
+            Some(key) if topic.is_plain => {
+                why.advising(format!("{} and read the topic as JSON", key_line(key)))
+            }
+            _ => why,
         }
-        _ => why,
     })
 }
 
-/// Whether a value says that the sensor of a device has no reading.
+/// Whether a value says that another device's sensor has no reading. A word such as "unknown" does
+/// not, if the sensor takes texts or lists it among its values.
 fn has_failed(sensor: &Sensor, value: &Value) -> bool {
     let (is_listed, takes_texts) = match &sensor.values {
         Values::List(known) => {
@@ -283,12 +291,12 @@ pub(crate) fn children(value: &Value) -> impl Iterator<Item = (String, &Value)> 
     members.chain(items.map(|(index, item)| (index.to_string(), item)))
 }
 
-/// The paths to the first single values in a value.
-fn leaves(value: &Value) -> Vec<String> {
+/// The dotted paths of the values that are neither objects nor arrays, up to [`MAX_SEARCHED`].
+fn leaf_paths(value: &Value) -> Vec<String> {
     let paths = children(value).flat_map(|(key, child)| {
         let key = shortened(&key, MAX_QUOTED);
         if child.is_object() || child.is_array() {
-            leaves(child).iter().map(|rest| format!("{key}.{rest}")).collect()
+            leaf_paths(child).iter().map(|rest| format!("{key}.{rest}")).collect()
         } else {
             vec![key]
         }
@@ -296,6 +304,7 @@ fn leaves(value: &Value) -> Vec<String> {
     paths.take(MAX_SEARCHED).collect()
 }
 
+/// The setting that would read the value at `path`, for use in advice.
 fn key_line(path: &str) -> String {
     format!("`key = {:?}`", shortened(path, 2 * MAX_QUOTED))
 }
@@ -303,7 +312,7 @@ fn key_line(path: &str) -> String {
 /// Names the keys that a message has, and the one that is most like a wanted one.
 fn lacks_keys(topic: &SensorTopic, message: &Value) -> Unread {
     let wanted = || topic.keys.iter().map(|(key, _)| key);
-    let present = leaves(message);
+    let present = leaf_paths(message);
     let last = |path: &str| path.rsplit('.').next().unwrap_or_default().to_lowercase();
     let likeness = |path: &String| {
         let scores = wanted().map(|key| strsim::jaro_winkler(&last(key), &last(path)));
@@ -334,7 +343,7 @@ pub(in crate::program) fn check(key: &str, values: &Values, value: Value) -> Res
     };
     read.ok_or_else(|| {
         let quoted = shortened(&value.to_string(), MAX_QUOTED);
-        let advice = match leaves(&value).first() {
+        let advice = match leaf_paths(&value).first() {
             Some(rest) => key_line(&format!("{key}.{rest}")),
             None if number(&value).is_some() => format!("a `range`, or {WRITE_ANY}"),
             None => format!("`values = [{quoted}, …]`, or {WRITE_ANY}"),
@@ -402,7 +411,8 @@ mod tests {
         parse(payload, &settings.topics[0], &settings.sensors, false).map_err(|why| why.reason)
     }
 
-    /// What a tile with these keys makes of a payload.
+    /// The value that a sensor of another board with these settings reads from a payload, or the
+    /// error.
     fn tile(keys: &str, payload: &str) -> String {
         let text = format!("sensors = [{{ name = 's', of = 'b', topic = 't', {keys} }}]");
         let settings = settings("sensors", &text);

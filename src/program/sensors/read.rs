@@ -3,6 +3,14 @@
 //!
 //! A board has its *own* sensors, which can be clicked, and may show those of other boards, which
 //! have the key `of`. Topics refer to a sensor by its *place*, its index in `sensors`.
+//!
+//! ```toml
+//! sensors = [{ name = "air", range = [0, 40] }, { name = "door", of = "hall" }]
+//! topics = [{ topic = "air", publish = true }, { topic = "door", from = "hall" }]
+//! ```
+//!
+//! `read` is the entry point, and `settings` does most of its work. [`describe_shown`] is an
+//! earlier pass over all programs, which lets `door` inherit its description from the board `hall`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -253,6 +261,8 @@ pub(in crate::program) fn declare_topics(
     Some(all)
 }
 
+/// Reads all keys of a board, and checks that each sensor is on some topic. The [`Remote`] has the
+/// board's will, and the topics with `set = true`, on which others set its sensors.
 fn settings(keys: &mut Keys, is_built_in: bool) -> Option<(SensorSettings, Remote)> {
     if !keys.has("sensors") {
         let help = "write `sensors = [{ name = \"door\" }]`";
@@ -355,6 +365,8 @@ fn sensor(keys: &mut Keys, raw: RawSensor, place: usize) -> Option<Sensor> {
             always: false,
         });
     }
+    // Sensors may name the same `topic` only to read it: their publications would replace each
+    // other.
     if let Some((last, others)) = keys.own_topics.split_last()
         && last.has(place)
         && others.iter().any(|other| other.topic == last.topic && (other.publish || last.publish))
@@ -396,12 +408,15 @@ fn payload_keys(
             }
             let key = match known {
                 Some((_, sensor)) => sensor.key.clone(),
+                // A built-in board's topic may have sensors that the board does not show.
                 None => format!("sensor_{name}"),
             };
             found.push((key, known.map(|(place, _)| place)));
         }
         found
     } else {
+        // Without a list, a topic has the sensors of the board that it is `from`. Otherwise it has
+        // the own sensors, or all sensors if it is only read.
         let fits = |sensor: &Sensor| match &raw.from {
             Some(from) => sensor.of.as_deref() == Some(&**from),
             None => sensor.is_own() || !(raw.publish || raw.set),

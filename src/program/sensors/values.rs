@@ -68,6 +68,7 @@ impl Sensor {
         let text = word(wanted);
         let number = text.replace(',', ".").parse::<serde_json::Number>().ok();
         let amount = number.as_ref().and_then(serde_json::Number::as_f64);
+        // First look for a value that `wanted` names directly.
         let named = match &self.values {
             Values::Range { least, most, .. }
                 if amount.is_some_and(|amount| (*least..=*most).contains(&amount)) =>
@@ -86,6 +87,7 @@ impl Sensor {
             }
             _ => None,
         };
+        // Otherwise it may ask for any value that is OK, or for any that is not.
         let ok = match text.as_str() {
             "ok" | "true" if named.is_none() => true,
             "ko" | "false" if named.is_none() => false,

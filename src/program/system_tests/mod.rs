@@ -3,6 +3,12 @@
 //! The model keeps what a broker with persistence keeps: retained messages, sessions and the queues
 //! of the bridge. A seeded random generator chooses each next step, so that unexpected orders are
 //! tested too. Every retained publication is checked.
+//!
+//! The monitors are the programs card 1, with sensors 1 to 3, and card 2, with sensors 4 to 6. A
+//! click switches a sensor between OK and KO. Each test kills and starts parts, and `check` then
+//! asserts that no acknowledged click is lost. `run` delivers all messages, and `run_some` only a
+//! few, so that the next action meets messages on their way. `sample::of` keeps only some of the
+//! cases, unless `TWINBOARD_FULL` is set.
 
 mod hazards;
 mod model;
@@ -46,6 +52,7 @@ fn successive_restarts() {
         for (turn, part) in (1..).zip(&sequence) {
             world.kill(*part);
             world.run();
+            // One sensor of each card is clicked while the part is down.
             world.click(SensorName::from(turn));
             world.click(SensorName::from(turn + 3));
             world.run();
@@ -75,6 +82,7 @@ fn overlapping_restarts() {
             for part in starts {
                 world.start(part);
                 world.run_some();
+                // This is a sensor of the other card.
                 world.click(SensorName::from(7 - clicked.number().expect("a number")));
             }
             world.run();
@@ -103,6 +111,7 @@ fn programs_are_killed_while_they_restore() {
 
 #[test]
 fn the_whole_application_restarts_in_every_order() {
+    /// All permutations of `rest`.
     fn orders(rest: &[Part]) -> Vec<Vec<Part>> {
         if rest.is_empty() {
             return vec![Vec::new()];

@@ -2,6 +2,18 @@
 //!
 //! The tests in this folder use it to run the programs of the built-in scenario `dual-board`
 //! without sockets: a monitor with three sensors on each of two boards, and a display of all six.
+//!
+//! ```text
+//! card 1 (sensors 1-3) -- broker 1 == bridge == broker 2 -- card 2 (sensors 4-6), display
+//! ```
+//!
+//! The bridge carries `sensors/card1` to broker 2, and `sensors/all` back. A test starts and kills
+//! parts and clicks sensors, and [`World::run`] then moves the messages in a seeded random order.
+//! The model panics when a state is lost. It checks that:
+//!
+//! - a retained state is replaced only by a later click, never by a default or an older state;
+//! - a click that a program shows as sent is retained by its broker;
+//! - in the end, all programs and both brokers have the last acknowledged clicks.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -13,6 +25,15 @@ use crate::program::sensors::{CARD1, CARD2, DISPLAY};
 use crate::program::tests::{ALL_TOPIC, CARD1_TOPIC};
 use crate::program::{Input, Output, Program, ProgramState, SensorName};
 use crate::random::next_simple;
+
+// The *slots* of the programs: their indexes in `World::slots`.
+pub(super) const CARD1_SLOT: usize = 0;
+pub(super) const CARD2_SLOT: usize = 1;
+const DISPLAY_SLOT: usize = 2;
+
+// The indexes in `World::brokers`.
+pub(super) const BROKER1: usize = 0;
+pub(super) const BROKER2: usize = 1;
 
 /// What can be killed and started. Killing the bridge cuts its connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,6 +55,7 @@ struct ModelSession {
     queue: Queue,
 }
 
+/// A broker with persistence: a kill only clears `up`.
 #[derive(Default)]
 pub(super) struct Broker {
     up: bool,
@@ -41,33 +63,40 @@ pub(super) struct Broker {
     /// By the slot of the client.
     sessions: BTreeMap<usize, ModelSession>,
     /// The messages that the bridge has to send to the other broker.
-    bridge: Queue,
+    bridge_queue: Queue,
 }
 
 /// A program that may run, and its connection.
 struct ProgramSlot {
     broker: usize,
+    /// `None` while the program does not run.
     program: Option<Box<dyn Program>>,
     online: bool,
     outbox: VecDeque<Output>,
 }
 
+/// One thing that can happen next.
 #[derive(Debug, Clone, Copy)]
 enum Step {
+    /// The program in this slot connects to its broker.
     Connect(usize),
+    /// The broker handles the oldest output of the program in this slot.
     Send(usize),
+    /// The program in this slot gets the oldest message of its session.
     Deliver(usize),
-    Bridge,
+    /// The bridge connects, and queues the retained message of each side again.
+    ConnectBridge,
     /// Sends a message from this broker to the other over the bridge.
     Forward(usize),
 }
 
+/// The modelled system, and what the checks remember about it.
 pub(super) struct World {
     seed: u64,
     random: u64,
     now: Duration,
     brokers: [Broker; 2],
-    cable: bool,
+    bridge_may_connect: bool,
     bridge_online: bool,
     slots: [ProgramSlot; 3],
     /// What each sensor was set to, in order.
@@ -92,9 +121,9 @@ impl World {
             random: seed,
             now: Duration::ZERO,
             brokers: Default::default(),
-            cable: false,
+            bridge_may_connect: false,
             bridge_online: false,
-            slots: [slot(0), slot(1), slot(1)],
+            slots: [slot(BROKER1), slot(BROKER2), slot(BROKER2)],
             history: all(true).map(|(n, state)| (n, vec![state])).collect(),
             retained_index: BTreeMap::new(),
             pending: BTreeMap::new(),
@@ -107,12 +136,12 @@ impl World {
         self.log.push(format!("start {part:?}"));
         let seed = self.next_random();
         let (slot, program): (_, Box<dyn Program>) = match part {
-            Part::Card1 => (0, CARD1.start(seed, None)),
-            Part::Card2 => (1, CARD2.start(seed, None)),
-            Part::Display => (2, DISPLAY.start(seed, None)),
-            Part::Broker1 => return self.brokers[0].up = true,
-            Part::Broker2 => return self.brokers[1].up = true,
-            Part::Bridge => return self.cable = true,
+            Part::Card1 => (CARD1_SLOT, CARD1.start(seed, None)),
+            Part::Card2 => (CARD2_SLOT, CARD2.start(seed, None)),
+            Part::Display => (DISPLAY_SLOT, DISPLAY.start(seed, None)),
+            Part::Broker1 => return self.brokers[BROKER1].up = true,
+            Part::Broker2 => return self.brokers[BROKER2].up = true,
+            Part::Bridge => return self.bridge_may_connect = true,
         };
         self.slots[slot].program.get_or_insert(program);
     }
@@ -120,13 +149,13 @@ impl World {
     pub(super) fn kill(&mut self, part: Part) {
         self.log.push(format!("kill {part:?}"));
         match part {
-            Part::Card1 => self.kill_program(0),
-            Part::Card2 => self.kill_program(1),
-            Part::Display => self.kill_program(2),
-            Part::Broker1 => self.kill_broker(0),
-            Part::Broker2 => self.kill_broker(1),
+            Part::Card1 => self.kill_program(CARD1_SLOT),
+            Part::Card2 => self.kill_program(CARD2_SLOT),
+            Part::Display => self.kill_program(DISPLAY_SLOT),
+            Part::Broker1 => self.kill_broker(BROKER1),
+            Part::Broker2 => self.kill_broker(BROKER2),
             Part::Bridge => {
-                self.cable = false;
+                self.bridge_may_connect = false;
                 self.bridge_online = false;
             }
         }
@@ -173,7 +202,7 @@ impl World {
 
     /// Clicks a sensor, if its program runs.
     pub(super) fn click(&mut self, sensor: SensorName) {
-        let slot = usize::from(sensor.number() > Some(3));
+        let slot = if sensor.number() > Some(3) { CARD2_SLOT } else { CARD1_SLOT };
         if self.slots[slot].program.is_none() {
             return;
         }
@@ -220,27 +249,31 @@ impl World {
         let check = |what: &str, found, wanted| {
             assert_eq!(found, wanted, "{} {what}", self.log_text());
         };
-        check("card 1", shown(&self.state(0).own_sensors), expected(1..=3));
-        check("card 2", shown(&self.state(1).own_sensors), expected(4..=6));
-        check("card 2, remote", shown(&self.state(1).remote_sensors), expected(1..=3));
-        check("display", shown(&self.state(2).remote_sensors), expected(1..=6));
-        for broker in [0, 1] {
-            let kept = self.kept(broker, ALL_TOPIC);
+        check("card 1", shown(&self.state(CARD1_SLOT).own_sensors), expected(1..=3));
+        check("card 2", shown(&self.state(CARD2_SLOT).own_sensors), expected(4..=6));
+        check("card 2, remote", shown(&self.state(CARD2_SLOT).remote_sensors), expected(1..=3));
+        check("display", shown(&self.state(DISPLAY_SLOT).remote_sensors), expected(1..=6));
+        for broker in [BROKER1, BROKER2] {
+            let kept = self.retained_states(broker, ALL_TOPIC);
             check(
                 "retained",
                 (1..=6).map(|n| (SensorName::from(n), kept(n))).collect(),
                 expected(1..=6),
             );
         }
-        for slot in 0..3 {
+        for slot in [CARD1_SLOT, CARD2_SLOT, DISPLAY_SLOT] {
             let program = self.state(slot);
             assert!(program.restored, "{} {program:?}", self.log_text());
             assert_eq!(program.ignored_count, 0, "{} {program:?}", self.log_text());
         }
     }
 
-    /// The state of each sensor in a broker's retained message.
-    pub(super) fn kept(&self, broker: usize, name: &str) -> impl Fn(u8) -> Option<bool> + use<> {
+    /// The states in a broker's retained message on a topic, as a function of the sensor's number.
+    pub(super) fn retained_states(
+        &self,
+        broker: usize,
+        name: &str,
+    ) -> impl Fn(u8) -> Option<bool> + use<> {
         let topic = Topic::parse(name).expect("a topic");
         let payload = self.brokers[broker].retained.get(&topic);
         let states = payload.map(|payload| states_in(payload));
@@ -256,8 +289,7 @@ impl World {
         self.random >> 33
     }
 
-    /// Executes one of the possible steps, chosen at random. Returns false if there is none.
-    fn step(&mut self) -> bool {
+    fn possible_steps(&self) -> Vec<Step> {
         let mut steps = Vec::new();
         for (number, slot) in self.slots.iter().enumerate() {
             let broker = &self.brokers[slot.broker];
@@ -273,11 +305,17 @@ impl World {
             }
         }
         if self.bridge_online {
-            let forwarding = (0..2).filter(|broker| !self.brokers[*broker].bridge.is_empty());
+            let forwarding = (0..2).filter(|broker| !self.brokers[*broker].bridge_queue.is_empty());
             steps.extend(forwarding.map(Step::Forward));
-        } else if self.cable && self.brokers.iter().all(|broker| broker.up) {
-            steps.push(Step::Bridge);
+        } else if self.bridge_may_connect && self.brokers.iter().all(|broker| broker.up) {
+            steps.push(Step::ConnectBridge);
         }
+        steps
+    }
+
+    /// Executes one of the possible steps, chosen at random. Returns false if there is none.
+    fn step(&mut self) -> bool {
+        let steps = self.possible_steps();
         if steps.is_empty() {
             return false;
         }
@@ -307,24 +345,25 @@ impl World {
                 let (topic, payload, retain) = next.expect("the step is possible");
                 self.input(slot, Input::Message { topic, payload, retain });
             }
-            Step::Bridge => {
+            Step::ConnectBridge => {
                 self.bridge_online = true;
-                for (broker, name) in [(0, CARD1_TOPIC), (1, ALL_TOPIC)] {
+                for (broker, name) in [(BROKER1, CARD1_TOPIC), (BROKER2, ALL_TOPIC)] {
                     let broker = &mut self.brokers[broker];
                     let topic = Topic::parse(name).expect("a topic");
                     if let Some(payload) = broker.retained.get(&topic) {
-                        broker.bridge.push_back((topic, payload.clone(), true));
+                        broker.bridge_queue.push_back((topic, payload.clone(), true));
                     }
                 }
             }
             Step::Forward(from) => {
-                let next = self.brokers[from].bridge.pop_front();
+                let next = self.brokers[from].bridge_queue.pop_front();
                 let (topic, payload, _) = next.expect("the step is possible");
                 self.publish(1 - from, &topic, &payload, true);
             }
         }
     }
 
+    /// Lets a program's broker handle and acknowledge a SUBSCRIBE or a PUBLISH.
     fn send(&mut self, slot: usize, output: Output) {
         let number = self.slots[slot].broker;
         match output {
@@ -343,7 +382,7 @@ impl World {
                 self.publish(number, &topic, &payload, retain);
                 let bridged = [CARD1_TOPIC, ALL_TOPIC][number];
                 if topic.as_str() == bridged {
-                    self.brokers[number].bridge.push_back((topic, payload, true));
+                    self.brokers[number].bridge_queue.push_back((topic, payload, true));
                 }
                 self.input(slot, Input::Acknowledged(token));
             }
@@ -366,7 +405,7 @@ impl World {
     /// Checks that a retained state is replaced only by a state that the sensor was set to later.
     fn check_publication(&mut self, broker: usize, topic: &Topic, payload: &Bytes) {
         let new = states_in(payload);
-        let old = self.kept(broker, topic.as_str());
+        let old = self.retained_states(broker, topic.as_str());
         for number in 1..=6 {
             let sensor = SensorName::from(number);
             let before = old(number);
@@ -376,6 +415,8 @@ impl World {
             };
             let key = (broker, topic.clone(), sensor.clone());
             let index = self.retained_index.get(&key).copied();
+            // Search the sensor's history forward from the entry that was retained before. A state
+            // that is not found there is an old one or a default.
             let from = match index {
                 Some(index) if before == Some(state) => index,
                 Some(index) => index + 1,
@@ -389,6 +430,7 @@ impl World {
         }
     }
 
+    /// Gives a program an input, and queues its outputs for the broker.
     fn input(&mut self, slot: usize, input: Input) {
         let now = self.now;
         let client = &mut self.slots[slot];
@@ -397,13 +439,18 @@ impl World {
         let publishes = |output: &Output| matches!(output, Output::Publish(..));
         assert!(client.online || !outputs.iter().any(publishes), "it publishes offline");
         client.outbox.extend(outputs);
-        let own = program.state().own_sensors.clone();
-        for sensor in own.iter().filter(|sensor| !sensor.unsent) {
+        self.check_sent_clicks(slot);
+    }
+
+    /// Checks that each click that a program now shows as sent is retained by its broker. From
+    /// then on, that state is expected to survive.
+    fn check_sent_clicks(&mut self, slot: usize) {
+        let own_sensors = self.state(slot).own_sensors.clone();
+        for sensor in own_sensors.iter().filter(|sensor| !sensor.unsent) {
             if let Some(state) = self.pending.remove(&sensor.name) {
                 let name = if sensor.name.number() <= Some(3) { CARD1_TOPIC } else { ALL_TOPIC };
-                let kept = self.kept(self.slots[slot].broker, name)(
-                    sensor.name.number().expect("a number"),
-                );
+                let retained = self.retained_states(self.slots[slot].broker, name);
+                let kept = retained(sensor.name.number().expect("a number"));
                 assert_eq!(kept, Some(state), "{} sent, but not kept", self.log_text());
                 self.expected.insert(sensor.name.clone(), state);
             }
