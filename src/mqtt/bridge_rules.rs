@@ -45,16 +45,17 @@ impl BridgeRules {
     pub fn new(all: Vec<BridgeRule>, unsubscribes: bool) -> Self {
         let skipped = skipped(&all);
         let kept = || all.iter().enumerate().filter(|(at, _)| !skipped.contains_key(at));
-        let mut out = BTreeMap::new();
-        let mut back = BTreeMap::new();
+        // For each subscribed filter, the index of the last rule that has it.
+        let mut local_filters = BTreeMap::new();
+        let mut remote_filters = BTreeMap::new();
         for (at, rule) in kept() {
             if rule.goes(Direction::Out) {
-                out.insert(rule.local_filter(), at);
+                local_filters.insert(rule.local_filter(), at);
             }
             if rule.goes(Direction::In) {
-                back.insert(rule.remote_filter(), at);
+                remote_filters.insert(rule.remote_filter(), at);
             } else if unsubscribes {
-                back.remove(rule.remote_filter());
+                remote_filters.remove(rule.remote_filter());
             }
         }
         let one_way = |direction, subscribing: BTreeMap<&Filter, usize>| {
@@ -69,8 +70,8 @@ impl BridgeRules {
             }
             way
         };
-        let outgoing = one_way(Direction::Out, out);
-        let incoming = one_way(Direction::In, back);
+        let outgoing = one_way(Direction::Out, local_filters);
+        let incoming = one_way(Direction::In, remote_filters);
         Self(Rules { all, skipped, outgoing, incoming }.into())
     }
 
@@ -130,7 +131,11 @@ impl BridgeRules {
     }
 }
 
-/// The rules that count as the same as an earlier one, each with the earlier one.
+/// The index of each rule that counts as the same as an earlier one, with the index of that one.
+///
+/// Two rules of one direction and QoS are the same if, in each of their three parts (the pattern
+/// and the two prefixes), the texts are equal or one is empty. Comparing all pairs would take
+/// quadratic time, so the rules are looked up in a map.
 fn skipped(all: &[BridgeRule]) -> BTreeMap<usize, usize> {
     #[derive(PartialEq, Eq, PartialOrd, Ord, Clone, Copy)]
     enum Part<'a> {
@@ -141,24 +146,26 @@ fn skipped(all: &[BridgeRule]) -> BTreeMap<usize, usize> {
     fn combinations(parts: [[Part<'_>; 2]; 3]) -> impl Iterator<Item = [Part<'_>; 3]> {
         (0..8).map(move |bits| [0, 1, 2].map(|part| parts[part][bits >> part & 1]))
     }
-    // Each kept rule is entered under all keys by which a later rule may look for it, so that no two are compared.
-    let mut known: BTreeMap<(u8, QoS, [Part<'_>; 3]), usize> = BTreeMap::new();
+    // A kept rule is entered under eight keys: each part as its text, and as `Any`.
+    let mut kept_by_key: BTreeMap<(u8, QoS, [Part<'_>; 3]), usize> = BTreeMap::new();
     let mut skipped = BTreeMap::new();
     for (at, rule) in all.iter().enumerate() {
         let parts = [rule.pattern(), rule.local_prefix(), rule.remote_prefix()];
-        // An empty part counts as the same as any other.
+        // An empty part matches any earlier one. Another part matches its own text, or an empty
+        // one.
         let wanted = parts.map(|part| match part {
             "" => [Part::Any; 2],
             _ => [Part::Is(part), Part::Is("")],
         });
-        let kind = |parts| (rule.direction() as u8, rule.qos(), parts);
-        let earlier = combinations(wanted).filter_map(|parts| known.get(&kind(parts)).copied());
+        let key = |parts| (rule.direction() as u8, rule.qos(), parts);
+        let earlier =
+            combinations(wanted).filter_map(|parts| kept_by_key.get(&key(parts)).copied());
         if let Some(earlier) = earlier.min() {
             skipped.insert(at, earlier);
             continue;
         }
         for parts in combinations(parts.map(|part| [Part::Is(part), Part::Any])) {
-            known.entry(kind(parts)).or_insert(at);
+            kept_by_key.entry(key(parts)).or_insert(at);
         }
     }
     skipped
@@ -202,6 +209,7 @@ impl From<BridgeRules> for Vec<BridgeRule> {
 mod tests {
     use super::*;
 
+    /// Each line has a pattern, a direction, a QoS, a local prefix and a remote prefix.
     fn rules(lines: &[(&str, Direction, u8, &str, &str)]) -> BridgeRules {
         let rule = |(pattern, direction, qos, local, remote): &(&str, _, u8, &str, &str)| {
             let qos = QoS::from_level(*qos).expect("a QoS");
@@ -248,9 +256,9 @@ mod tests {
     #[test]
     fn a_rule_like_an_earlier_one_is_skipped() {
         use Direction::{In, Out};
-        let check = |first, second, expected: bool| {
+        let check = |first, second, is_second_skipped: bool| {
             let found = rules(&[first, second]).skipped().contains_key(&1);
-            assert_eq!(found, expected, "{first:?} {second:?}");
+            assert_eq!(found, is_second_skipped, "{first:?} {second:?}");
         };
         check(("a", Out, 1, "", ""), ("a", Out, 1, "", ""), true);
         check(("a", Out, 1, "", ""), ("a", Out, 1, "x/", "y/"), true);

@@ -1,17 +1,23 @@
-//! Valid and invalid packets, split streams, random bytes, and a comparison with another library.
+//! Tests the MQTT encoder and decoder with valid and invalid packets, split streams, random bytes,
+//! and a comparison with another library. The valid examples are in `packets`.
+//!
+//! Invalid packets are written as bytes: the type and its flags, the remaining length, and the
+//! body. The types are 0x1_ CONNECT, 0x2_ CONNACK, 0x3_ PUBLISH, 0x4_ PUBACK, 0x6_ PUBREL, 0x8_
+//! SUBSCRIBE, 0x9_ SUBACK, 0xa_ UNSUBSCRIBE, 0xc_ PINGREQ, 0xe_ DISCONNECT and 0xf_ AUTH.
 
 use bytes::{Bytes, BytesMut};
 use mqtt_protocol_core::mqtt::packet::v3_1_1 as other;
 use proptest::prelude::*;
 
 use super::{DecodeError, Reader, publish_size, write};
-use packets::{all, all_levels, all_of_5, connack, id, publish};
+use packets::{all_levels, common_packets, connack, id, packets_of_5, publish};
 
 use crate::mqtt::packet::{Ack, FilterAck, ProtocolLevel, Publish};
 use crate::mqtt::{Packet, Properties, Property, QoS, Reason, Topic};
 
 mod packets;
 
+/// The largest packet that the reader accepts, in bytes.
 const LIMIT: usize = 2_000_000;
 
 fn bytes(packet: &Packet, level: ProtocolLevel) -> BytesMut {
@@ -39,7 +45,7 @@ fn encoded_packets_are_decoded() {
 
 #[test]
 fn a_stream_may_be_split_anywhere() {
-    let packets: Vec<_> = all().into_iter().chain(all_of_5()).collect();
+    let packets: Vec<_> = common_packets().into_iter().chain(packets_of_5()).collect();
     let mut stream = BytesMut::new();
     for packet in &packets {
         write(packet, ProtocolLevel::V5, &mut stream);
@@ -146,35 +152,35 @@ fn invalid_packets_of_mqtt_5_are_refused() {
         body.extend_from_slice(properties);
         [&[0x30, u8::try_from(body.len()).expect("short")], &body[..]].concat()
     };
-    check(&publish(&[0x23, 0, 0]), TopicAliasInvalid);
-    check(&publish(&[0x23, 0, 1, 0x23, 0, 1]), ProtocolError);
-    check(&publish(&[0x01, 2]), ProtocolError);
-    check(&publish(&[0x0b, 0]), ProtocolError);
-    check(&publish(&[0x11, 0, 0, 0, 1]), ProtocolError);
-    check(&publish(&[0x08, 0, 1, b'#']), TopicNameInvalid);
-    check(&publish(&[0x7f, 0]), MalformedPacket);
-    check(&publish(&[0x02, 0, 0]), MalformedPacket);
-    check(&publish(&[0x26, 0, 1, b'k', 0, 1, 0xff]), MalformedPacket);
-    check(&publish(&[0x26, 0, 1, b'k', 0, 1, 0]), MalformedPacket);
+    check(&publish(&[0x23, 0, 0]), TopicAliasInvalid); // topic alias 0
+    check(&publish(&[0x23, 0, 1, 0x23, 0, 1]), ProtocolError); // two topic aliases
+    check(&publish(&[0x01, 2]), ProtocolError); // payload format 2
+    check(&publish(&[0x0b, 0]), ProtocolError); // subscription identifier 0
+    check(&publish(&[0x11, 0, 0, 0, 1]), ProtocolError); // session expiry
+    check(&publish(&[0x08, 0, 1, b'#']), TopicNameInvalid); // wildcard in response topic
+    check(&publish(&[0x7f, 0]), MalformedPacket); // unknown property
+    check(&publish(&[0x02, 0, 0]), MalformedPacket); // truncated message expiry
+    check(&publish(&[0x26, 0, 1, b'k', 0, 1, 0xff]), MalformedPacket); // not UTF-8
+    check(&publish(&[0x26, 0, 1, b'k', 0, 1, 0]), MalformedPacket); // null character
     check(&[0x30, 0x03, 0, 0, 0], ProtocolError); // neither topic nor alias
-    check(&[0x30, 0x04, 0, 1, b'a', 0x80], MalformedPacket);
-    check(&[0x30, 0x05, 0, 1, b'a', 0x80, 0], MalformedPacket);
-    check(&[0xc0, 0x80, 0x00], MalformedPacket);
-    check(&[0x40, 0x03, 0, 1, 0x55], MalformedPacket);
-    check(&[0x40, 0x03, 0, 1, 0x92], MalformedPacket);
-    check(&[0x62, 0x03, 0, 1, 0x10], MalformedPacket);
-    check(&[0x40, 0x05, 0, 1, 0, 0, 0], MalformedPacket);
-    check(&[0x82, 0x07, 0, 1, 0, 0, 1, b'a', 0b0011_0000], ProtocolError);
-    check(&[0x82, 0x07, 0, 1, 0, 0, 1, b'a', 0b0100_0000], MalformedPacket);
-    check(&[0x82, 0x07, 0, 1, 0, 0, 1, b'a', 0b0000_0011], ProtocolError);
-    check(&[0x82, 0x03, 0, 1, 0], ProtocolError);
-    check(&[0x82, 0x09, 0, 1, 2, 0x0b, 0, 0, 1, b'a', 0], ProtocolError);
+    check(&[0x30, 0x04, 0, 1, b'a', 0x80], MalformedPacket); // truncated length
+    check(&[0x30, 0x05, 0, 1, b'a', 0x80, 0], MalformedPacket); // overlong length
+    check(&[0xc0, 0x80, 0x00], MalformedPacket); // overlong length
+    check(&[0x40, 0x03, 0, 1, 0x55], MalformedPacket); // unknown reason
+    check(&[0x40, 0x03, 0, 1, 0x92], MalformedPacket); // a reason of PUBREL
+    check(&[0x62, 0x03, 0, 1, 0x10], MalformedPacket); // a reason of PUBACK
+    check(&[0x40, 0x05, 0, 1, 0, 0, 0], MalformedPacket); // a byte too many
+    check(&[0x82, 0x07, 0, 1, 0, 0, 1, b'a', 0b0011_0000], ProtocolError); // retain handling 3
+    check(&[0x82, 0x07, 0, 1, 0, 0, 1, b'a', 0b0100_0000], MalformedPacket); // reserved bit
+    check(&[0x82, 0x07, 0, 1, 0, 0, 1, b'a', 0b0000_0011], ProtocolError); // QoS 3
+    check(&[0x82, 0x03, 0, 1, 0], ProtocolError); // no filter
+    check(&[0x82, 0x09, 0, 1, 2, 0x0b, 0, 0, 1, b'a', 0], ProtocolError); // identifier 0
     check(&[0x82, 0x08, 0, 1, 0, 0, 2, b'a', b'#', 0], TopicFilterInvalid);
-    check(b"\x82\x10\0\x01\0\0\x0a$share/g/a\x04", ProtocolError);
+    check(b"\x82\x10\0\x01\0\0\x0a$share/g/a\x04", ProtocolError); // shared, with no local
     check(b"\x82\x0e\0\x01\0\0\x08$share/g\0", TopicFilterInvalid);
-    check(&[0xe0, 0x01, 0x10], MalformedPacket);
-    check(&[0xe0, 0x07, 0, 5, 0x12, 0, 0, 0, 0], ProtocolError);
-    check(&[0xf1, 0x00], MalformedPacket);
+    check(&[0xe0, 0x01, 0x10], MalformedPacket); // a reason of PUBACK
+    check(&[0xe0, 0x07, 0, 5, 0x12, 0, 0, 0, 0], ProtocolError); // assigned client id
+    check(&[0xf1, 0x00], MalformedPacket); // reserved flag
     let connect = |flags: u8, properties: &[u8], rest: &[u8]| {
         let mut body = vec![0, 4, b'M', b'Q', b'T', b'T', 5, flags, 0, 60];
         body.push(u8::try_from(properties.len()).expect("short"));
@@ -183,12 +189,12 @@ fn invalid_packets_of_mqtt_5_are_refused() {
         [&[0x10, u8::try_from(body.len()).expect("short")], &body[..]].concat()
     };
     let name = [0, 1, b'c'];
-    check(&connect(2, &[0x21, 0, 0], &name), ProtocolError);
-    check(&connect(2, &[0x27, 0, 0, 0, 0], &name), ProtocolError);
-    check(&connect(2, &[0x19, 2], &name), ProtocolError);
-    check(&connect(2, &[0x22, 0, 1, 0x22, 0, 1], &name), ProtocolError);
-    check(&connect(2, &[0x18, 0, 0, 0, 1], &name), ProtocolError);
-    check(&connect(2, &[0x16, 0, 1, b'd'], &name), ProtocolError);
+    check(&connect(2, &[0x21, 0, 0], &name), ProtocolError); // receive maximum 0
+    check(&connect(2, &[0x27, 0, 0, 0, 0], &name), ProtocolError); // maximum packet size 0
+    check(&connect(2, &[0x19, 2], &name), ProtocolError); // a flag that is 2
+    check(&connect(2, &[0x22, 0, 1, 0x22, 0, 1], &name), ProtocolError); // repeated property
+    check(&connect(2, &[0x18, 0, 0, 0, 1], &name), ProtocolError); // will delay outside a will
+    check(&connect(2, &[0x16, 0, 1, b'd'], &name), ProtocolError); // auth data, no method
     check(&connect(0b0000_0110, &[], &[0, 1, b'c', 2, 0x23, 0]), MalformedPacket);
     let password_alone = connect(0b0100_0010, &[], &[0, 1, b'c', 0, 1, b'p']);
     assert!(read(&mut BytesMut::from(&password_alone[..]), ProtocolLevel::V311, LIMIT).is_ok());
@@ -228,7 +234,7 @@ fn a_publish_of_256_megabytes_is_one_packet() {
 /// The other library decodes our packets and encodes them to the same bytes.
 #[test]
 fn another_library_decodes_our_packets() {
-    for packet in all() {
+    for packet in common_packets() {
         let whole = bytes(&packet, ProtocolLevel::V311);
         let header = if whole[1] & 0x80 == 0 { 2 } else { 4 };
         let body = &whole[header..];

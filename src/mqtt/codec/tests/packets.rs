@@ -1,4 +1,5 @@
-//! Example packets of all types, for both versions.
+//! Example packets of all types, for MQTT 3.1.1 and 5. The codec's tests encode and decode them,
+//! split them and damage them.
 
 use bytes::Bytes;
 
@@ -37,7 +38,8 @@ pub(crate) fn publish(qos: QoS, payload: Bytes) -> Packet {
     Packet::Publish(Publish { dup, qos, retain: true, topic, packet_id, properties, payload })
 }
 
-pub(crate) fn all() -> Vec<Packet> {
+/// Packets that both MQTT 3.1.1 and MQTT 5 can encode.
+pub(crate) fn common_packets() -> Vec<Packet> {
     vec![
         connect(ProtocolLevel::V311, false),
         connect(ProtocolLevel::V311, true),
@@ -76,7 +78,7 @@ pub(crate) fn filter(text: &str) -> Filter {
 }
 
 /// Packets that only MQTT 5 has, with all properties that they may have.
-pub(crate) fn all_of_5() -> Vec<Packet> {
+pub(crate) fn packets_of_5() -> Vec<Packet> {
     [connects_of_5(), rest_of_5()].concat()
 }
 
@@ -200,7 +202,10 @@ fn rest_of_5() -> Vec<Packet> {
 
 /// All packets, with the level to encode them for.
 pub(crate) fn all_levels() -> Vec<(ProtocolLevel, Packet)> {
-    let of_3 = all().into_iter().map(|packet| (ProtocolLevel::V311, packet));
-    let of_5 = all().into_iter().chain(all_of_5()).map(|packet| (ProtocolLevel::V5, packet));
+    let of_3 = common_packets().into_iter().map(|packet| (ProtocolLevel::V311, packet));
+    let of_5 = common_packets()
+        .into_iter()
+        .chain(packets_of_5())
+        .map(|packet| (ProtocolLevel::V5, packet));
     of_3.chain(of_5).collect()
 }
