@@ -1,5 +1,9 @@
 //! Tests what the network faults of a cable (drop, delay, hold and so on) do to the packets in a
 //! queue: each fault alone, and some faults together.
+//!
+//! A *cable* is the lab's link between a client and its broker. A test pushes packets as (arrival
+//! in ms, bytes), and expects them as (departure in ms, first byte, outcome). Each run polls from
+//! the time 0, so a packet that no fault delays leaves at 0, whatever its arrival was.
 
 use std::time::Duration;
 
@@ -18,6 +22,8 @@ const PUBLISH: &[u8] = &[0x34, 5, 0, 1, b'a', 0, 1];
 const PUBREC: &[u8] = &[0x50, 2, 0, 1];
 const PUBREL: &[u8] = &[0x62, 2, 0, 1];
 const PING: &[u8] = &[0xc0, 0];
+/// The DUP flag in the first byte of a PUBLISH.
+const DUP: u8 = 0x08;
 
 /// A cable and one direction of a connection through it.
 struct Rig {
@@ -81,6 +87,7 @@ fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
 
+/// Sends packets through a cable with these faults, and checks what becomes of each.
 fn check(
     faults: &[Fault],
     packets: &[(u64, &'static [u8])],
@@ -95,28 +102,44 @@ fn check(
 fn each_fault_alone() {
     use PacketOutcome::{Arrived, ArrivedAndCut, Cut, Dropped};
     let two: &[(u64, &'static [u8])] = &[(0, PUBLISH), (5, PUBREL)];
-    let next = || PacketSelector::next_of(PacketKind::PUBREL);
-    check(&[], two, &[(0, 0x34, Arrived), (0, 0x62, Arrived)]);
-    check(&[Fault::both(Drop(next()))], two, &[(0, 0x34, Arrived), (0, 0x62, Dropped)]);
-    check(&[Fault::both(CutBefore(next()))], two, &[(0, 0x34, Arrived), (0, 0x62, Cut)]);
-    let after = &[(0, 0x34, Arrived), (0, 0x62, ArrivedAndCut)];
-    check(&[Fault::both(CutAfter(next()))], two, after);
-    let repeated =
-        &[(0, 0x34, Arrived), (0, 0x62, Arrived), (0, 0x3c, Arrived), (0, 0x62, Arrived)];
-    check(&[Fault::both(Repeat::of(2, next()))], two, repeated);
-    let delay = Delay { ms: 20, ..Delay::default() };
-    check(&[Fault::both(delay)], two, &[(20, 0x34, Arrived), (25, 0x62, Arrived)]);
-    let slow = Bandwidth::new(1_000); // 7 and 4 bytes, one a millisecond
-    check(&[Fault::both(slow)], two, &[(7, 0x34, Arrived), (11, 0x62, Arrived)]);
-    let never = Lose { chance: 0.0, seed: Random(1) };
-    check(&[Fault::both(never)], two, &[(0, 0x34, Arrived), (0, 0x62, Arrived)]);
-    let always = Lose { chance: 1.0, seed: Random(1) };
-    check(&[Fault::both(always)], &two[..1], &[(0, 0x34, Cut)]);
-    check(&[Fault::both(Slice { bytes: 1 })], two, &[(0, 0x34, Arrived), (0, 0x62, Arrived)]);
+    let next_pubrel = || PacketSelector::next_of(PacketKind::PUBREL);
+    check(&[], two, &[(0, PUBLISH[0], Arrived), (0, PUBREL[0], Arrived)]);
     check(
-        &[Fault::one_way(Direction::In, Drop(next()))],
+        &[Fault::both(Drop(next_pubrel()))],
         two,
-        &[(0, 0x34, Arrived), (0, 0x62, Arrived)],
+        &[(0, PUBLISH[0], Arrived), (0, PUBREL[0], Dropped)],
+    );
+    check(
+        &[Fault::both(CutBefore(next_pubrel()))],
+        two,
+        &[(0, PUBLISH[0], Arrived), (0, PUBREL[0], Cut)],
+    );
+    let after = &[(0, PUBLISH[0], Arrived), (0, PUBREL[0], ArrivedAndCut)];
+    check(&[Fault::both(CutAfter(next_pubrel()))], two, after);
+    let repeated = &[
+        (0, PUBLISH[0], Arrived),
+        (0, PUBREL[0], Arrived),
+        (0, PUBLISH[0] | DUP, Arrived),
+        (0, PUBREL[0], Arrived),
+    ];
+    check(&[Fault::both(Repeat::of(2, next_pubrel()))], two, repeated);
+    let delay = Delay { ms: 20, ..Delay::default() };
+    check(&[Fault::both(delay)], two, &[(20, PUBLISH[0], Arrived), (25, PUBREL[0], Arrived)]);
+    let slow = Bandwidth::new(1_000); // 7 and 4 bytes, one a millisecond
+    check(&[Fault::both(slow)], two, &[(7, PUBLISH[0], Arrived), (11, PUBREL[0], Arrived)]);
+    let never = Lose { chance: 0.0, seed: Random(1) };
+    check(&[Fault::both(never)], two, &[(0, PUBLISH[0], Arrived), (0, PUBREL[0], Arrived)]);
+    let always = Lose { chance: 1.0, seed: Random(1) };
+    check(&[Fault::both(always)], &two[..1], &[(0, PUBLISH[0], Cut)]);
+    check(
+        &[Fault::both(Slice { bytes: 1 })],
+        two,
+        &[(0, PUBLISH[0], Arrived), (0, PUBREL[0], Arrived)],
+    );
+    check(
+        &[Fault::one_way(Direction::In, Drop(next_pubrel()))],
+        two,
+        &[(0, PUBLISH[0], Arrived), (0, PUBREL[0], Arrived)],
     );
 }
 
@@ -130,24 +153,25 @@ fn faults_together() {
     check(
         &[delay(10), drop()],
         three,
-        &[(0, 0x34, Dropped), (10, 0x34, Arrived), (10, 0x50, Arrived)],
+        &[(0, PUBLISH[0], Dropped), (10, PUBLISH[0], Arrived), (10, PUBREC[0], Arrived)],
     );
     // Of two faults that delay a packet, the later time counts.
     let slow = Fault::both(Bandwidth::new(1_000));
     check(
         &[delay(10), slow],
         three,
-        &[(10, 0x34, Arrived), (14, 0x34, Arrived), (18, 0x50, Arrived)],
+        &[(10, PUBLISH[0], Arrived), (14, PUBLISH[0], Arrived), (18, PUBREC[0], Arrived)],
     );
+    // A later fault does not count a dropped packet, so `Repeat` sees no second PUBLISH.
     let nth = PacketSelector { nth: 2, ..PacketSelector::next_of(PacketKind::PUBLISH) };
     check(
         &[drop(), Fault::both(Repeat::of(1, nth))],
         three,
-        &[(0, 0x34, Dropped), (0, 0x34, Arrived), (0, 0x50, Arrived)],
+        &[(0, PUBLISH[0], Dropped), (0, PUBLISH[0], Arrived), (0, PUBREC[0], Arrived)],
     );
     // A dropped packet after which the connection is cut is lost, and the connection is cut.
     let cut = Fault::both(CutAfter(PacketSelector::next_of(PacketKind::PUBLISH)));
-    check(&[cut, drop()], &three[..1], &[(0, 0x34, Cut)]);
+    check(&[cut, drop()], &three[..1], &[(0, PUBLISH[0], Cut)]);
 }
 
 #[test]
@@ -158,9 +182,9 @@ fn jitter_keeps_the_order_and_is_reproducible() {
         rig.push(&[(0, PUBLISH), (1, PUBREC), (2, PUBREL), (3, PING)]);
         rig.run_until(1_000)
     };
-    let first: Vec<u8> = run().iter().map(|packet| packet.1).collect();
-    assert_eq!(first, [0x34, 0x50, 0x62, 0xc0]);
-    assert!(run().iter().any(|packet| packet.0 != 50), "the delay differs from packet to packet");
+    let first: Vec<u8> = run().iter().map(|(_, first_byte, _)| *first_byte).collect();
+    assert_eq!(first, [PUBLISH[0], PUBREC[0], PUBREL[0], PING[0]]);
+    assert!(run().iter().any(|(at, ..)| *at != 50), "the delay differs from packet to packet");
     assert_eq!(run(), run());
 }
 
@@ -168,26 +192,26 @@ fn jitter_keeps_the_order_and_is_reproducible() {
 fn held_packets_are_released_one_by_one_and_pings_pass() {
     let mut rig = Rig::new([Fault::both(Hold::default())]);
     rig.push(&[(0, PUBLISH), (0, PING), (0, PUBREL)]);
-    assert_eq!(rig.run_until(1), [(0, 0xc0, PacketOutcome::Arrived)]);
+    assert_eq!(rig.run_until(1), [(0, PING[0], PacketOutcome::Arrived)]);
     assert_eq!(rig.poll(1), QueueOutput::Held);
     let release = |packets| CableCommand::Release { direction: None, packets };
     rig.cable.apply(release(1));
-    assert_eq!(rig.run_until(1), [(0, 0x34, PacketOutcome::Arrived)]);
+    assert_eq!(rig.run_until(1), [(0, PUBLISH[0], PacketOutcome::Arrived)]);
     assert_eq!(rig.poll(1), QueueOutput::Held);
     rig.cable.apply(CableCommand::Release { direction: Some(Direction::In), packets: 1 });
     assert_eq!(rig.poll(1), QueueOutput::Held, "only the other direction was released");
     // A new fault also applies to packets that already wait.
     rig.cable.apply(CableCommand::Set(Fault::both(Drop(PacketSelector::default()))));
     rig.cable.apply(release(1));
-    assert_eq!(rig.run_until(1), [(0, 0x62, PacketOutcome::Dropped)]);
+    assert_eq!(rig.run_until(1), [(0, PUBREL[0], PacketOutcome::Dropped)]);
     rig.cable.apply(CableCommand::Clear("drop".to_owned()));
     // A ping does not use up a release.
     rig.cable.apply(release(1));
     rig.push(&[(2, PING), (2, PUBREL), (2, PUBLISH)]);
-    let passed = [(0, 0xc0, PacketOutcome::Arrived), (0, 0x62, PacketOutcome::Arrived)];
+    let passed = [(0, PING[0], PacketOutcome::Arrived), (0, PUBREL[0], PacketOutcome::Arrived)];
     assert_eq!(rig.run_until(2), passed);
     rig.cable.apply(CableCommand::Clear("hold".to_owned()));
-    assert_eq!(rig.run_until(2), [(0, 0x34, PacketOutcome::Arrived)]);
+    assert_eq!(rig.run_until(2), [(0, PUBLISH[0], PacketOutcome::Arrived)]);
 }
 
 #[test]
@@ -200,13 +224,13 @@ fn a_silent_cut_holds_everything_and_a_cut_holds_nothing() {
     rig.cable.apply(CableCommand::Mend);
     assert_eq!(
         rig.run_until(1),
-        [(0, 0xc0, PacketOutcome::Arrived), (0, 0x34, PacketOutcome::Arrived)]
+        [(0, PING[0], PacketOutcome::Arrived), (0, PUBLISH[0], PacketOutcome::Arrived)]
     );
     assert_eq!(rig.poll(1), QueueOutput::Closed);
     let mut rig = Rig::new([]);
     rig.cable.apply(CableCommand::cut());
     rig.push(&[(0, PING)]);
-    assert_eq!(rig.run_until(1), [(0, 0xc0, PacketOutcome::Cut)]);
+    assert_eq!(rig.run_until(1), [(0, PING[0], PacketOutcome::Cut)]);
     assert_eq!((rig.cable.state(), rig.cable.reset_count()), (CableState::Cut, 1));
     rig.cable.apply(CableCommand::Reset);
     rig.cable.apply(CableCommand::Mend);
@@ -219,7 +243,7 @@ fn the_end_of_a_connection_arrives_late_and_last() {
     rig.push(&[(0, PUBLISH)]);
     rig.queue.close(ms(5));
     rig.queue.close(ms(50));
-    assert_eq!(rig.run_until(5), [(0, 0x34, PacketOutcome::Arrived)]);
+    assert_eq!(rig.run_until(5), [(0, PUBLISH[0], PacketOutcome::Arrived)]);
     assert_eq!(rig.poll(6), QueueOutput::WaitUntil(ms(105)));
     assert_eq!(rig.poll(105), QueueOutput::Closed);
 }
@@ -243,7 +267,7 @@ fn exhausted_faults_are_removed() {
     rig.push(&[(0, PUBLISH), (0, PUBLISH)]);
     assert_eq!(
         rig.run_until(0),
-        [(0, 0x34, PacketOutcome::Dropped), (0, 0x34, PacketOutcome::Arrived)]
+        [(0, PUBLISH[0], PacketOutcome::Dropped), (0, PUBLISH[0], PacketOutcome::Arrived)]
     );
     assert!(rig.cable.is_clear());
     let mut unlimited =
@@ -251,6 +275,6 @@ fn exhausted_faults_are_removed() {
     unlimited.push(&[(0, PUBLISH), (0, PUBLISH)]);
     assert_eq!(
         unlimited.run_until(0),
-        [(0, 0x34, PacketOutcome::Dropped), (0, 0x34, PacketOutcome::Dropped)]
+        [(0, PUBLISH[0], PacketOutcome::Dropped), (0, PUBLISH[0], PacketOutcome::Dropped)]
     );
 }
