@@ -50,6 +50,7 @@ impl Search {
         }
         // The folder `WindowsApps` comes last: it has files that only open its store if Python is not installed.
         found.sort_by_key(|(_, file)| file.iter().any(|part| part == "WindowsApps"));
+        // Windows needs the file itself. Other systems search for a name, and report a missing one.
         let hint = match found.into_iter().next() {
             Some((_, file)) if self.is_windows => return Ok(file),
             Some((name, _)) => return Ok(name.into()),
@@ -64,6 +65,7 @@ impl Search {
         Err(io::Error::new(io::ErrorKind::NotFound, format!("there is no program `{word}`{hint}")))
     }
 
+    /// The file of the program `name` in a folder, on Windows with an executable's ending.
     fn file(&self, folder: &Path, name: &str) -> Option<PathBuf> {
         // Beside `npm.cmd` lies a script `npm`, which Windows cannot start.
         const ENDINGS: [&str; 4] = [".exe", ".com", ".cmd", ".bat"];
@@ -81,8 +83,17 @@ impl Search {
 mod tests {
     use super::*;
 
+    #[derive(Clone, Copy, PartialEq)]
+    enum Platform {
+        Windows,
+        Unix,
+        MacFinder,
+    }
+
     /// `files` are on a `PATH` with the folders `venv`, `WindowsApps` and `bin`. The command runs in `lab`.
-    fn locate(files: &[&str], word: &str, (is_windows, is_from_finder): (bool, bool)) -> String {
+    fn locate(files: &[&str], word: &str, platform: Platform) -> String {
+        let is_windows = platform == Platform::Windows;
+        let is_from_finder = platform == Platform::MacFinder;
         let root = tempfile::tempdir().expect("a folder");
         for file in files.iter().map(|file| root.path().join(file)) {
             std::fs::create_dir_all(file.parent().expect("a folder")).expect("a folder");
@@ -112,16 +123,16 @@ mod tests {
             (&["lab/start.bat"], "start.bat", "lab/start.bat"),
             (&["bin/build/lamp.exe"], "build/lamp", "there is no program `build/lamp`"),
         ] {
-            assert_eq!(locate(files, word, (true, false)), expected);
+            assert_eq!(locate(files, word, Platform::Windows), expected);
         }
     }
 
     #[test]
     fn other_systems_get_the_word_itself_or_the_python_that_they_have() {
-        assert_eq!(locate(&["venv/python", "bin/python3"], "python3", (false, false)), "python3");
-        assert_eq!(locate(&["bin/python"], "python3", (false, false)), "python");
-        assert_eq!(locate(&["lab/lamp"], "./lamp", (false, true)), "./lamp");
-        assert_eq!(locate(&[], "node", (false, false)), "node");
-        assert!(locate(&[], "node", (false, true)).contains("started from the Finder"));
+        assert_eq!(locate(&["venv/python", "bin/python3"], "python3", Platform::Unix), "python3");
+        assert_eq!(locate(&["bin/python"], "python3", Platform::Unix), "python");
+        assert_eq!(locate(&["lab/lamp"], "./lamp", Platform::MacFinder), "./lamp");
+        assert_eq!(locate(&[], "node", Platform::Unix), "node");
+        assert!(locate(&[], "node", Platform::MacFinder).contains("started from the Finder"));
     }
 }

@@ -16,6 +16,9 @@
 //! [`conf::compatibility`](mod@crate::conf::compatibility) checks, before the start, what an engine
 //! cannot do of a conf. This module does not depend on worlds, windows and
 //! benchmarks.
+//!
+//! A *board* is one of the lab's simulated computers, and its *engine* is the broker implementation
+//! that it runs. This file has what the engines share: errors, and finding programs and free ports.
 
 pub mod die_with_parent;
 mod locate;

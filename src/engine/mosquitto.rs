@@ -133,6 +133,8 @@ mod tests {
         assert_eq!(dropped_client(DROP_PREFIX), None);
     }
 
+    /// Exports the config files of two bridged boards with passwords and TLS, and runs them in real
+    /// mosquittos. A message must cross the bridge, and broker b must refuse a login of broker a.
     #[test]
     #[ignore = "needs mosquitto"]
     fn saved_files_with_passwords_and_tls_run_in_mosquitto() {
@@ -208,11 +210,11 @@ mod tests {
                 client("mosquitto_pub", ports[0], "a_sensors", "-q 1 -r -m 1")
                     && client("mosquitto_sub", ports[1], "b_reader", "-C 1 -W 1")
             });
-            let is_open = client("mosquitto_pub", ports[1], "a_sensors", "-q 1 -m 1");
+            let accepts_foreign_login = client("mosquitto_pub", ports[1], "a_sensors", "-q 1 -m 1");
             for mut broker in brokers {
                 broker.kill().and_then(|()| broker.wait()).expect("it ends");
             }
-            assert!(arrives && !is_open, "{}", program.display());
+            assert!(arrives && !accepts_foreign_login, "{}", program.display());
         }
     }
 }

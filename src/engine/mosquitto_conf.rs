@@ -43,7 +43,9 @@ pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
     let folder = replacements.folder.display();
     let has_port = document.has("port");
     let has_address = document.has("bind_address");
-    // Some options above the first listener would open port 1883 to the network.
+    // A listener's option above the first `listener` line would open the default listener, port
+    // 1883, to the network. Such *early* options are removed, unless `port` or `bind_address` asks
+    // for the default listener, which then gets a private port.
     let begins_listener =
         |entry: &Entry<'_>| matches!(entry.name(), "listener" | "port" | "bind_address");
     let first_listener =
@@ -56,15 +58,7 @@ pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
     let mut ports = replacements.ports.iter();
     let mut bridges = replacements.bridges.iter();
     let mut next_port = || ports.next().copied().unwrap_or_default();
-    let mut top = format!(
-        "# Twinboard: derived from the board's conf; each change has a comment.\n\
-         # Twinboard: the lab keeps the state and reads the log.\n\
-         persistence_location {folder}/\n\
-         log_dest stderr\n"
-    );
-    if replacements.root {
-        top.push_str("# Twinboard: root starts mosquitto and owns the folder.\nuser root\n");
-    }
+    let mut top = header(replacements);
     let has_listener =
         document.entries().any(|entry| entry.port().is_some() || entry.name() == "bind_address");
     if !has_listener {
@@ -74,6 +68,7 @@ pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
             top.push_str("allow_anonymous true\n");
         }
     }
+    // The new addresses of the current bridge, and whether the current listener is a Unix socket.
     let mut addresses = Vec::new();
     let mut is_socket = false;
     // The closure returns the lines that replace an entry, or `None` to keep the entry.
@@ -127,6 +122,21 @@ pub fn derive_conf(text: &str, replacements: &Replacements<'_>) -> String {
     });
     document.insert(0, top.lines());
     document.to_string()
+}
+
+/// The lines with which every derived file begins.
+fn header(replacements: &Replacements<'_>) -> String {
+    let folder = replacements.folder.display();
+    let mut lines = format!(
+        "# Twinboard: derived from the board's conf; each change has a comment.\n\
+         # Twinboard: the lab keeps the state and reads the log.\n\
+         persistence_location {folder}/\n\
+         log_dest stderr\n"
+    );
+    if replacements.root {
+        lines.push_str("# Twinboard: root starts mosquitto and owns the folder.\nuser root\n");
+    }
+    lines
 }
 
 /// Whether an option applies to one listener. `per_listener` is the value of

@@ -87,7 +87,8 @@ pub(crate) struct OwnProgramOptions<'a> {
     pub folder: &'a Path,
     /// A variable without a value is removed.
     pub environment: Vec<(String, Option<String>)>,
-    /// The file of this program, see `process_tree`.
+    /// Twinboard's executable. On Unix, it runs as a *supervisor* between the lab and the program,
+    /// and ends the program's processes if the lab dies.
     pub own_executable: &'a Path,
     pub output: Output,
     /// Called after new output, and when the output has ended.

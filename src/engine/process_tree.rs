@@ -61,6 +61,8 @@ pub(crate) fn supervise(
         if !has_children {
             return Ok(status.unwrap_or(SIGNALLED));
         }
+        // A new parent means that the lab has died. `send(getpid(), ..)` signals this supervisor's
+        // tree: its descendants on Linux, and its process group elsewhere.
         if getppid() != Pid::from_raw(lab) || deadline.is_some_and(|at| Instant::now() > at) {
             send(getpid(), Signal::KILL);
         } else if status.is_some() && deadline.is_none() {

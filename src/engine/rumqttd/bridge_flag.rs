@@ -30,7 +30,8 @@ pub(super) struct WithBridgeFlag {
     has_flag: bool,
     /// None before CONNECT.
     client: Option<String>,
-    /// The router waits for an answer also to the messages that a bridge does not get.
+    /// The router expects acknowledgements in order, also for echoes that were dropped. Those are
+    /// made up here, and `read_mut` returns each when its turn has come.
     acks: RefCell<AckOrder<Packet>>,
 }
 
@@ -97,6 +98,8 @@ impl Protocol for WithBridgeFlag {
         Ok(packet)
     }
 
+    /// Encodes a packet for the client. For a bridge, it restores the retain flag of a message, and
+    /// drops an *echo*: a live message that the bridge has published itself.
     fn write(&self, packet: Packet, buffer: &mut BytesMut) -> Result<usize, Error> {
         let Packet::Publish(mut publish, properties) = packet else {
             return V4.write(packet, buffer);

@@ -6,6 +6,8 @@
 //!
 //! After a burst of 199 packets, a connection asks the router for more. The router panics if it has removed that connection
 //! meanwhile [`router/scheduler.rs`]. So after DISCONNECT, the next write fails, which ends the connection before it can ask.
+//!
+//! [`Guarded`] does all this by wrapping rumqttd's codec, through which each packet passes.
 
 use std::cell::{Cell, RefCell};
 
