@@ -94,6 +94,7 @@ impl Failure {
                 let bridge = &local.bridges[number];
                 let remote = remote.and_then(|name| settings(name.as_str()));
                 let port = bridge.addresses.first()?.port;
+                // There is one result for each direction and QoS. The worst is the greatest.
                 let ways = of_bridge(&local, bridge, remote.as_ref().map(|remote| (remote, port)));
                 return ways.into_iter().map(|way| way.outcome).max();
             }

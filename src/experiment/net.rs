@@ -24,6 +24,7 @@ pub(crate) struct Net {
     sites: Vec<Site>,
     /// The wire `n` has the connections `2n`, which has dialled, and `2n + 1`.
     wires: Vec<Wire>,
+    /// What the brokers have not handled yet, each with the index of its site.
     inputs: VecDeque<(usize, Input)>,
     is_cut: bool,
     /// If set, messages between brokers wait here.
@@ -116,6 +117,7 @@ impl Net {
         targets.for_each(|target| target.is_trusted = true);
     }
 
+    /// Makes each bridge of a site that waits for its next attempt connect now.
     pub(crate) fn retry(&mut self, site: usize) {
         for bridge in (0..self.sites[site].targets.len()).map(BridgeNumber) {
             self.inputs.push_back((site, Input::Bridge { bridge, command: BridgeCommand::Retry }));
@@ -123,6 +125,7 @@ impl Net {
         }
     }
 
+    /// Closes all connections. Bridges cannot connect again until [`Net::mend`].
     pub(crate) fn cut(&mut self) {
         self.is_cut = true;
         for conn in 0..2 * self.wires.len() as u64 {
@@ -165,7 +168,7 @@ impl Net {
         conn
     }
 
-    /// Publishes a message for somebody who may do everything.
+    /// Publishes a message as the broker itself, so that no ACL applies.
     pub(crate) fn publish(&mut self, site: usize, message: Message) {
         let mut outputs = Vec::new();
         self.sites[site].broker.publish_own(message, &mut outputs);
@@ -188,7 +191,7 @@ impl Net {
     fn acknowledge(&mut self, from: ConnId, publish: &Publish) {
         let answer = if publish.qos == QoS::ExactlyOnce { Packet::PubRec } else { Packet::PubAck };
         if let Some(id) = publish.packet_id {
-            self.pass(other(from), answer(id.into()));
+            self.pass(other_end(from), answer(id.into()));
         }
     }
 
@@ -198,6 +201,7 @@ impl Net {
         if Self::direction(conn) == Direction::Out { wire.dialer } else { Some(wire.target.site) }
     }
 
+    /// Adds a wire, and returns its dialling end.
     fn open(&mut self, dialer: Option<usize>, target: Target) -> ConnId {
         let conn = ConnId(2 * self.wires.len() as u64 + 1);
         self.wires.push(Wire { dialer, target, level: ProtocolLevel::V311 });
@@ -206,7 +210,7 @@ impl Net {
         if target.is_trusted {
             self.inputs.push_back((target.site, Input::PasswordChecked { conn, is_correct: true }));
         }
-        other(conn)
+        other_end(conn)
     }
 
     fn close(&mut self, conn: ConnId, reason: String) {
@@ -215,12 +219,14 @@ impl Net {
         }
     }
 
+    /// Queues a packet for the broker at the other end of a wire. If a client is there, this
+    /// function plays it: it records messages, and completes their handshakes.
     fn pass(&mut self, from: ConnId, mut packet: Packet) {
-        let conn = other(from);
+        let conn = other_end(from);
         let level = &mut self.wires[wire_of(from)].level;
         match &packet {
             Packet::Connect(connect) => *level = connect.level,
-            // MQTT 3.1.1 has no bytes for some of their fields.
+            // Encoding and decoding removes the fields that the wire's MQTT version cannot carry.
             Packet::ConnAck(_) | Packet::Subscribe(_) => {
                 let mut bytes = bytes::BytesMut::new();
                 codec::write(&packet, *level, &mut bytes);
@@ -266,7 +272,7 @@ impl Net {
                         (_, _, packet) => self.pass(conn, packet),
                     }
                 }
-                Output::Close { conn, reason } => self.close(other(conn), reason),
+                Output::Close { conn, reason } => self.close(other_end(conn), reason),
                 Output::Dial { bridge, .. } if self.is_cut => {
                     self.inputs
                         .push_back((site, Input::DialFailed { bridge, reason: "cut".to_owned() }));
@@ -287,6 +293,6 @@ fn wire_of(conn: ConnId) -> usize {
 }
 
 /// The other end of the same wire.
-fn other(conn: ConnId) -> ConnId {
+fn other_end(conn: ConnId) -> ConnId {
     ConnId(conn.0 ^ 1)
 }

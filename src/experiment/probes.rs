@@ -274,11 +274,50 @@ fn restart(settings: &Settings, ending: Ending) -> Outcome {
     Outcome { lost, retained, in_flight: None, cause }
 }
 
-/// Cuts a bridge with one rule, once for each kind of probe; none if it forwards nothing.
+/// How many probes have reached the broker `receiver`.
+fn arrivals(net: &Net, receiver: usize) -> usize {
+    let is_probe = |event: &Event| match event {
+        Event::Published { topic, .. } => topic.as_str() == TOPIC,
+        _ => false,
+    };
+    net.events.iter().filter(|(site, event)| *site == receiver && is_probe(event)).count()
+}
+
+/// A copy of the net in which the bridge was cut, `sender` has published the messages, and the
+/// bridge has connected again.
+fn publish_during_cut(before: &Net, sender: usize, messages: Vec<Message>) -> Net {
+    let mut net = before.clone();
+    net.cut();
+    for message in messages {
+        net.publish(sender, message);
+    }
+    net.mend();
+    net
+}
+
+/// The worst that a cut does to a message on the wire. Both cases are tried: the cut takes the
+/// PUBLISH itself, or only its acknowledgement.
+fn fate_in_flight(connected: &Net, sender: usize, receiver: usize, message: &Message) -> InFlight {
+    let copies = [false, true].map(|is_delivered| {
+        let mut net = connected.clone();
+        net.cut_in_flight(sender, message.clone(), is_delivered);
+        net.mend();
+        arrivals(&net, receiver)
+    });
+    match copies {
+        [0, _] | [_, 0] => InFlight::Lost,
+        [1, 1] => InFlight::Delivered,
+        _ => InFlight::Duplicated,
+    }
+}
+
+/// Runs the experiment of [`of_bridge`] for a bridge with one rule. Each kind of probe gets its own
+/// copy of the net. Returns `None` if the bridge forwards nothing.
 fn cut([local, remote]: &[Settings; 2], direction: Direction, qos: QoS) -> Option<Way> {
     let (sender, receiver) =
         if direction == Direction::Out { (LOCAL, REMOTE) } else { (REMOTE, LOCAL) };
-    // The remote broker would close the connection of a bridge that sends more.
+    // The probes get the highest QoS that the receiver accepts, because a remote broker would close
+    // the connection at a higher one.
     let service = remote.service.as_ref().map(|imitation| imitation.service);
     let refusing = service.filter(|service| service.above_max_qos != Some(Reaction::Lowers));
     let accepted = refusing.map_or(remote.limits.max_qos, Service::max_qos);
@@ -291,44 +330,25 @@ fn cut([local, remote]: &[Settings; 2], direction: Direction, qos: QoS) -> Optio
     connected.mend();
     let message =
         |payload: &'static str, qos, retain| Message::new(topic(), payload, qos, retain && retains);
-    let arrived = |net: &Net| {
-        let is_probe = |event: &Event| match event {
-            Event::Published { topic, .. } => topic.as_str() == TOPIC,
-            _ => false,
-        };
-        net.events.iter().filter(|(site, event)| *site == receiver && is_probe(event)).count()
-    };
-    let published_in_cut = |before: &Net, messages: Vec<Message>| {
-        let mut net = before.clone();
-        net.cut();
-        for message in messages {
-            net.publish(sender, message);
-        }
-        net.mend();
-        net
-    };
-    let arrivals_from_flight = |is_delivered| {
-        let mut net = connected.clone();
-        net.cut_in_flight(sender, message("flying", best_qos, false), is_delivered);
-        net.mend();
-        arrived(&net)
-    };
 
+    // Does the receiver learn that a retained message was changed or deleted during the cut?
     let mut with_state = connected.clone();
     with_state.publish(sender, message("old", best_qos, true));
-    if arrived(&with_state) == 0 {
+    if arrivals(&with_state, receiver) == 0 {
         return None;
     }
     let loses_retain_flag = retained(&with_state, receiver).is_none();
     // Some bridges bring the retain flag only when they connect.
-    let with_state = published_in_cut(&with_state, Vec::new());
-    let changed = published_in_cut(&with_state, vec![message("new", best_qos, true)]);
-    let deleted = published_in_cut(&with_state, vec![message("", best_qos, true)]);
+    let with_state = publish_during_cut(&with_state, sender, Vec::new());
+    let changed = publish_during_cut(&with_state, sender, vec![message("new", best_qos, true)]);
+    let deleted = publish_during_cut(&with_state, sender, vec![message("", best_qos, true)]);
     let is_new = |site| retained(&changed, site).is_some_and(|payload| payload == "new");
     let state = if is_new(LOCAL) && is_new(REMOTE) { Retained::Kept } else { Retained::Stale };
 
-    let queued = published_in_cut(&connected, vec![message("queued", best_qos, false); QUEUED]);
-    let lost = QUEUED.saturating_sub(arrived(&queued));
+    // How many messages that are published during the cut arrive afterwards?
+    let queued =
+        publish_during_cut(&connected, sender, vec![message("queued", best_qos, false); QUEUED]);
+    let lost = QUEUED.saturating_sub(arrivals(&queued, receiver));
     // The cause of a loss for which no broker reports another reason.
     let unqueued = if sender == REMOTE
         && service.is_some_and(|service| service.max_qos() == QoS::AtMostOnce)
@@ -340,12 +360,10 @@ fn cut([local, remote]: &[Settings; 2], direction: Direction, qos: QoS) -> Optio
         Cause::CleanSession
     };
     let dropped = first_drop(&queued).filter(|cause| *cause != Cause::Qos0);
-    let in_flight = match [false, true].map(arrivals_from_flight) {
-        [0, _] | [_, 0] => InFlight::Lost,
-        [1, 1] => InFlight::Delivered,
-        _ => InFlight::Duplicated,
-    };
-    let with_qos_0 = published_in_cut(&connected, vec![message("x", QoS::AtMostOnce, false)]);
+    let in_flight =
+        fate_in_flight(&connected, sender, receiver, &message("flying", best_qos, false));
+    let with_qos_0 =
+        publish_during_cut(&connected, sender, vec![message("x", QoS::AtMostOnce, false)]);
     Some(Way {
         direction,
         qos,
@@ -356,7 +374,7 @@ fn cut([local, remote]: &[Settings; 2], direction: Direction, qos: QoS) -> Optio
             in_flight: Some(in_flight),
             cause: (lost > 0).then(|| dropped.unwrap_or(unqueued)),
         },
-        loses_qos_0: arrived(&with_qos_0) == 0,
+        loses_qos_0: arrivals(&with_qos_0, receiver) == 0,
         loses_deletion: retained(&deleted, receiver).is_some(),
         loses_retain_flag,
     })
