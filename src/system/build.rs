@@ -4,6 +4,10 @@
 //! of the system: it first makes the brokers, and then their bridges and standbys, the balancers
 //! and the programs. It refuses what a broker's *engine* (the native broker, mosquitto, rumqttd and
 //! so on) cannot do.
+//!
+//! A *board* of the scenario becomes a *host*, a simulated computer. A *standby* is a second
+//! machine that can take over from a broker, and a *cable* is a network link that the lab can
+//! disturb.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::time::Duration;
@@ -23,7 +27,8 @@ use crate::files::folder::CheckedScenario;
 use crate::program::Link;
 
 impl System {
-    /// As [`System::new`], without its findings.
+    /// Builds the system, or says what is wrong with it. Unlike [`System::new`], it leaves out the
+    /// linter's findings.
     pub(crate) fn build(name: &str, scenario: CheckedScenario) -> Result<Self, String> {
         let mut hosts = Vec::new();
         let mut mistakes = Vec::new();
@@ -49,6 +54,7 @@ impl System {
                 hosts[host].nodes.push(Node { name, role: Role::Balancer(balancer) });
             }
         }
+        // Programs may also connect to the balancers that were just added.
         let addresses = Addresses::of(&hosts);
         for (host, board) in scenario.scenario.boards.iter().enumerate() {
             for program in &board.programs {
@@ -153,6 +159,7 @@ fn name_standby_cables(hosts: &mut [Host], addresses: &Addresses) -> Result<(), 
         let other = other.map(|other| &hosts[other.host]);
         let (own_name, other_name) = match other.and_then(|other| Some((other, other.broker()?))) {
             Some((other, broker)) => {
+                // Exactly one of the two must be the standby, and each must name the other.
                 let fits = broker.settings.standby.as_ref().is_some_and(|back| {
                     back.is_standby != options.is_standby
                         && host.broker().is_some_and(|broker| broker.listens_at(&back.other))
@@ -207,14 +214,14 @@ fn program_node(
     let second = program.second_address.as_ref();
     let second =
         second.map(|second| program_target(hosts, addresses, host, Some(second))).transpose()?;
-    let is_at = |is_kind: fn(&Broker, u16) -> bool| {
+    let listener_is = |is_kind: fn(&Broker, u16) -> bool| {
         program.address.as_ref().is_some_and(|address| {
             let index = addresses.listener(address);
             let broker = index.and_then(|index| node(hosts, index).as_broker());
             broker.is_some_and(|broker| is_kind(broker, address.port))
         })
     };
-    let http = is_at(Broker::is_http);
+    let http = listener_is(Broker::is_http);
     if http && (!program.setup.kind.http || second.is_some()) {
         return Err(format!(
             "program {}: only a counter with one address can use a listener for HTTP: choose \
@@ -225,7 +232,7 @@ fn program_node(
     let link = Link { http, ..program.link.clone() };
     let mut setup = program.setup.clone();
     let spare = program.spare;
-    setup.sends_text = setup.command().is_some() && is_at(Broker::is_text);
+    setup.sends_text = setup.command().is_some() && listener_is(Broker::is_text);
     Ok(Program { setup, target, second_target: second, spare, link })
 }
 

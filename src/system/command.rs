@@ -164,6 +164,7 @@ pub(crate) fn to_command(action: &StepAction) -> Command {
 /// # Errors
 /// When no step of a script can send this command.
 pub fn to_step_action(command: &Command, system: &System) -> Result<StepAction, String> {
+    // Some steps have no public variant, and travel encoded in another command.
     if let Some(step) = command.private_step() {
         return Ok(step.into());
     }

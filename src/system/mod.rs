@@ -9,6 +9,10 @@
 //! A [`System`] is only a description; a *world* runs it in real or in simulated time. A *host* is
 //! a simulated computer, which users know as a board. A *node* is a broker, a client program or a
 //! load balancer on a host.
+//!
+//! Programs and bridges connect through *cables*, links that can be disturbed. A *standby* can take
+//! over from its primary broker. The *console* adds a program for each `mosquitto_pub` or
+//! `mosquitto_sub` line that the user types.
 
 mod addresses;
 mod build;
@@ -55,7 +59,7 @@ pub struct System {
     pub fuse: Option<u32>,
     /// Whether each program has a window of its own from the start.
     pub windows: bool,
-    /// What the explorer may do.
+    /// Limits for the explorer, which runs the system with random schedules of faults.
     pub explore_limits: ExploreLimits,
     /// The hosts, in the order of the scenario.
     pub hosts: Vec<Host>,
@@ -63,7 +67,7 @@ pub struct System {
     pub steps: Vec<Step>,
     /// What must hold after the script.
     pub expectations: Vec<Expectation>,
-    /// Breaches that the scenario shows on purpose.
+    /// The kinds of violations, such as a lost message, that the scenario shows on purpose.
     pub breaches: Vec<BreachKind>,
     /// What the linter found in the scenario's files.
     pub findings: Arc<[Finding]>,

@@ -32,6 +32,7 @@ impl System {
         Self::build(system_name, scenario)?.only_program(name, address)
     }
 
+    /// Removes all nodes but this program and the brokers that it connects to.
     fn only_program(&self, name: &NodeName, mut address: Option<Address>) -> Result<Self, String> {
         let built_in = || self.programs().filter(|(.., program)| program.setup.is_built_in());
         let Some((index, _, program)) = built_in().find(|(_, other, _)| *other == name) else {
@@ -44,6 +45,7 @@ impl System {
             return Err(format!("this system has no built-in program `{}`: {help}", visible(name)));
         };
         let mut program = program.clone();
+        // A balancer is not kept as a node, so the program connects to its port.
         for target in std::iter::once(&mut program.target).chain(&mut program.second_target) {
             if let Target::Node(node) = target
                 && let Some(Role::Balancer(balancer)) = self.find(node).map(|node| &node.role)
@@ -57,6 +59,7 @@ impl System {
         {
             *target = address;
         }
+        // Keep the hosts that have the program or one of its brokers.
         let mut hosts = Vec::new();
         for (at, host) in self.hosts.iter().enumerate() {
             let is_target = |node: &&Node| {
