@@ -5,6 +5,11 @@
 //! A *cable* is the lab's link between a *dialer*, which opens connections, and its target. Behind
 //! a load balancer, a packet passes two cables. It is recorded once, at the balancer's cable to the
 //! broker, but under the name of the client.
+//!
+//! The caller numbers the connections. For each, it calls [`TraceBuilder::connection_opened`], then
+//! [`TraceBuilder::packet`] for every packet, and at last [`TraceBuilder::connection_closed`]. The
+//! results go into the *trace*, the record of a run. A `Fact` is an entry that is not listed for
+//! people, but is needed for the *verdict* on what the run has lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 #[cfg(feature = "live")]

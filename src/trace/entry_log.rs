@@ -82,7 +82,7 @@ impl EntryLog {
         if is_shared(end) {
             return end;
         }
-        // All kept entries before a shared one are shared, too.
+        // A binary search works, because all kept entries before a shared one are shared, too.
         let mut shared = self.first_number().max(other.first_number()).saturating_sub(1);
         while shared + 1 < end {
             let middle = shared.midpoint(end);

@@ -91,6 +91,7 @@ fn harmless_start(bytes: &[u8]) -> usize {
 fn end_of_level(connect: &[u8]) -> usize {
     let Ok(Some((header, _))) = codec::lengths(connect) else { return 0 };
     let Some(&[high, low]) = connect.get(header..header + 2) else { return header };
+    // The fixed header, the length of the protocol name, that name, and the level.
     header + 2 + usize::from(u16::from_be_bytes([high, low])) + 1
 }
 
@@ -111,6 +112,7 @@ mod tests {
 
     const SECRET: &[u8] = b"Tr0ub4dor";
 
+    /// An MQTT string or binary field: its length in two bytes, and then its bytes.
     fn field(bytes: &[u8]) -> Vec<u8> {
         [&u16::try_from(bytes.len()).expect("short").to_be_bytes(), bytes].concat()
     }
@@ -140,6 +142,7 @@ mod tests {
         [packet(0x10, &connect), packet(0xf0, &auth), packet(0x20, &connack)].concat()
     }
 
+    /// The packets that a trace has after a client has sent these bytes.
     fn recorded(stream: &[u8]) -> Vec<PacketEvent> {
         let mut builder = TraceBuilder::default();
         let target = Endpoint::Board(HostName::new("board1"));
