@@ -4,6 +4,9 @@
 //! "the bridge is connected". The reason is the text for the user when such a step fails:
 //! "global_display shows sensor 2 as KO". A function here that returns a reason returns `None` if
 //! its condition holds.
+//!
+//! A snapshot is the state of all brokers and programs at one moment. `Agree` asks that all
+//! programs show the same sensor states, and `Quiet` that no message is under way.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -75,6 +78,7 @@ impl<'a> SnapshotIndex<'a> {
     }
 }
 
+/// Why a condition does not hold. All entry points above lead here.
 fn reason(condition: &Condition, index: &SnapshotIndex<'_>) -> Option<String> {
     match condition {
         Condition::Shows { program, sensor, shown } => not_shown(program, sensor, shown, index),

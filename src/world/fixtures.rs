@@ -50,7 +50,7 @@ pub(crate) fn dual_board() -> Snapshot {
         disk: None,
         nodes: vec![
             NodeView::Broker(broker("board1", 1883, &["card1_monitor"], Vec::new())),
-            NodeView::Program(program("card1_monitor", &CARD1, 1..4, 0..0)),
+            NodeView::Program(sensor_program("card1_monitor", &CARD1, 1..4, 0..0)),
         ],
     };
     let bridge = BridgeView {
@@ -76,8 +76,8 @@ pub(crate) fn dual_board() -> Snapshot {
         disk: None,
         nodes: vec![
             NodeView::Broker(broker("board2", 1884, &programs, vec![bridge])),
-            NodeView::Program(program("card2_monitor", &CARD2, 4..7, 1..4)),
-            NodeView::Program(program("global_display", &DISPLAY, 0..0, 1..7)),
+            NodeView::Program(sensor_program("card2_monitor", &CARD2, 4..7, 1..4)),
+            NodeView::Program(sensor_program("global_display", &DISPLAY, 0..0, 1..7)),
         ],
     };
     let event = Event::Program {
@@ -206,7 +206,9 @@ fn broker(name: &str, port: u16, clients: &[&str], bridges: Vec<BridgeView>) -> 
     }
 }
 
-fn program(
+/// A connected program that has the sensors with the numbers `own_sensors`, and also shows
+/// `remote_sensors` of other programs. Only sensor 2 is KO.
+fn sensor_program(
     name: &str,
     kind: &'static Kind,
     own_sensors: std::ops::Range<u8>,
@@ -265,7 +267,8 @@ pub(crate) fn doors(rule: &str) -> Folder {
     folder
 }
 
-/// A simulated world that comes to rest after each command.
+/// A simulated world that runs for eight seconds after its start and after each command, so that it
+/// comes to rest. A cable, on which faults are set, has the name of its program or bridge.
 #[derive(Clone)]
 pub(crate) struct SimLab(pub World);
 

@@ -3,6 +3,9 @@
 //!
 //! `Snapshot` is a public struct with public fields, so a new field there would break programs that
 //! use the library. New fields go into [`LabView`] instead.
+//!
+//! A snapshot is the state of the running system (the lab) at one moment. A board is a computer
+//! with a broker, and a cable is a proxy between a client and its broker that can have faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -29,6 +32,7 @@ pub struct LabView {
     pub(crate) notes: Vec<String>,
     /// The topics of the brokers that run.
     pub(crate) topics: BTreeMap<HostName, TopicTable>,
+    /// How each sensor and each part of the system has changed over time.
     pub(crate) history: History,
     /// The ways of the messages, as far as packets show them.
     /// [`Snapshot::follower`](super::Snapshot::follower) adds the rest.
@@ -46,6 +50,7 @@ pub struct LabView {
     pub(crate) mistakes: Arc<[Diagnosis]>,
     /// All diagnoses: besides `mistakes`, those about config files and about earlier processes.
     pub(crate) causes: Arc<[Diagnosis]>,
+    /// Counts of what happens too often to be traced each time, such as attempts to connect.
     pub(crate) totals: Arc<Totals>,
     /// The connections that balancers forward now.
     pub(crate) forwarded: Vec<Arc<Connection>>,
@@ -65,6 +70,7 @@ pub(crate) struct LiveView {
     #[cfg(not(target_arch = "wasm32"))]
     pub requests: crossbeam_channel::Sender<super::request::Request>,
     pub programs: BTreeMap<NodeName, CommandView>,
+    /// What the sensors showed at the end of the lab's previous start.
     pub earlier_states: Arc<EarlierStates>,
     /// The messages of text clients that each standby holds now.
     pub held_lines: BTreeMap<HostName, u64>,
@@ -92,6 +98,7 @@ pub(crate) struct CommandView {
     pub line_breaks: usize,
     /// False while the output has only lines of the lab, such as `[stopped]`.
     pub has_printed: bool,
+    /// Whether it has crashed, and whether it connects.
     pub conduct: Conduct,
 }
 

@@ -245,6 +245,7 @@ impl WorldRecord {
         }
     }
 
+    /// Keeps a new verdict, and renews the diagnoses: the likely causes of what has gone wrong.
     fn set_verdict(&mut self, verdict: Arc<Verdict>) {
         self.causes = self.ledger.diagnoses().into();
         let diagnoses = self.causes.iter().cloned();

@@ -4,6 +4,9 @@
 //! for each host. This file joins that state with the configuration in the `System`, so that both
 //! worlds give the same kind of snapshot. Only Twinboard's own (native) broker reports a status.
 //! For other brokers, the views use what the packets on their cables show.
+//!
+//! A node is a broker, a program or a balancer. A cable carries the connections between two nodes,
+//! and can have faults. A remote broker is one that the lab uses but does not run.
 
 use std::collections::BTreeMap;
 
@@ -104,10 +107,43 @@ pub(super) fn hosts(
     let names = &Names::of(system);
     let states: BTreeMap<_, _> = cables.iter().map(|cable| (&cable.name, cable.state)).collect();
     let cable = |name: &CableName| states.get(name).copied().unwrap_or_default();
-    let node_view = |host: &Host, node: &Node, info: &NodeInfo| match (&node.role, info) {
+    let context = ViewContext { system, hosts, names, observed };
+    let views = system.hosts.iter().zip(hosts).map(|(host, info)| HostView {
+        name: host.name.clone(),
+        title: host.title.clone(),
+        power: info.power,
+        disk: info.disk,
+        nodes: host
+            .nodes
+            .iter()
+            .zip(&info.nodes)
+            .filter_map(|(node, info)| node_view(&context, host, node, info, &cable))
+            .collect(),
+    });
+    views.collect()
+}
+
+/// What the view of one node needs to know of the whole world.
+struct ViewContext<'a> {
+    system: &'a System,
+    hosts: &'a [HostInfo],
+    names: &'a Names<'a>,
+    observed: &'a ObservedConnections,
+}
+
+/// Joins a node's configuration with its present state. `cable` gives the state of a cable.
+fn node_view(
+    context: &ViewContext<'_>,
+    host: &Host,
+    node: &Node,
+    info: &NodeInfo,
+    cable: &impl Fn(&CableName) -> CableState,
+) -> Option<NodeView> {
+    let ViewContext { system, hosts, names, observed } = *context;
+    match (&node.role, info) {
         (Role::Broker(broker), NodeInfo::Broker(info)) => {
             let mut bridges: Vec<_> = (0..broker.bridges.len())
-                .map(|index| bridge_view(names, broker, index, info, hosts, &cable, observed))
+                .map(|index| bridge_view(names, broker, index, info, hosts, cable, observed))
                 .collect();
             // Programs subscribe to the notification of the first bridge that has one.
             if broker.is_remote()
@@ -149,20 +185,7 @@ pub(super) fn hosts(
         }
         // Impossible: the nodes of a world have the roles that the system gives them.
         (Role::Broker(_) | Role::Program(_) | Role::Balancer(_), _) => None,
-    };
-    let views = system.hosts.iter().zip(hosts).map(|(host, info)| HostView {
-        name: host.name.clone(),
-        title: host.title.clone(),
-        power: info.power,
-        disk: info.disk,
-        nodes: host
-            .nodes
-            .iter()
-            .zip(&info.nodes)
-            .filter_map(|(node, info)| node_view(host, node, info))
-            .collect(),
-    });
-    views.collect()
+    }
 }
 
 /// The topics of all brokers that run.

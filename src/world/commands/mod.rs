@@ -5,6 +5,10 @@
 //! This file checks whether a request is possible, records it in the trace, and orders its steps.
 //! It acts only through [`WorldBackend`], so the live and the simulated world follow the same
 //! rules. [`execute`] is the entry point. Each error is a sentence for the user.
+//!
+//! A host (or board) is one computer of the system. A cable carries the connections between two
+//! nodes. A frozen node keeps its connections but does nothing, and a spare one starts only on
+//! request. The flag of `world.end` is true for a clean stop, and false for a kill.
 
 mod goal;
 
@@ -46,6 +50,7 @@ pub(super) async fn execute<W: WorldBackend>(world: &mut W, request: Request) {
             Some(error)
         }
     };
+    // A refused request still counts as done if its goal holds, such as thawing a running node.
     let is_done = error.is_none() || goal::already_holds(world, &request);
     let recorded = world.recorded();
     recorded.why_not_done = if is_done { None } else { error.clone() };
@@ -55,6 +60,7 @@ pub(super) async fn execute<W: WorldBackend>(world: &mut W, request: Request) {
 
 /// The loop protection: cuts a bridge through which a message has come back too often.
 pub(super) fn cut_looping_bridge<W: WorldBackend>(world: &mut W) {
+    // `fuse` is the scenario's limit for how often a message may come back.
     let fuse = world.system().fuse;
     let Some((cable, note)) = world.recorded().bridge_to_cut(fuse) else { return };
     if world.cable_state(&cable) != Some(CableState::Whole) {
@@ -123,6 +129,8 @@ fn retry_bridges<W: WorldBackend>(world: &mut W) -> Result<(), String> {
     let system = Arc::clone(world.system());
     for (index, _, broker) in system.brokers() {
         if *world.run_state(index) == RunState::Running {
+            // Only bridges that run in this process take commands: those of Twinboard's own broker,
+            // and the relays that stand in for bridges at rumqttd.
             let takes_commands = |bridge: &usize| {
                 broker.engine == Engine::Native || system.is_relay(broker, *bridge)
             };
@@ -272,6 +280,7 @@ async fn start<W: WorldBackend>(
     introduce(world, node, cluster)
 }
 
+/// The brokers that are members of a cluster.
 fn cluster_nodes<W: WorldBackend>(world: &W) -> Vec<NodeIndex> {
     let nodes = world.system().brokers().filter(|(.., broker)| broker.settings.cluster.is_some());
     nodes.map(|(index, ..)| index).collect()

@@ -2,6 +2,11 @@
 //! messages go. Most tests simulate the built-in dual board: two brokers on the ports 1883 and
 //! 1884, joined by a bridge. Lines are numbered from 1, and their clients are called "mosquitto_sub
 //! 1" and so on.
+//!
+//! [`SimLab`] lets time pass after each action, so that its effects are complete. The programs
+//! `card1_monitor` and `card2_monitor` publish the sensors of the two boards, and the bridge
+//! forwards `sensors/card1` from the first to the second. A snapshot's `mistakes` are those that
+//! were found in the user's clients.
 
 use super::Printed;
 use crate::files::folder::Folder;
@@ -24,11 +29,11 @@ fn lab(lines: &[&str]) -> SimLab {
 /// Runs a line, and returns what it has printed so far.
 fn run(lab: &mut SimLab, line: &str) -> String {
     let count = lab.console(line).snapshot().lab.console.len();
-    answer(lab, count)
+    output_of_line(lab, count)
 }
 
 /// What the line with this number has printed.
-fn answer(lab: &mut SimLab, number: usize) -> String {
+fn output_of_line(lab: &mut SimLab, number: usize) -> String {
     let run = lab.snapshot().lab.console.remove(number - 1);
     let printed = run.output.iter().map(|(_, printed)| match printed {
         Printed::Message { text, .. } | Printed::Remark(text) | Printed::Error(text) => &**text,
@@ -45,7 +50,7 @@ fn journey(lab: &mut SimLab, number: usize) -> Journey {
 
 /// The state of the hop of a line's message to the bridge, the program or the client with this
 /// name.
-fn state(lab: &mut SimLab, number: usize, to: &str) -> Option<HopState> {
+fn hop_state(lab: &mut SimLab, number: usize, to: &str) -> Option<HopState> {
     let leads_to_receiver = |hop: &Hop| {
         hop.to.cable() == Some(to) || hop.to.session().is_some_and(|id| id.as_str() == to)
     };
@@ -63,13 +68,13 @@ fn a_subscriber_gets_what_a_publisher_sends() {
     let mut lab = lab(&["mosquitto_sub -t 'lamp/+' -v"]);
     run(&mut lab, "mosquitto_pub -t lamp/1 -m on");
     run(&mut lab, "mosquitto_pub -p 1884 -t lamp/2 -m on -q 1 -r");
-    assert_eq!(state(&mut lab, 2, "mosquitto_sub 1"), Some(HopState::Delivered));
+    assert_eq!(hop_state(&mut lab, 2, "mosquitto_sub 1"), Some(HopState::Delivered));
     assert!(matches!(
-        state(&mut lab, 2, BRIDGE),
+        hop_state(&mut lab, 2, BRIDGE),
         Some(HopState::NoRule { direction: Direction::In, .. })
     ));
     assert!(journey(&mut lab, 3).stops().any(|hop| hop.state == HopState::NoSubscriber));
-    assert_eq!(answer(&mut lab, 1), "lamp/1 on");
+    assert_eq!(output_of_line(&mut lab, 1), "lamp/1 on");
     assert!(is_running(&mut lab, "mosquitto_sub 1") && !is_running(&mut lab, "mosquitto_pub 3"));
     assert!(lab.snapshot().verdict.is_kept());
 }
@@ -79,8 +84,8 @@ fn the_answer_follows_a_message_over_a_bridge() {
     let mut lab = lab(&[]);
     let line = r#"mosquitto_pub -q 2 -t sensors/card1 -m '{"sensor_2": false}'"#;
     run(lab.cut(BRIDGE), line);
-    assert_eq!(state(&mut lab, 1, BRIDGE), Some(HopState::Queued));
-    assert_eq!(state(lab.mend(BRIDGE), 1, "card2_monitor"), Some(HopState::Delivered));
+    assert_eq!(hop_state(&mut lab, 1, BRIDGE), Some(HopState::Queued));
+    assert_eq!(hop_state(lab.mend(BRIDGE), 1, "card2_monitor"), Some(HopState::Delivered));
 }
 
 #[test]
@@ -88,15 +93,17 @@ fn a_message_that_a_cable_has_dropped_is_lost_or_stalled() {
     let publish = |qos| format!("mosquitto_pub -q {qos} -t sensors/card1 -m '{{}}'");
     let mut lab = lab(&[]);
     run(lab.drop_next(BRIDGE), &publish(0));
-    assert_eq!(state(&mut lab, 1, BRIDGE), Some(HopState::Lost(Loss::OnCable)));
+    assert_eq!(hop_state(&mut lab, 1, BRIDGE), Some(HopState::Lost(Loss::OnCable)));
     run(lab.drop_next(BRIDGE), &publish(1));
-    assert_eq!(state(&mut lab, 2, BRIDGE), Some(HopState::Stalled(CableName::new(BRIDGE))));
-    assert_eq!(state(lab.execute(Command::Reconnect), 2, BRIDGE), Some(HopState::Delivered));
+    assert_eq!(hop_state(&mut lab, 2, BRIDGE), Some(HopState::Stalled(CableName::new(BRIDGE))));
+    assert_eq!(hop_state(lab.execute(Command::Reconnect), 2, BRIDGE), Some(HopState::Delivered));
 }
 
 #[test]
 fn a_count_leaves_the_other_messages_in_the_queue() {
     for flags in ["-V 5 -q 1", "-V 311 -q 1", "-V 5 -q 2"] {
+        // `-E` ends the client after its SUBACK, `-C n` after n messages, and `-W n` after n
+        // seconds.
         let read = |end: &str| format!("mosquitto_sub -t job -c -i worker {flags} {end}");
         let mut lab = lab(&[&read("-E")]);
         for number in 1..=4 {
@@ -127,7 +134,7 @@ fn with_mqtt_5_a_subscriber_that_is_interrupted_keeps_its_will() {
     for line in lines {
         run(&mut lab, &line);
     }
-    assert_eq!(answer(lab.act("mosquitto_sub 2", Action::Stop), 1), "late\nstopped");
+    assert_eq!(output_of_line(lab.act("mosquitto_sub 2", Action::Stop), 1), "late\nstopped");
     assert!(lab.snapshot().verdict.is_kept());
 }
 
@@ -151,7 +158,7 @@ fn a_persistent_session_gets_what_was_queued() {
         let mut lab = lab(&[&line]);
         lab.act("mosquitto_sub 1", Action::Stop);
         run(&mut lab, "mosquitto_pub -t job -q 1 -m work --repeat 2");
-        assert_eq!(state(&mut lab, 2, "worker"), Some(HopState::Queued));
+        assert_eq!(hop_state(&mut lab, 2, "worker"), Some(HopState::Queued));
         let printed = run(&mut lab, &line);
         assert_eq!(printed.matches("work").count(), 2, "{version}: {printed}");
         assert!(lab.snapshot().lab.mistakes.is_empty());
@@ -164,7 +171,7 @@ fn only_a_killed_client_has_its_will_published() {
     let mut lab =
         lab(&["mosquitto_sub -t gone", &format!("{with_will} 2"), &format!("{with_will} 3")]);
     lab.act("mosquitto_sub 2", Action::Stop).act("mosquitto_sub 3", Action::Kill);
-    assert_eq!(answer(&mut lab, 1), "3");
+    assert_eq!(output_of_line(&mut lab, 1), "3");
 }
 
 #[test]
@@ -234,7 +241,7 @@ fn the_greenhouse_obeys_a_command_over_its_bridge() {
     run(&mut lab, &set("ajar"));
     run(&mut lab, &set("broken"));
     lab.act("climate", Action::Kill);
-    assert_eq!(answer(&mut lab, 1), "ajar\noffline");
+    assert_eq!(output_of_line(&mut lab, 1), "ajar\noffline");
     let mistakes = lab.snapshot().lab.mistakes;
     assert!(
         mistakes.iter().any(|mistake| mistake.what.contains("cannot be \"broken\"")),

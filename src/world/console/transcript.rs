@@ -1,6 +1,9 @@
 //! The transcript of the console: the `mosquitto_pub` and `mosquitto_sub` lines that the user has
 //! entered, each with its output. The output is worked out from the client's packets in the trace,
 //! so it outlasts the client. Each snapshot has a copy of the lines.
+//!
+//! The trace is the numbered list of all that has happened. The ledger reads it, and knows each
+//! message's journey: its way to all receivers.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -74,7 +77,7 @@ impl Transcript {
     /// Adds a command line whose client has this name.
     pub(super) fn begin(&mut self, name: NodeName, line: Arc<Line>) {
         if self.lines.len() == MAX_LINES {
-            // A subscriber may still print.
+            // The oldest line is forgotten, but if possible no subscriber that may still print.
             let oldest = self.lines.iter().position(|run| run.has_left || !run.is_subscribed);
             self.lines.remove(oldest.unwrap_or_default());
         }
@@ -263,6 +266,7 @@ impl Run {
                 let topic = event.topic().unwrap_or(&publish.topic);
                 let text = subscriber.print(topic, publish);
                 let printed = Printed::Message { text, is_retained: publish.retain };
+                // A client hands a resent QoS 2 message to its user only once.
                 let is_resent = publish.dup
                     && publish.qos == QoS::ExactlyOnce
                     && self.output.iter().any(|(_, earlier)| *earlier == printed);

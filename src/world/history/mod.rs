@@ -4,6 +4,9 @@
 //! Each sensor and each part has a lane: a list of changes, such as "connected" or "killed", which
 //! is filled from the entries of the trace. Lanes reach further back than the trace, because they
 //! have no single messages. Each lane forgets its oldest changes, so its memory is bounded.
+//!
+//! The trace is the numbered list of all that has happened, and a cable carries the connections of
+//! one program or bridge. [`History::record`] is the entry point.
 
 mod course;
 mod numbers;
@@ -113,8 +116,11 @@ pub(crate) struct History {
     /// The client ids and the numbers of the open connections of each program and bridge.
     connections: Arc<BTreeMap<Arc<str>, OpenConnections>>,
     numbers: NumbersByProgram,
+    /// The last HTTP requests to brokers.
     pub requests: Arc<Requests>,
+    /// The values that devices outside the system have published.
     pub readings: Arc<Readings>,
+    /// The subscriptions that bridges would still have if mosquitto ran them.
     pub old_subscriptions: Arc<OldSubscriptions>,
     /// When a primary last answered the alive check of its standby, by the cable between them.
     alive_checks: Arc<BTreeMap<CableName, Duration>>,
@@ -164,6 +170,7 @@ impl History {
 
     /// Adds an entry of the trace to the lanes that it concerns. The ledger must have recorded it.
     pub(super) fn record(&mut self, entry: &Arc<Entry>, ledger: &Ledger) {
+        // A fresh start, with empty brokers, begins a new history.
         if matches!(entry.event, Event::Fresh) {
             *self = Self {
                 readings: Arc::new(self.readings.forgotten()),
@@ -238,6 +245,7 @@ impl History {
         }
     }
 
+    /// Notes what a packet shows: a loss, a message, a standby's alive check, or a new connection.
     fn record_packet(&mut self, entry: &Entry, packet: &PacketEvent) {
         let Connection { cable, number, dialer, target, client, .. } = &*packet.connection;
         match packet.packet() {
@@ -308,6 +316,7 @@ fn push(lane: &mut Arc<Lane>, entry: &Entry, what: ChangeKind) {
     lane.push_back(Change { at: entry.at, number: entry.number, what });
 }
 
+/// Whether a broker's event is a loss or a refusal that its lane should show.
 fn is_problem(event: &BrokerEvent) -> bool {
     match event {
         BrokerEvent::Dropped { topic, reason, .. } => {
@@ -349,6 +358,7 @@ mod tests {
         };
         for (number, client) in [(1, "a"), (2, "b")] {
             builder.connection_opened(number, &ends, "peer".to_owned());
+            // A CONNECT with this client id, and then its CONNACK.
             let connect = format!("\x10\x0d\0\x04MQTT\x04\x02\0\0\0\x01{client}");
             for (direction, bytes) in
                 [(Direction::Out, connect.into()), (Direction::In, "\x20\x02\0\0".into())]

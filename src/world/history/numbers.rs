@@ -23,7 +23,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Numbers that follow each other without a gap or a pause, from one broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Batch {
-    /// Each counter has its own series of numbers.
+    /// The topic, and the id of the counter's run. Each such series has its own numbers.
     pub series: (Topic, CounterRun),
     pub first: u64,
     pub last: u64,
@@ -70,6 +70,7 @@ impl NumbersByProgram {
 pub(crate) struct Numbers {
     /// The last batches, oldest first.
     pub batches: VecDeque<Batch>,
+    /// The points for a chart of the numbers over the whole run.
     pub course: Course,
 }
 
@@ -167,6 +168,7 @@ mod tests {
             .iter()
             .map(|batch| (batch.first, batch.last, batch.is_repeat, gap(batch)))
             .collect();
+        // The first and the last number, whether they are repeats, and how many are missing before.
         let expected = [
             (1, 2, false, 0),
             (3, 3, false, 0),

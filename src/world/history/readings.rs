@@ -4,6 +4,9 @@
 //! A tile is the place of one value on a program's display. A device is a client outside the
 //! system, such as a real thermometer. The lab cannot look into a device, so its last message
 //! counts as the true value.
+//!
+//! [`Readings::of`] finds the tiles of a system, and [`Readings::record`] gives them each message.
+//! The ledger, which follows all packets, tells which entries of the trace publish one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -71,6 +74,7 @@ impl Reading {
     /// Takes the value from a message for this tile, if the payload has one.
     fn record(&mut self, entry: &Entry, message: &Publication<'_>, ledger: &Ledger) {
         let Some(state) = self.viewer.tile.read(message.payload, entry.at) else { return };
+        // A will that is seen late may be older than the last value, so neither can be trusted.
         let state = if message.may_be_old { SensorState::unknown(state.name, 0) } else { state };
         if !message.is_will {
             let broker = ledger.broker_of(message.broker);
@@ -105,6 +109,7 @@ impl Readings {
         if system.programs().all(|(.., program)| program.setup.tiles.is_empty()) {
             return Self::default();
         }
+        // The sensors of the system's own programs, by their names and by their keys in payloads.
         let setups = system.programs().map(|(.., program)| &program.setup);
         let sensors = setups.flat_map(|setup| {
             setup
@@ -154,6 +159,7 @@ impl Readings {
     /// entry.
     pub(super) fn record(readings: &mut Arc<Self>, entry: &Entry, ledger: &Ledger) {
         let Some(message) = ledger.publication(entry) else { return };
+        // Snapshots share the readings, so they are copied only if one of them is concerned.
         if readings.iter().any(|reading| reading.follows(&message)) {
             for reading in
                 Arc::make_mut(readings).0.values_mut().filter(|reading| reading.follows(&message))

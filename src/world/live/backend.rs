@@ -96,6 +96,8 @@ impl WorldBackend for World {
         self.node(node).run()
     }
 
+    /// Starts a node, unless it would execute code that the user has not allowed yet. Then the
+    /// cables to it get its new address, and its programs connect at once.
     async fn start(&mut self, index: NodeIndex) {
         let was_down = !self.run_state(index).is_alive();
         if !self.has_consent(index) {
@@ -279,6 +281,8 @@ impl WorldBackend for World {
         });
     }
 
+    /// Records the final verdict on whether all messages were delivered as promised. It first waits
+    /// until none is under way, for at most `LOST_AFTER`.
     async fn judge(&mut self) {
         let deadline = Instant::now() + LOST_AFTER;
         loop {
@@ -287,7 +291,7 @@ impl WorldBackend for World {
             let snapshot = self.snapshot().await;
             // A program may have counted packets that its cable has not reported yet.
             tokio::time::sleep(CABLE_REPORT_TIME).await;
-            self.catch_up(usize::MAX);
+            self.record_waiting_reports(usize::MAX);
             // The programs go on meanwhile. A message that was acknowledged only now needs its time
             // to arrive, or the final verdict would call it lost.
             if is_quiet(&self.record.ledger) || Instant::now() >= deadline {
@@ -318,7 +322,7 @@ impl WorldBackend for World {
 impl World {
     /// Records the last reports of a broker that has ended, and then its end.
     pub(super) fn record_stop(&mut self, broker: NodeIndex) {
-        self.catch_up(usize::MAX);
+        self.record_waiting_reports(usize::MAX);
         self.record_totals();
         let board = HostName::new(self.system.node(broker).name.as_str());
         self.record_now(Fact::Broker { board, change: StateChange::Stopped }.into());
@@ -353,7 +357,7 @@ impl World {
             let name = host.name.clone();
             probes.push(async move { (name, probe::retained(address).await) });
         }
-        // Each waits for a moment of silence.
+        // A probe subscribes and waits for a moment of silence, so several run at once.
         let mut probes = futures_util::stream::iter(probes).buffer_unordered(probe::AT_ONCE);
         while let Some((name, found)) = probes.next().await {
             match found {
@@ -415,7 +419,7 @@ impl World {
                 LiveNode::Program(_) | LiveNode::Command(_) | LiveNode::Balancer(_) => {}
             }
         }
-        self.catch_up(usize::MAX);
+        self.record_waiting_reports(usize::MAX);
     }
 
     /// The local time, for the names of folders.

@@ -5,6 +5,9 @@
 //! The ports of the config file belong to a cable in front of the broker: a proxy that reports
 //! packets and can have faults. Each bridge connects through a cable, too. So every engine can be
 //! traced and disturbed in the same way.
+//!
+//! A standby is a second broker that copies the state of its primary, and takes over when that
+//! fails. A text client sends plain lines, which a translator turns into MQTT.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -238,6 +241,8 @@ impl BrokerNode {
         })
     }
 
+    /// Starts mosquitto, with its bridges led through their cables. Returns the process, and the
+    /// private addresses of its listeners.
     async fn open_mosquitto(
         &self,
         broker: &Broker,

@@ -5,6 +5,9 @@
 //! its broker. Clients from outside come through the [`FrontCable`] at the public ports of a broker
 //! or balancer. A translator at a port turns another protocol, such as HTTP, into plain MQTT.
 //! Cables stay when a node ends: a fault lasts until it is repaired.
+//!
+//! Two types are called `Target`: that of `system` is the node or address in the scenario, and
+//! `net::Target` is where a listener forwards its connections now.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -159,6 +162,7 @@ impl DialledCable {
         tls: Option<BridgeTls>,
         observers: &ObserverFactory,
     ) -> io::Result<Self> {
+        // The trace names one target for the whole cable: a node of the system, if there is one.
         let inside = targets.iter().find(|target| matches!(target, Target::Node(_)));
         let target = inside.or(targets.first()).map(|target| Endpoint::of_target(system, target));
         let target = target.unwrap_or_else(|| Endpoint::Outside(String::new()));
@@ -374,13 +378,14 @@ impl FrontCable {
         Ok(())
     }
 
+    /// Lets `socket` lead to the same target as the public port with this index.
     fn listen(
         &self,
         socket: TcpListener,
-        port: usize,
+        index: usize,
         observers: &ObserverFactory,
     ) -> io::Result<CableListener> {
-        let (translator, target) = self.ports[port].clone();
+        let (translator, target) = self.ports[index].clone();
         let ends = &self.named.cable_ends;
         let switchboard = observers.switchboard(ends.cable.as_str());
         CableListener::listen_with(

@@ -298,6 +298,7 @@ impl CommandNode {
         now: Duration,
         input: &Input,
     ) -> Result<Vec<program::Event>, String> {
+        // The click changes a copy, which counts only if the line can be written.
         let mut mirror = self.mirror.clone();
         let line = match input {
             Input::Toggle(sensor) => mirror.click(now, sensor, None),

@@ -267,15 +267,17 @@ struct World {
     requests: Sender<Request>,
     report_sender: ReportSender,
     reports: mpsc::Receiver<WorldReport>,
+    /// The trace of all that has happened, and the verdict on whether MQTT's promises were kept.
     record: WorldRecord,
     /// The earliest time for the next preliminary verdict.
     judge_again: Duration,
-    /// What was found besides the packets at the last of these verdicts.
+    /// The violations at the last of these verdicts that no packet shows, such as a wrong display.
     breaches: Vec<Breach>,
     program_path: PathBuf,
     rumqttd: rumqttd::Purpose,
     /// Read only when they may have changed, not for each snapshot.
     archived_states: Vec<PathBuf>,
+    /// Saves what the sensors show, so that the next start can name the states that it has lost.
     last_states: LastStatesFile,
     snapshot_sender: SnapshotSender,
     entries: Option<EntryHandler>,
@@ -352,13 +354,15 @@ impl World {
         }
         self.record_now(Event::Bridges(BridgeFacts::of(&system)));
         self.record_system();
+        // The sessions that the new system no longer uses are ended later, at their brokers.
         let known_sessions = &self.left_sessions | &sessions(&old_system);
         self.left_sessions = &known_sessions - &sessions(&system);
         self.open_boards.retain(|board| system.host_index(board).is_ok());
         Ok(())
     }
 
-    /// The part of [`Self::place`] that is enough if only programs differ.
+    /// Replaces the nodes that differ in a new system, and connects the cables again. This part of
+    /// [`Self::place`] is enough if only programs differ.
     async fn place_nodes(&mut self, system: Arc<System>) -> std::io::Result<()> {
         let old_system = Arc::clone(&self.system);
         let hosts = self.hosts_with_new_nodes(&system)?;
@@ -470,7 +474,7 @@ impl World {
                 Some(report) = next_report(&mut self.reports, next_look) => {
                     self.record_report(report);
                     dirty = true;
-                    self.catch_up(MAX_REPORT_BATCH);
+                    self.record_waiting_reports(MAX_REPORT_BATCH);
                     next_look = Instant::now() + LOOK_EVERY;
                 }
                 () = self.report_sender.changed(), if !dirty => dirty = true,
@@ -507,7 +511,7 @@ impl World {
 
     /// Records the reports that wait now, at most `most`. Later ones must wait: with a message loop
     /// there would be no end.
-    fn catch_up(&mut self, most: usize) {
+    fn record_waiting_reports(&mut self, most: usize) {
         for _ in 0..self.reports.len().min(most) {
             if let Ok(report) = self.reports.try_recv() {
                 self.record_report(report);
@@ -516,7 +520,7 @@ impl World {
     }
 
     async fn send_snapshot(&mut self) {
-        self.catch_up(MAX_REPORT_BATCH);
+        self.record_waiting_reports(MAX_REPORT_BATCH);
         self.check_programs().await;
         self.check_tasks().await;
         let snapshot = self.snapshot().await;

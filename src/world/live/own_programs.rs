@@ -70,6 +70,7 @@ impl World {
                 let node = self.node(target);
                 let broker = self.system.node(target).name.clone();
                 let address = if node.run().is_alive() { node.target() } else { None };
+                // A program that sends lines of text needs the broker's translator to MQTT.
                 let text = match node {
                     LiveNode::Broker(broker) => Some(Arc::clone(&broker.text)),
                     LiveNode::Program(_) | LiveNode::Command(_) | LiveNode::Balancer(_) => None,

@@ -23,6 +23,8 @@ use crate::world::request::{HttpCall, Launch, LiveRequest};
 const HTTP_LIMIT: Duration = Duration::from_secs(35);
 
 impl World {
+    /// Carries out one request. A `Launch` is code to execute, with its folder. A `Trial` is a step
+    /// of `twinboard test`, which puts the user's program through failures.
     pub(super) async fn carry_out_live(&mut self, request: LiveRequest) -> Result<(), String> {
         match request {
             LiveRequest::Allow(launches) => {
@@ -101,11 +103,12 @@ impl World {
     /// Cuts off a client from outside, or lets it connect again. The switchboard at the public
     /// ports blocks it by its client id. A client without an id can only have its connection reset.
     fn cut_client(&mut self, session: &SessionKey, is_cut: bool) {
-        let known = self.record.ledger.clients.iter().find(|client| client.session == *session);
-        let port = known.map_or(session.broker.name(), |client| client.cable.as_str());
+        let seen_client =
+            self.record.ledger.clients.iter().find(|client| client.session == *session);
+        let port = seen_client.map_or(session.broker.name(), |client| client.cable.as_str());
         let switchboard = self.observers.switchboard(port);
         let name = format!("{port}/{}", session.client);
-        let command = if let Some(client) = known.filter(|client| client.is_anonymous()) {
+        let command = if let Some(client) = seen_client.filter(|client| client.is_anonymous()) {
             if let Some(number) = client.connection {
                 switchboard.cut_connection(number);
             }

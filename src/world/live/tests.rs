@@ -3,6 +3,9 @@
 //!
 //! Most tests run the built-in dual board: two bridged brokers, and three programs that all show
 //! sensor 2, which belongs to `card1_monitor`.
+//!
+//! A sensor is OK (`true`) or KO (`false`), and starts as OK. A test sends commands to the world,
+//! and waits for a snapshot of its state that shows their effect.
 
 use std::net::{TcpListener, TcpStream};
 
@@ -21,12 +24,14 @@ fn start_at(port: u16, ports: PortChoice, data: &Path) -> (RunningWorld, TcpList
     let (second, second_port) = occupy();
     let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
     for text in folder.files.values_mut() {
+        // The placeholder keeps the second port safe, whose digits may contain "1883".
         *text = text.replace("listener 1884", "SECOND").replace("1883", &port.to_string());
         *text = text.replace("SECOND", &format!("listener {second_port}"));
     }
     (start(&folder, ports, data), second)
 }
 
+/// Starts the scenario whose files are in `folder`. Its brokers keep their state under `data`.
 fn start(folder: &Folder, ports: PortChoice, data: &Path) -> RunningWorld {
     let system = System::build("dual-board", folder.open("host").expect("a scenario"));
     let options = Options {
@@ -88,7 +93,8 @@ fn states_and_sessions_are_found_again_at_other_ports() {
     world.end();
 }
 
-/// Makes sensor 2 fail in one start of the lab, and returns what the next start calls lost.
+/// Makes sensor 2 fail in one start of the world, and returns what the next start calls lost: the
+/// title of each sensor, its lost state, and the reason.
 fn lost_at_the_second_start(
     folder: &Folder,
     between_the_starts: impl Fn(&Data),
@@ -125,6 +131,7 @@ fn a_second_start_names_the_states_that_it_has_lost() {
     let no_disk = LossReason::NoPersistence(HostName::new("board1"));
     assert_eq!(lost_at_the_second_start(&diskless, |_| {}), lost_ko(no_disk));
 
+    // The stored state goes with an edited scenario, so the original one starts without it.
     let edit_without_saving = |data: &Data| {
         data.note_edit(&diskless).expect("a note");
         data.claim_state(&original, time::OffsetDateTime::UNIX_EPOCH).expect("no error");
@@ -151,7 +158,8 @@ fn a_bridge_that_ends_leaves_no_held_packet() {
     let (world, _second) = start_at(port, PortChoice::ConfOrFree, data.path());
     let send = |command| world.commands.send(command).expect("the world runs");
     wait_until(&world, |snapshot| all_show_sensor_2(snapshot, true));
-    // What board 2 has sent before its end would rightly stay in the cable.
+    // The bridge's cable (a proxy) holds back packets, but only those to board 2. What board 2 has
+    // sent before its end would rightly stay in the cable.
     let hold = CableCommand::Set(Fault::one_way(Direction::In, Hold::default()));
     send(Command::Cable { cable: CableName::new("bridge_to_broker1"), command: hold });
     send(Command::Toggle { program: NodeName::new("card1_monitor"), sensor: 2.into() });
@@ -186,6 +194,7 @@ fn start_files(files: &[(&str, &str)], folder: &Path) -> RunningWorld {
 #[test]
 fn the_end_of_a_program_is_noticed_long_after_the_end_of_its_output() {
     let folder = tempfile::tempdir().expect("a folder");
+    // The script closes its output, and ends a second later.
     std::fs::write(folder.path().join("supervise"), "exec >&- 2>&-; sleep 1; exit 7")
         .expect("a file");
     let scenario = "title = 'T'\n[[board]]\nname = 'one'\nconf = 'one.conf'\n\

@@ -3,6 +3,10 @@
 //!
 //! For a snapshot, it asks each node for its state, renews the verdict if that is due, and adds
 //! what only a live world has, such as real ports and the output of the user's programs.
+//!
+//! The trace lists all that has happened, a snapshot is the state at one moment, and the verdict
+//! says whether MQTT's promises were kept. A cable is a proxy that reports each packet. The entry
+//! points are [`World::record_report`] and [`World::snapshot`].
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -186,6 +190,7 @@ impl World {
         }
     }
 
+    /// The present state of the world. It also records how many reports were lost since the last.
     pub(super) async fn snapshot(&mut self) -> Snapshot {
         self.record_totals();
         let lost = self.report_sender.take_lost();

@@ -77,6 +77,7 @@ fn in_mosquitto(
     if hop.state == HopState::Lost(Loss::OnCable) {
         // With a clean session, Twinboard's bridge does the same.
         let differs = !bridge.peer && !bridge.cleansession && hop.qos == QoS::AtMostOnce;
+        // Mosquitto sends the retained messages again each time that its bridge connects.
         let is_retained = visit.retain && crossing.keeps_retain();
         return (differs && is_retained).then_some(InMosquitto::RetainedAgain);
     }

@@ -213,6 +213,7 @@ impl Snapshot {
         let Some(conduct) = self.lab.command(&program.name).map(|view| &view.conduct) else {
             return Vec::new();
         };
+        // At most one remark is about its connection: the most specific one that applies.
         let is_unheard = conduct.started.is_some() && !conduct.has_connected;
         let connection = if let Some(protocol) = conduct.other_protocol
             && is_unheard

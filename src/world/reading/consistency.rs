@@ -46,7 +46,18 @@ fn may_keep_message_back(ledger: &Ledger, snapshot: &Snapshot) -> bool {
 /// Whether all nodes run and are connected, and no message waits.
 pub(crate) fn is_at_rest(snapshot: &Snapshot) -> bool {
     let mut nodes = snapshot.hosts.iter().flat_map(|host| &host.nodes);
-    let is_connected = |node: &NodeView| match node {
+    let mut readings =
+        snapshot.lab.history.readings.iter().filter_map(|reading| reading.state.origin);
+    nodes.all(|node| {
+        node.is_of_console() || (*node.run() == RunState::Running && is_settled(node, snapshot))
+    }) && readings.all(|(_, at)| at + ON_ITS_WAY <= snapshot.now)
+        && unmet_reason(&Condition::Quiet, snapshot).is_none()
+}
+
+/// Whether all bridges of a broker are connected, or a program is connected and none of its sensors
+/// has changed just now.
+fn is_settled(node: &NodeView, snapshot: &Snapshot) -> bool {
+    match node {
         NodeView::Broker(broker) => {
             let mut bridges = broker.bridges.iter();
             bridges.all(|bridge| matches!(bridge.state, BridgeState::Connected { .. }))
@@ -57,12 +68,7 @@ pub(crate) fn is_at_rest(snapshot: &Snapshot) -> bool {
                 && changes.all(|(_, at)| at + ON_ITS_WAY <= snapshot.now)
         }
         NodeView::Balancer(_) => true,
-    };
-    let mut readings =
-        snapshot.lab.history.readings.iter().filter_map(|reading| reading.state.origin);
-    nodes.all(|node| node.is_of_console() || *node.run() == RunState::Running && is_connected(node))
-        && readings.all(|(_, at)| at + ON_ITS_WAY <= snapshot.now)
-        && unmet_reason(&Condition::Quiet, snapshot).is_none()
+    }
 }
 
 /// Finds sensors that started as OK by default, although their program had published KO before and
@@ -84,6 +90,7 @@ fn lost_sensor_states(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
         for program in board.programs() {
             for sensor in &program.state.own_sensors {
                 let Some((Origin::Assumed, at)) = sensor.origin else { continue };
+                // The last state that the program had published before it took the default at `at`.
                 let published = retained.get(&(Some(&board.name), program.name.as_str()));
                 let published = published
                     .into_iter()
@@ -107,7 +114,8 @@ fn lost_sensor_states(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
     breaches
 }
 
-/// Finds counters that report more acknowledgements than arrived. This is a breach at any time.
+/// Finds counters (programs that publish 1, 2, 3, …) that report more acknowledgements than
+/// arrived. This is a breach at any time.
 pub fn false_claims<'a>(
     ledger: &Ledger,
     states: impl IntoIterator<Item = (&'a NodeName, &'a ProgramState)>,
@@ -126,7 +134,7 @@ pub fn false_claims<'a>(
     breaches
 }
 
-/// The state of a switch in a message with JSON.
+/// Whether a JSON payload such as `{"sensor_2": false}` has a sensor as OK or as KO.
 fn switch_in(payload: &[u8], sensor: &SensorName) -> Option<bool> {
     let values: serde_json::Value = serde_json::from_slice(payload).ok()?;
     values.get(format!("sensor_{sensor}")).or_else(|| values.get(sensor.as_str()))?.as_bool()

@@ -1,6 +1,10 @@
 //! Works out which routes messages can take from broker to broker at the moment of a snapshot. A
 //! [`Crossing`] is one direction of one bridge. From these follows which rule a route lacks, and
 //! which of the states that programs show may be old because a route is broken.
+//!
+//! A rule is a `topic` line of a bridge. Peers are brokers that all connect to each other, and need
+//! no rules. A board is a computer with a broker and programs, which publish the states of their
+//! own sensors and show those of others. A cable carries a program's or a bridge's connection.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -257,6 +261,7 @@ impl<'a> Crossings<'a> {
         {
             return Some(since);
         }
+        // Without a topic there is no route to follow. Only the bridge's notification can tell.
         let Some(topic) = &sensor.topic else {
             return state
                 .bridge
@@ -285,6 +290,7 @@ impl<'a> Crossings<'a> {
         let broker = self.snapshot.broker_of(program);
         let all_sources = sources(&self.all, broker, topic, false);
         let working_sources = sources(&self.all, broker, topic, true);
+        // Whether a program publishes one of these topics, at one of the brokers given for it.
         let publishes = |other: &ProgramView, sources: &Sources<'_>| {
             let mut brokers =
                 other.setup.facts.publishes.iter().filter_map(|(topic, _)| sources.get(topic));
@@ -350,6 +356,7 @@ pub(in crate::world) fn sources<'a>(
     topic: &Topic,
     must_work: bool,
 ) -> Sources<'a> {
+    // A breadth-first search against the direction of the messages. `crossings` is sorted by `to`.
     let mut found = Sources::from([(topic.clone(), broker.into_iter().collect())]);
     let mut next: VecDeque<_> =
         broker.map(|broker| (broker, topic.clone(), false)).into_iter().collect();

@@ -4,6 +4,9 @@
 //! there to each receiver. The ledger builds journeys from packets alone. This file adds what no
 //! packet shows: subscribers that missed the message because they had no session, and cables (the
 //! links between nodes) that hold its packet or are cut silently, so that neither end notices.
+//!
+//! [`Follower::journey`] is the entry point. An entry is one numbered event of the trace, so entry
+//! numbers tell what came first. A cable has the name of its program or bridge.
 
 use super::advice::add_advice;
 use crate::cable::CableState;
@@ -35,7 +38,19 @@ struct Subscriber {
     is_peer: bool,
 }
 
+impl Subscriber {
+    /// Whether a hop already tells what became of the message for this subscriber. A retained copy
+    /// alone does not: it leaves open why the subscriber missed the live message.
+    fn is_served_by(&self, hop: &Hop) -> bool {
+        // The retained copy may have followed a live one that was lost on its way.
+        let mut packets = hop.publishes().filter_map(|(_, packet)| packet.publish());
+        let was_live = !hop.is_retained || packets.any(|publish| !publish.retain);
+        hop.to.session() == self.to.session() && (was_live || hop.delay.is_some())
+    }
+}
+
 impl Snapshot {
+    /// Collects all subscribers that the settings name: each program, and both ends of each bridge.
     pub(crate) fn follower(&self) -> Follower<'_> {
         let programs = self.programs().filter_map(|(_, program)| {
             let facts = &program.setup.facts;
@@ -162,6 +177,7 @@ impl Follower<'_> {
     /// `came_by` is the cable that has brought the message to the hop's broker.
     fn apply_cable_faults(&self, hop: &mut Hop, visit: &Visit, came_by: Option<&str>) {
         let cable = self.faulty_balancer_cable(hop, visit).or(hop.to.cable()).map(str::to_owned);
+        // No packet shows that the message has arrived.
         let is_unseen = matches!(hop.state, HopState::InFlight | HopState::Unknown);
         if hop.delay.is_none()
             && let Some(cable) = &cable
@@ -252,29 +268,19 @@ impl Follower<'_> {
             .subscribers
             .iter()
             .any(|subscriber| subscriber.is_peer && subscriber.to.cable() == came_by);
-        let absent = self
-            .subscribers_at(visit)
-            .filter(|subscriber| !(is_from_peer && subscriber.is_peer))
-            .filter(|subscriber| {
-                let is_served = |hop: &Hop| {
-                    // The retained copy may have followed a live one that was lost on its way.
-                    let mut packets = hop.publishes().filter_map(|(_, packet)| packet.publish());
-                    let was_live = !hop.is_retained || packets.any(|publish| !publish.retain);
-                    hop.to.session() == subscriber.to.session() && (was_live || hop.delay.is_some())
-                };
-                subscriber.to.cable() != came_by && !journey.hops_from(index).any(is_served)
-            });
-        let absent = absent.filter_map(|subscriber| {
-            let state = self.absent_state(subscriber, visit)?;
-            Some(Hop::new(
-                Some(index),
-                subscriber.to.clone(),
-                visit.topic.clone(),
-                visit.qos,
-                state,
-            ))
-        });
-        let mut absent: Vec<_> = absent.collect();
+        let mut absent = Vec::new();
+        for subscriber in self.subscribers_at(visit) {
+            if (is_from_peer && subscriber.is_peer)
+                || subscriber.to.cable() == came_by
+                || journey.hops_from(index).any(|hop| subscriber.is_served_by(hop))
+            {
+                continue;
+            }
+            if let Some(state) = self.absent_state(subscriber, visit) {
+                let to = subscriber.to.clone();
+                absent.push(Hop::new(Some(index), to, visit.topic.clone(), visit.qos, state));
+            }
+        }
         // The hop that says that nobody has subscribed has no visit after it, so another one can
         // take its place.
         let unwanted = journey

@@ -4,6 +4,10 @@
 //!
 //! Programs have no disk, so a state survives only in a broker. Such a loss breaks no promise of
 //! MQTT, and the verdict does not count it.
+//!
+//! For each sensor, [`lost_states`] compares the present state with the sensor's lane: the list of
+//! its changes in the history. The reason comes from the journey of the message that carried the
+//! change, whose first visit is its arrival at the program's broker.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -98,7 +102,8 @@ impl Sensor<'_> {
         match self.state.origin {
             _ if !self.program.run.is_alive() && self.state.unsent => self.unsent_click(),
             None => self.unsent_click(),
-            Some((Origin::Restored | Origin::Assumed, at)) => self.other_state(at),
+            // The program has started with a state from its broker, or with its default.
+            Some((Origin::Restored | Origin::Assumed, at)) => self.loss_at_restore(at),
             Some((Origin::Clicked | Origin::Measured | Origin::Live, _)) => None,
         }
     }
@@ -124,12 +129,14 @@ impl Sensor<'_> {
 
     /// The loss, if the state that the program has taken at `restored_at` is not the one that it
     /// had before.
-    fn other_state(&self, restored_at: Duration) -> Option<LostState> {
+    fn loss_at_restore(&self, restored_at: Duration) -> Option<LostState> {
         let is = self.state.words().to_owned();
         let (was, since, reason) = match self.changes().find(|change| change.at < restored_at) {
             Some(change) if words(change) == is => return None,
             Some(change) => (words(change), Some(change.at), self.fate_of(change)),
             None => {
+                // The sensor has no earlier change in this start of the lab, so the previous one
+                // counts.
                 let earlier = &self.snapshot.lab.live.as_ref()?.earlier_states;
                 let sensors = earlier.sensors.get(self.program.name.as_str())?;
                 let last = sensors.get(self.state.name.as_str()).filter(|last| last.value != is)?;
@@ -170,6 +177,7 @@ impl Sensor<'_> {
     fn fate_of(&self, change: &Change) -> Option<LossReason> {
         let journey = self.message_with(change);
         let visit = journey.as_ref().and_then(|journey| journey.visits.first());
+        // A missing message proves something only while the trace reaches back to the change.
         let is_in_trace = self.snapshot.entries.get(change.number).is_some();
         match visit {
             None if journey.is_none() && is_in_trace => return Some(LossReason::NeverSent),
@@ -230,6 +238,7 @@ impl Sensor<'_> {
         self.command_after(self.host.name.as_str(), after, is_off)
     }
 
+    /// The time of the first command to a part that `fits`, from `after` on.
     fn command_after(
         &self,
         part: &str,

@@ -3,6 +3,10 @@
 //! A tile is the place where a program (the viewer) shows a sensor of another board. Its truth is
 //! the state of that sensor in the program that owns it. For a device, which is a client outside
 //! the system, the truth is the last value that the device has published.
+//!
+//! A sensor's field `of` names the board that it belongs to, and is `None` in the program that owns
+//! it. [`tiles`] pairs each tile with its truth, and [`disagreement`] describes the first
+//! difference.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -124,7 +128,9 @@ fn sensors(snapshot: &Snapshot) -> Vec<(SensorId<'_>, &ProgramView, &SensorState
     let mut named = BTreeSet::new();
     let mut by_key = BTreeMap::new();
     for (host, program) in snapshot.programs() {
+        // Only where the user names the sensors can one name stand for different sensors.
         let is_counted = program.setup.kind.name == "sensors" || program.setup.command().is_some();
+        // A program's buttons are its own sensors.
         for name in program.setup.facts.buttons() {
             let board = host.name.as_str().to_lowercase();
             *owner_counts.entry(name).or_default() += usize::from(is_counted);
@@ -215,7 +221,7 @@ pub(in crate::world) fn disagreement(
         if all_known && sensor.state.is_none() {
             return Some(format!("{} does not know {title}", name_of(name)));
         }
-        // The lab knows the sensors of a command only from its messages.
+        // The lab knows the sensors of the user's own program only from its messages.
         if sensor.state.is_none() && program.setup.command().is_some() {
             continue;
         }

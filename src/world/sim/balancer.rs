@@ -107,7 +107,8 @@ impl Sim {
         }
     }
 
-    /// Handles an input of a balancer.
+    /// Handles an input of a balancer. While one connection of a pair is full (`send` returns
+    /// true), the other is not read, until `Drained` comes.
     pub(super) fn balance(&mut self, node: NodeNumber, input: Input) {
         let Some(balancer) = &mut self.nodes[node.0].balancer else { return };
         let other = |conn: ConnId| balancer.pairs.get(&conn).copied();

@@ -43,6 +43,8 @@ impl World {
     /// The possible next events: the first packet of each connection and direction, and each commit
     /// in progress. With `faults`, each packet also with a cut and with a power failure.
     pub fn choices(&self, faults: bool) -> Vec<Choice> {
+        // TCP keeps the order, so only the first event towards each end of a connection can be
+        // next.
         let mut seen = BTreeSet::new();
         let mut choices = Vec::new();
         for (key, event) in &self.sim.event_queue {

@@ -1,6 +1,9 @@
 //! Tests that a program cannot tell the simulated MQTT client from the live one. Each test plays
 //! the broker's side of an exchange, with cuts and resumed sessions: once against the simulated
 //! client, and once over TCP against the live client. Both must give the program the same inputs.
+//!
+//! A program is a state machine that its MQTT client tells of connections, messages and
+//! acknowledgements. [`agreed_inputs`] runs one exchange, and makes the comparison.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io::{Read, Write};
@@ -22,6 +25,13 @@ use crate::program::{ConnectOptions, Input, Link, Output, Program, ProgramState,
 
 /// A wait of this length means that the test has failed.
 const LIMIT: Duration = Duration::from_secs(20);
+
+// The values of `publishes`: whether the program sends a message of its own.
+const PUBLISHES: bool = true;
+const ONLY_RECEIVES: bool = false;
+// The values of `session_present` in a CONNACK.
+const NEW_SESSION: bool = false;
+const RESUMED_SESSION: bool = true;
 
 /// A program that notes what it is told. On each connection it may publish "x" until that is
 /// acknowledged.
@@ -186,12 +196,14 @@ impl dyn Peer + '_ {
         }
     }
 
+    /// Sends a PUBLISH with the packet id `number`. `dup` marks it as resent.
     fn publish(&mut self, number: u16, payload: &str, qos: QoS, dup: bool) {
         let message = Message::new(topic(), payload.to_owned(), qos, false);
         let publish = Publish::of(&message, Some(id(number)));
         self.send(&Packet::Publish(Publish { dup, ..publish }));
     }
 
+    /// Waits for the client's next PUBLISH, and returns its packet id.
     fn id_of_publish(&mut self) -> PacketId {
         match self.expect(PacketKind::PUBLISH) {
             Packet::Publish(publish) => publish.packet_id.expect("QoS 2"),
@@ -202,7 +214,7 @@ impl dyn Peer + '_ {
 
 /// The inputs that the program gets while its broker behaves like `broker`. Asserts that they are
 /// the same with both clients, and with MQTT 3.1.1 and 5.
-fn told(publishes: bool, broker: fn(&mut dyn Peer)) -> Vec<String> {
+fn agreed_inputs(publishes: bool, broker: fn(&mut dyn Peer)) -> Vec<String> {
     let [old, new] = [ProtocolLevel::V311, ProtocolLevel::V5].map(|level| {
         let options = ConnectOptions {
             client_id: ClientId::new("recorder"),
@@ -243,7 +255,7 @@ fn live(publishes: bool, options: ConnectOptions, broker: fn(&mut dyn Peer)) -> 
     let mut peer = LivePeer { level, listener, connection: None };
     broker(&mut peer);
     runtime.block_on(handle.kill());
-    // Not before: the program would be told of it.
+    // The socket closes only after the kill, or the program would note a disconnection.
     drop(peer);
     take(&told)
 }
@@ -260,12 +272,12 @@ fn end(peer: &mut dyn Peer) {
 
 #[test]
 fn qos_2_message_that_is_resent_after_a_cut_is_told_once() {
-    let told = told(false, |peer| {
-        peer.connect(false);
+    let told = agreed_inputs(ONLY_RECEIVES, |peer| {
+        peer.connect(NEW_SESSION);
         peer.publish(1, "a", QoS::ExactlyOnce, false);
         peer.expect(PacketKind::PUBREC);
         peer.cut();
-        peer.connect(true);
+        peer.connect(RESUMED_SESSION);
         peer.publish(1, "a", QoS::ExactlyOnce, true);
         peer.expect(PacketKind::PUBREC);
         peer.send(&Packet::PubRel(id(1).into()));
@@ -277,12 +289,12 @@ fn qos_2_message_that_is_resent_after_a_cut_is_told_once() {
 
 #[test]
 fn qos_1_message_that_is_resent_after_a_cut_is_told_twice() {
-    let told = told(false, |peer| {
-        peer.connect(false);
+    let told = agreed_inputs(ONLY_RECEIVES, |peer| {
+        peer.connect(NEW_SESSION);
         peer.publish(1, "a", QoS::AtLeastOnce, false);
         peer.expect(PacketKind::PUBACK);
         peer.cut();
-        peer.connect(true);
+        peer.connect(RESUMED_SESSION);
         peer.publish(1, "a", QoS::AtLeastOnce, true);
         peer.expect(PacketKind::PUBACK);
         end(peer);
@@ -298,13 +310,13 @@ fn publication_is_resent_until_it_is_acknowledged() {
         } else {
             |peer| cut_before_pubrec(peer, false)
         };
-        let told = told(true, broker);
+        let told = agreed_inputs(PUBLISHES, broker);
         assert_eq!(told.iter().filter(|told| *told == "acknowledged 1").count(), 1);
     }
 }
 
 fn cut_before_pubrec(peer: &mut dyn Peer, session_present: bool) {
-    peer.connect(false);
+    peer.connect(NEW_SESSION);
     peer.id_of_publish();
     peer.cut();
     peer.connect(session_present);
@@ -317,13 +329,13 @@ fn cut_before_pubrec(peer: &mut dyn Peer, session_present: bool) {
 
 #[test]
 fn acknowledgement_is_told_once_although_pubrel_is_resent() {
-    let told = told(true, |peer| {
-        peer.connect(false);
+    let told = agreed_inputs(PUBLISHES, |peer| {
+        peer.connect(NEW_SESSION);
         let number = peer.id_of_publish();
         peer.send(&Packet::PubRec(number.into()));
         peer.expect(PacketKind::PUBREL);
         peer.cut();
-        peer.connect(true);
+        peer.connect(RESUMED_SESSION);
         peer.expect(PacketKind::PUBREL);
         peer.send(&Packet::PubComp(number.into()));
         end(peer);

@@ -46,7 +46,7 @@ pub enum ConnectionEnd {
     Node(NodeNumber, ConnId),
     /// The only connection of a client.
     Client(ClientNumber),
-    /// The connection of a raw client.
+    /// The connection of a raw client, with which a test sends any bytes.
     RawClient(RawClientNumber),
 }
 
@@ -220,7 +220,8 @@ impl Sim {
         self.break_client(number);
     }
 
-    /// A packet reaches its cable.
+    /// Handles a packet that reaches its cable. It is delivered at once if the cable has no fault
+    /// and no earlier packet waits there. Otherwise it joins the cable's queue.
     pub(super) fn arrive(&mut self, number: u64, to: ConnectionEnd, bytes: BytesMut) {
         let Some(connection) = self.connections.all.get(&number) else { return };
         let from = connection.other(to);
@@ -244,6 +245,7 @@ impl Sim {
         let is_connect = PacketKind::of(bytes[0]) == PacketKind::CONNECT;
         let queue = &mut connection.queues[direction as usize];
         if is_clear && queue.waiting_bytes() == 0 {
+            // Faults that are set later need the MQTT version to decode packets.
             if is_connect {
                 connection.tracker.decode(direction, &bytes);
             }
@@ -332,7 +334,7 @@ impl Sim {
         }
     }
 
-    /// A packet has passed its cable.
+    /// Hands a packet that has passed its cable to the end `to`, unless that end has closed.
     fn deliver(&mut self, number: u64, to: ConnectionEnd, bytes: &Bytes) {
         self.accept(number);
         let Some(connection) = self.connections.all.get(&number) else { return };
@@ -361,7 +363,7 @@ impl Sim {
             }
             let Some(bytes) = stream.unread.pop_front() else {
                 if stream.ended {
-                    self.close_connection(number, to);
+                    self.finish_close(number, to);
                 }
                 return;
             };
@@ -371,7 +373,7 @@ impl Sim {
             self.release_bytes(number, to, bytes.len());
             match to {
                 ConnectionEnd::Node(node, conn) => {
-                    // As the reader of a real socket does.
+                    // As at a real socket, a packet from another broker may exceed the limit a bit.
                     let allowance = if is_from_broker { codec::LARGER_FROM_BROKER } else { 0 };
                     let size = bytes.len();
                     let limit = self.nodes[node.0].max_packet_size().saturating_add(allowance);
@@ -424,8 +426,8 @@ impl Sim {
         }
     }
 
-    /// Closes a connection whose end has been read.
-    fn close_connection(&mut self, number: u64, to: ConnectionEnd) {
+    /// Removes a connection when the end `to` has read all packets, and then the other end's close.
+    fn finish_close(&mut self, number: u64, to: ConnectionEnd) {
         // An end that has closed it, too, may have a newer connection already.
         let is_open = self.connections.by_end.get(&to) == Some(&number);
         if self.connections.remove(number).is_some() {

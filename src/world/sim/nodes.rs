@@ -119,6 +119,7 @@ impl Sim {
         let directory = Arc::make_mut(&mut self.directory);
         let number = *directory.names.entry(name.clone()).or_insert(NodeNumber(self.nodes.len()));
         for port in ports {
+            // Of several brokers with the same port, the one that was added first gets it.
             let first = directory.ports.entry(*port).or_insert(number);
             *first = number.min(*first);
         }
@@ -254,7 +255,8 @@ impl Sim {
         let cut = self.connections.cable(&cable).state() == CableState::Cut;
         let reachable = remote.filter(|remote| !cut && self.nodes[remote.0].accepts());
         let Some(remote) = reachable else {
-            // Only for mosquitto does this make a difference.
+            // A host without power does not even refuse. That matters only to a broker that
+            // imitates mosquitto.
             let is_silent =
                 settings.limits.has(crate::broker::differences::Difference::HastyReturn)
                     && remote.is_some_and(|remote| self.nodes[remote.0].is_dark);

@@ -5,6 +5,9 @@
 //!
 //! With `refuse_alone`, a primary that has lost its standby refuses clients instead of going on. A
 //! primary that must give way to the other machine "sets aside" the messages that only it has.
+//!
+//! In the roles, `is_copied` means that the standby has the primary's state, and `Waiting` that the
+//! machine refuses clients. `sample::of` takes only some of its cases, except in a full search.
 
 use std::time::Duration;
 
@@ -22,9 +25,12 @@ use crate::standby::Replica;
 use crate::testing::sample;
 use crate::trace;
 
-const PRIMARY: u16 = 1883;
-const STANDBY: u16 = 1884;
+const PRIMARY_PORT: u16 = 1883;
+const STANDBY_PORT: u16 = 1884;
 const LINK: &str = "link";
+// The values of `refuse_alone`.
+const REFUSES_ALONE: bool = true;
+const SERVES_ALONE: bool = false;
 
 /// The two machines, a client that publishes on `news`, and one that subscribes to it.
 #[derive(Clone)]
@@ -48,9 +54,10 @@ impl PairTest {
     /// A primary, its standby, which can take over, and two clients.
     fn new(refuse_alone: bool) -> Self {
         let mut sim = Sim::new();
-        let machines = [(PRIMARY, STANDBY), (STANDBY, PRIMARY)].map(|(port, other)| {
-            sim.add_broker(port, settings(other, port == STANDBY, refuse_alone))
-        });
+        let machines =
+            [(PRIMARY_PORT, STANDBY_PORT), (STANDBY_PORT, PRIMARY_PORT)].map(|(port, other)| {
+                sim.add_broker(port, settings(other, port == STANDBY_PORT, refuse_alone))
+            });
         sim.watch();
         let client =
             |name: &str| Client::new(machines[0], name, false).with_other_broker(machines[1]);
@@ -58,12 +65,12 @@ impl PairTest {
         let reader = sim.add_client(reader);
         let writer = sim.add_client(client("writer"));
         let mut test = Self { sim, machines, reader, writer, published: Vec::new() };
-        test.run(5);
+        test.run_seconds(5);
         assert_eq!(test.role(1), Some(Role::Standby { can_take_over: true }));
         test
     }
 
-    fn run(&mut self, seconds: u64) {
+    fn run_seconds(&mut self, seconds: u64) {
         self.sim.run_for(Duration::from_secs(seconds));
     }
 
@@ -71,6 +78,7 @@ impl PairTest {
         self.sim.status(self.machines[machine])?.role
     }
 
+    /// Lets the writer publish the next `count` numbers.
     fn publish(&mut self, count: usize) {
         for _ in 0..count {
             let text = (self.published.len() + 1).to_string();
@@ -126,7 +134,9 @@ impl PairTest {
 enum Failure {
     /// A machine loses its power: 0 is the primary.
     Dies(usize),
+    /// The link's connection is reset, so both machines notice it at once.
     LinkIsCut,
+    /// The link passes nothing, and neither machine is told.
     LinkIsSilent,
 }
 
@@ -143,17 +153,18 @@ fn try_every_step(refuse_alone: bool, failure: Failure) -> Vec<usize> {
     for step in 0.. {
         let mut test = before.clone();
         test.fail(failure);
-        test.run(10);
+        test.run_seconds(10);
         test.publish(1);
-        test.run(10);
+        test.run_seconds(10);
         test.repair(failure);
-        test.run(15);
+        test.run_seconds(15);
         test.publish(1);
-        test.run(5);
+        test.run_seconds(5);
         let published = test.published.clone();
         if test.received() != published {
             wrong.push(step);
         }
+        // The exchange is over when all messages have arrived, and no event is due soon.
         if before.received().len() == 3
             && before.sim.next_at() > Some(before.sim.now() + Duration::from_millis(200))
         {
@@ -178,7 +189,7 @@ fn nothing_is_lost_when_a_machine_dies() {
 #[test]
 fn with_refuse_a_cut_of_the_link_loses_nothing() {
     for failure in [Failure::LinkIsCut, Failure::LinkIsSilent] {
-        assert_eq!(try_every_step(true, failure), [0; 0], "{failure:?}");
+        assert_eq!(try_every_step(REFUSES_ALONE, failure), [0; 0], "{failure:?}");
     }
 }
 
@@ -190,13 +201,13 @@ fn a_primary_whose_standby_dies_goes_on_or_refuses_clients() {
         let mut test = PairTest::new(refuse_alone);
         test.fail(Failure::Dies(1));
         test.publish(2);
-        test.run(10);
+        test.run_seconds(10);
         let expected =
             if refuse_alone { Role::Waiting } else { Role::Primary { is_copied: false } };
         assert_eq!(test.role(0), Some(expected));
         assert_eq!(test.received().len(), if refuse_alone { 0 } else { 2 });
         test.repair(Failure::Dies(1));
-        test.run(10);
+        test.run_seconds(10);
         assert_eq!(test.role(0), Some(Role::Primary { is_copied: true }));
         assert_eq!(test.received(), test.published);
     }
@@ -207,16 +218,16 @@ fn a_standby_without_the_newest_state_does_not_take_over() {
     for refuse_alone in [false, true] {
         let mut test = PairTest::new(refuse_alone);
         test.fail(Failure::Dies(1));
-        test.run(1);
+        test.run_seconds(1);
         test.publish(2);
-        test.run(1);
+        test.run_seconds(1);
         test.fail(Failure::Dies(0));
         test.repair(Failure::Dies(1));
-        test.run(30);
+        test.run_seconds(30);
         assert_eq!(test.role(1), Some(Role::Standby { can_take_over: false }));
         test.publish(1);
         test.repair(Failure::Dies(0));
-        test.run(20);
+        test.run_seconds(20);
         assert_eq!(test.role(0), Some(Role::Primary { is_copied: true }));
         assert_eq!(test.received(), test.published);
     }
@@ -224,18 +235,18 @@ fn a_standby_without_the_newest_state_does_not_take_over() {
 
 #[test]
 fn after_a_cut_of_the_link_the_old_primary_follows_and_sets_messages_aside() {
-    let mut test = PairTest::new(false);
+    let mut test = PairTest::new(SERVES_ALONE);
     test.fail(Failure::LinkIsCut);
     test.publish(2);
-    test.run(10);
+    test.run_seconds(10);
     assert_eq!(test.role(0), Some(Role::Primary { is_copied: false }));
     assert_eq!(test.role(1), Some(Role::Primary { is_copied: false }));
     // The reader is away, so the old primary still has what comes now.
     test.sim.leave(test.reader);
     test.publish(3);
-    test.run(3);
+    test.run_seconds(3);
     test.repair(Failure::LinkIsCut);
-    test.run(10);
+    test.run_seconds(10);
     assert_eq!(test.role(0), Some(Role::Standby { can_take_over: true }));
     assert_eq!(test.role(1), Some(Role::Primary { is_copied: true }));
     let set_aside =
@@ -243,27 +254,35 @@ fn after_a_cut_of_the_link_the_old_primary_follows_and_sets_messages_aside() {
     assert!(test.events(0).contains(&set_aside), "{:?}", test.events(0));
     // The next takeover goes the other way.
     test.fail(Failure::Dies(1));
-    test.run(10);
+    test.run_seconds(10);
     assert_eq!(test.role(0), Some(Role::Primary { is_copied: false }));
 }
 
 /// The disk of the primary was replaced by an empty one, or by an old copy of itself.
 #[test]
 fn a_primary_without_its_newest_state_follows_its_standby() {
-    for (refuse_alone, has_old_copy, both_die) in
-        [(false, false, false), (false, true, false), (true, false, true), (false, true, true)]
-    {
+    struct Case {
+        refuse_alone: bool,
+        has_old_copy: bool,
+        both_die: bool,
+    }
+    for Case { refuse_alone, has_old_copy, both_die } in [
+        Case { refuse_alone: false, has_old_copy: false, both_die: false },
+        Case { refuse_alone: false, has_old_copy: true, both_die: false },
+        Case { refuse_alone: true, has_old_copy: false, both_die: true },
+        Case { refuse_alone: false, has_old_copy: true, both_die: true },
+    ] {
         let mut test = PairTest::new(refuse_alone);
         let [primary, _] = test.machines;
         test.publish(1);
-        test.run(5);
+        test.run_seconds(5);
         let old_disk = test.sim.nodes[primary.0].disk.clone();
         test.sim.power_off(primary);
         test.repair(Failure::Dies(0));
-        test.run(10);
+        test.run_seconds(10);
         test.sim.leave(test.reader);
         test.publish(3);
-        test.run(2);
+        test.run_seconds(2);
         if both_die {
             test.fail(Failure::Dies(1));
         }
@@ -274,14 +293,14 @@ fn a_primary_without_its_newest_state_follows_its_standby() {
         }
         if both_die {
             test.repair(Failure::Dies(1));
-            test.run(10);
+            test.run_seconds(10);
         }
         test.repair(Failure::Dies(0));
-        test.run(20);
+        test.run_seconds(20);
         assert_eq!(test.role(1), Some(Role::Primary { is_copied: true }), "{:?}", test.events(1));
         assert_eq!(test.role(0), Some(Role::Standby { can_take_over: true }));
         test.reconnect_reader();
-        test.run(5);
+        test.run_seconds(5);
         assert_eq!(test.received(), test.published);
     }
 }
@@ -294,10 +313,10 @@ fn of_two_standbys_the_one_with_a_copy_takes_over() {
         let mut test = PairTest::new(refuse_alone);
         test.sim.leave(test.reader);
         test.fail(Failure::Dies(0));
-        test.run(10);
+        test.run_seconds(10);
         test.repair(Failure::Dies(0));
         test.publish(3);
-        test.run(10);
+        test.run_seconds(10);
         for machine in [0, 1] {
             test.sim.power_off(test.machines[machine]);
         }
@@ -305,7 +324,7 @@ fn of_two_standbys_the_one_with_a_copy_takes_over() {
         for machine in [0, 1] {
             test.repair(Failure::Dies(machine));
         }
-        test.run(10);
+        test.run_seconds(10);
         assert_eq!(test.role(0), Some(Role::Primary { is_copied: true }));
         test.check_losses(refuse_alone, 0);
         assert_eq!(test.received(), test.published);
@@ -315,7 +334,7 @@ fn of_two_standbys_the_one_with_a_copy_takes_over() {
 #[test]
 fn two_failures_at_random_times_lose_nothing_with_refuse() {
     let all = [Failure::Dies(0), Failure::Dies(1), Failure::LinkIsCut, Failure::LinkIsSilent];
-    let start = PairTest::new(true);
+    let start = PairTest::new(REFUSES_ALONE);
     let mut random = 1_u64;
     let mut draw = |below: u64| {
         next_simple(&mut random);
@@ -325,6 +344,7 @@ fn two_failures_at_random_times_lose_nothing_with_refuse() {
         let mut test = start.clone();
         let mut choose = || all[usize::try_from(draw(4)).expect("a small number")];
         let failures = [choose(), choose()];
+        // The pauses before the two failures, and before the two repairs.
         let times = [draw(400), draw(8_000), draw(8_000), draw(8_000)].map(Duration::from_millis);
         test.publish(3);
         test.sim.run_for(times[0]);
@@ -336,9 +356,9 @@ fn two_failures_at_random_times_lose_nothing_with_refuse() {
         test.repair(failures[0]);
         test.sim.run_for(times[3]);
         test.repair(failures[1]);
-        test.run(30);
+        test.run_seconds(30);
         test.publish(1);
-        test.run(10);
+        test.run_seconds(10);
         assert_eq!(test.received(), test.published, "{failures:?} {times:?}");
     }
 }
@@ -366,12 +386,12 @@ fn a_machine_that_returns_follows_its_serving_partner_in_every_order_of_failures
                 }
                 is_alive[machine] = !is_alive[machine];
                 test.publish(1);
-                test.run(if is_long { 15 } else { 1 });
+                test.run_seconds(if is_long { 15 } else { 1 });
             }
             for machine in [0, 1] {
                 test.repair(Failure::Dies(machine));
             }
-            test.run(20);
+            test.run_seconds(20);
             test.check_losses(refuse_alone, order);
         }
     }
@@ -384,10 +404,10 @@ impl PairTest {
         let partner = 1 - machine;
         // After ten seconds, a machine no longer returns to the role in its config file.
         self.publish(1);
-        self.run(11);
+        self.run_seconds(11);
         if matches!(self.role(partner), Some(Role::Primary { .. })) {
             self.repair(Failure::Dies(machine));
-            self.run(5);
+            self.run_seconds(5);
             let events = self.events(machine);
             assert_eq!(
                 self.role(machine),
@@ -396,16 +416,17 @@ impl PairTest {
             );
             assert_eq!(self.role(partner), Some(Role::Primary { is_copied: true }));
             self.reconnect_reader();
-            self.run(2);
+            self.run_seconds(2);
             assert_eq!(self.received().last(), self.published.last());
         }
     }
 
-    /// The pair works, and a message is missing only if a machine says that it has set it aside.
+    /// Asserts that the pair works, and that a message is missing only if a machine says that it
+    /// has set it aside. `order` only names the case in the message of a failure.
     fn check_losses(&mut self, refuse_alone: bool, order: usize) {
         self.reconnect_reader();
         self.publish(1);
-        self.run(5);
+        self.run_seconds(5);
         let received = self.received();
         assert_eq!(received.last(), self.published.last(), "order {order}");
         let missing = self.published.iter().filter(|text| !received.contains(text)).count();
@@ -421,33 +442,34 @@ impl PairTest {
 /// The backup has taken over. Both die, and the primary starts alone, but gets no message.
 #[test]
 fn a_primary_that_has_stored_nothing_since_its_start_gives_way_to_the_newer_state() {
-    let mut test = PairTest::new(false);
+    let mut test = PairTest::new(SERVES_ALONE);
     test.sim.leave(test.reader);
     test.fail(Failure::Dies(0));
     test.publish(2);
-    test.run(10);
+    test.run_seconds(10);
     test.fail(Failure::Dies(1));
     test.repair(Failure::Dies(0));
-    test.run(6);
+    test.run_seconds(6);
     assert_eq!(test.role(0), Some(Role::Primary { is_copied: false }));
     test.repair(Failure::Dies(1));
-    test.run(10);
-    test.check_losses(false, 0);
+    test.run_seconds(10);
+    test.check_losses(SERVES_ALONE, 0);
     assert_eq!(test.received(), test.published);
 }
 
+/// Checks the tests themselves: with a deliberate bug switched on, their runs must go wrong.
 #[test]
 fn planted_defects_are_found() {
     let _planted = defect::plant(Defect::AcksBeforeStandby);
-    assert!(!try_every_step(false, Failure::Dies(0)).is_empty(), "a message is lost");
+    assert!(!try_every_step(SERVES_ALONE, Failure::Dies(0)).is_empty(), "a message is lost");
     let _planted = defect::plant(Defect::TakesOverWithoutState);
-    let mut test = PairTest::new(false);
+    let mut test = PairTest::new(SERVES_ALONE);
     test.fail(Failure::Dies(1));
     test.publish(2);
-    test.run(2);
+    test.run_seconds(2);
     test.fail(Failure::Dies(0));
     test.repair(Failure::Dies(1));
-    test.run(10);
+    test.run_seconds(10);
     assert_eq!(test.role(1), Some(Role::Primary { is_copied: false }));
 }
 
@@ -461,7 +483,7 @@ fn clients_can_come_back_before_their_wills_are_published() {
             false,
         )
     };
-    let mut test = PairTest::new(false);
+    let mut test = PairTest::new(SERVES_ALONE);
     let [primary, standby] = test.machines;
     let returns = Client::new(primary, "returns", false).with_other_broker(standby);
     test.sim.add_client(returns.with_will(will("returns")));
@@ -469,9 +491,9 @@ fn clients_can_come_back_before_their_wills_are_published() {
     let watcher =
         Client::new(standby, "watcher", false).with_subscription("gone", QoS::AtLeastOnce);
     let watcher = test.sim.add_client(watcher);
-    test.run(3);
+    test.run_seconds(3);
     test.fail(Failure::Dies(0));
-    test.run(20);
+    test.run_seconds(20);
     assert_eq!(test.sim.client(watcher).payloads("gone"), ["stays away"]);
 }
 
@@ -497,12 +519,13 @@ fn bridges_continue_after_a_takeover() {
         }
     };
     let mut sim = Sim::new();
-    let machines = [(PRIMARY, STANDBY), (STANDBY, PRIMARY)].map(|(port, other)| {
-        let bridges = vec![bridge("down", "down/#", &[far])];
-        let settings = Settings { bridges, ..settings(other, port == STANDBY, false) };
-        sim.add_broker(port, settings)
-    });
-    let bridges = vec![bridge("up", "up/#", &[PRIMARY, STANDBY])];
+    let machines =
+        [(PRIMARY_PORT, STANDBY_PORT), (STANDBY_PORT, PRIMARY_PORT)].map(|(port, other)| {
+            let bridges = vec![bridge("down", "down/#", &[far])];
+            let settings = Settings { bridges, ..settings(other, port == STANDBY_PORT, false) };
+            sim.add_broker(port, settings)
+        });
+    let bridges = vec![bridge("up", "up/#", &[PRIMARY_PORT, STANDBY_PORT])];
     let outside =
         sim.add_broker(far, Settings { persistence: true, bridges, ..Settings::default() });
     let client = |node, name: &str| Client::new(node, name, false).with_other_broker(machines[1]);
@@ -535,18 +558,18 @@ fn bridges_continue_after_a_takeover() {
 #[test]
 fn machines_that_start_together_have_the_roles_of_their_conf_files() {
     for dies in [None, Some(0), Some(1)] {
-        let mut test = PairTest::new(false);
+        let mut test = PairTest::new(SERVES_ALONE);
         test.publish(3);
-        test.run(1);
+        test.run_seconds(1);
         test.fail(Failure::Dies(0));
-        test.run(10);
+        test.run_seconds(10);
         test.repair(Failure::Dies(0));
-        test.run(10);
+        test.run_seconds(10);
         assert_eq!(test.role(0), Some(Role::Standby { can_take_over: true }), "it follows");
         for machine in [0, 1] {
             test.sim.power_off(test.machines[machine]);
         }
-        test.run(1);
+        test.run_seconds(1);
         for machine in [0, 1] {
             test.repair(Failure::Dies(machine));
         }
@@ -556,14 +579,14 @@ fn machines_that_start_together_have_the_roles_of_their_conf_files() {
                 test.sim.run_for(Duration::from_micros(50));
             }
             test.fail(Failure::Dies(machine));
-            test.run(10);
+            test.run_seconds(10);
             test.publish(3);
-            test.run(10);
+            test.run_seconds(10);
             test.repair(Failure::Dies(machine));
         }
-        test.run(20);
+        test.run_seconds(20);
         test.publish(3);
-        test.run(5);
+        test.run_seconds(5);
         assert_eq!(test.received(), test.published, "{dies:?}");
         let roles = [0, 1].map(|machine| test.role(machine));
         let primary = Role::Primary { is_copied: true };
@@ -578,7 +601,7 @@ fn machines_that_start_together_have_the_roles_of_their_conf_files() {
 #[test]
 fn a_machine_that_stops_leaves_no_deadline_due() {
     for is_standby in [true, false] {
-        let settings = settings(PRIMARY, is_standby, false);
+        let settings = settings(PRIMARY_PORT, is_standby, false);
         let mut machine = Replica::new(Duration::ZERO, settings, StoredState::default(), 1);
         machine.handle(Duration::ZERO, Input::Shutdown, &mut Vec::new());
         let later = Duration::from_secs(2);

@@ -3,6 +3,10 @@
 //! Such a test plants a defect, which is a bug that `crate::defect` switches on, and runs one of
 //! these scenes. The scene returns the breaches (violations) in its final verdict. There must be
 //! none without a defect, and some with it.
+//!
+//! The scenes are [`storm`], [`forgetful`], [`counting_alone`] and [`foreign_word`]. The verdict
+//! comes from the ledger, which works out from the packets which message is owed to whom. The flag
+//! of `Client::new` is Clean Session.
 
 use std::time::Duration;
 
@@ -22,7 +26,9 @@ use crate::trace::Endpoint;
 use crate::verdict::{Breach, RetainedTopics, disagreements, judge, stale_retained};
 use crate::world::fixtures::builtin_system;
 
+/// The first broker, on port 1883.
 const ONE: NodeNumber = NodeNumber(0);
+/// The second broker, which has the bridge to the first.
 const TWO: NodeNumber = NodeNumber(1);
 const ROUNDS: u64 = 12;
 
@@ -46,10 +52,11 @@ fn choose<T: Copy>(random: &mut Random, all: &[T]) -> T {
     all[usize::try_from(at).expect("few")]
 }
 
-fn level(random: &mut Random) -> ProtocolLevel {
+fn random_level(random: &mut Random) -> ProtocolLevel {
     if below(random, 2) == 0 { ProtocolLevel::V311 } else { ProtocolLevel::V5 }
 }
 
+/// A bridge to [`ONE`] with QoS 2, which reconnects quickly and whose session never expires.
 fn bridge(rules: &[(&str, Direction)], level: ProtocolLevel) -> BridgeSettings {
     let mut bridge = BridgeSettings::new("bridge_to_broker1", "host");
     bridge.addresses = vec![Address { host: "localhost".to_owned(), port: 1883 }];
@@ -68,6 +75,8 @@ fn bridge(rules: &[(&str, Direction)], level: ProtocolLevel) -> BridgeSettings {
 fn judged(sim: &Sim, expected: &[BreachKind]) -> Vec<Breach> {
     let ledger = sim.ledger().expect("watch was called");
     let mut verdict = judge(ledger, true);
+    // Besides the packets, the retained messages count: both ends of the bridge must agree, and
+    // each broker must have the last one that it has acknowledged.
     let mut inspection = RetainedTopics::new();
     for node in [ONE, TWO] {
         if let Some(broker) = sim.broker(node) {
@@ -76,6 +85,7 @@ fn judged(sim: &Sim, expected: &[BreachKind]) -> Vec<Breach> {
         }
     }
     verdict.add(disagreements(ledger, &inspection).0);
+    // A scene that expects `Forgot` has erased the disk of the first broker.
     let durable = |endpoint: &Endpoint| {
         !expected.contains(&BreachKind::Forgot) || *endpoint != board_one(sim)
     };
@@ -88,7 +98,8 @@ fn board_one(sim: &Sim) -> Endpoint {
     Endpoint::Board(sim.nodes[0].name.clone())
 }
 
-/// Two brokers with a bridge, clients of many kinds, and random faults.
+/// Two brokers with a bridge, clients of many kinds, and random faults. Every third seed has short
+/// queues. With every second one, publishers wait for subscribers, and brokers report each message.
 pub(crate) fn storm(seed: u64) -> Vec<Breach> {
     let mut random = Random(seed);
     let rules = [("out/#", Direction::Out), ("in/#", Direction::In), ("both/#", Direction::Both)];
@@ -105,12 +116,13 @@ pub(crate) fn storm(seed: u64) -> Vec<Breach> {
         trace: seed.is_multiple_of(2),
         ..Settings::default()
     };
-    let bridges = vec![bridge(&rules, level(&mut random))];
+    let bridges = vec![bridge(&rules, random_level(&mut random))];
     let mut sim = Sim::new();
     sim.add_broker(1883, settings.clone());
     sim.add_broker(1884, Settings { bridges, ..settings });
     sim.watch();
-    // Retained messages make up for those that a full queue refused. A deletion is not retained.
+    // With short queues, no retained message is deleted. A retained copy makes up for a message
+    // that a full queue has refused, but nothing makes up for a refused deletion.
     let mut clients = StormClients::new(&mut sim, &mut random);
     clients.delete = !seed.is_multiple_of(3);
     sim.run_for(Duration::from_millis(200));
@@ -119,7 +131,7 @@ pub(crate) fn storm(seed: u64) -> Vec<Breach> {
         add_faults(&mut sim, &mut random, &mut is_bridge_whole);
         clients.publish(&mut sim, &mut random, round);
         if round == ROUNDS / 2 {
-            clients.change(&mut sim);
+            clients.act_halfway(&mut sim);
         }
         sim.run_for(Duration::from_micros(below(&mut random, 60_000)));
     }
@@ -175,14 +187,14 @@ impl StormClients {
         let q2 = QoS::ExactlyOnce;
         for node in [ONE, TWO] {
             let watch = Client::new(node, "watch", false).with_subscription("#", q2);
-            sim.add_client(watch.with_level(level(random)));
+            sim.add_client(watch.with_level(random_level(random)));
         }
         let slow = Client::new(TWO, "slow", false).with_subscription("#", QoS::AtLeastOnce);
         sim.add_client(slow.with_level(ProtocolLevel::V5).with_receive_maximum(1));
         let low = Client::new(ONE, "low", false).with_subscription("out/#", QoS::AtMostOnce);
         sim.add_client(low.with_subscription("in/#", QoS::AtLeastOnce));
         let leaver = Client::new(ONE, "leaver", false).with_subscription("here/#", q2);
-        let polite = Client::new(ONE, "polite", false).with_level(level(random));
+        let polite = Client::new(ONE, "polite", false).with_level(random_level(random));
         let brief = Client::new(ONE, "brief", false).with_subscription("in/#", q2);
         let mut brief = brief.with_level(ProtocolLevel::V5);
         brief.session.expiry_s = 40;
@@ -191,18 +203,19 @@ impl StormClients {
             leaver: sim.add_client(leaver),
             polite: sim.add_client(polite.with_will(message("will", "gone", q2, false))),
             brief: sim.add_client(brief),
-            clean: sim.add_client(clean.with_level(level(random))),
+            clean: sim.add_client(clean.with_level(random_level(random))),
             delete: true,
             publishers: (0..4)
                 .map(|at| {
                     let home = if at % 2 == 0 { ONE } else { TWO };
                     let client = Client::new(home, &format!("p{at}"), false);
-                    sim.add_client(client.with_level(level(random)))
+                    sim.add_client(client.with_level(random_level(random)))
                 })
                 .collect(),
         }
     }
 
+    /// Lets each publisher send one message for each rule of the bridge, and one (`here`) for none.
     fn publish(&self, sim: &mut Sim, random: &mut Random, round: u64) {
         for (at, publisher) in self.publishers.iter().enumerate() {
             for name in ["out", "in", "both", "here"] {
@@ -222,7 +235,7 @@ impl StormClients {
     }
 
     /// Lets the special clients do what their fields describe, halfway through the storm.
-    fn change(&self, sim: &mut Sim) {
+    fn act_halfway(&self, sim: &mut Sim) {
         sim.client(self.leaver).unsubscribe("here/#");
         sim.send_pending(self.leaver);
         sim.leave(self.polite);
@@ -244,6 +257,7 @@ pub(crate) fn forgetful(step: u64) -> Vec<Breach> {
     sim.add_broker(1883, settings.clone());
     sim.add_broker(1884, Settings { bridges, ..settings });
     sim.watch();
+    // A tally is a built-in program that subscribes, and counts what it receives.
     let client = Client::new(ONE, "tally", false);
     let endpoint = Endpoint::Program(NodeName::new("tally"));
     let client = client.of_program(endpoint, CableName::new("tally"));
@@ -264,7 +278,7 @@ pub(crate) fn forgetful(step: u64) -> Vec<Breach> {
     judged(&sim, &[BreachKind::Forgot])
 }
 
-/// A counter counts while it is offline.
+/// A counter, the built-in program that publishes 1, 2, 3, …, goes on while it is cut off.
 pub(crate) fn counting_alone(seed: u64) -> Vec<Breach> {
     let mut world = World::new(builtin_system("counting"), seed).expect("it can be simulated");
     world.run_until(Duration::from_secs(5));
@@ -276,7 +290,7 @@ pub(crate) fn counting_alone(seed: u64) -> Vec<Breach> {
     world.verdict().breaches.clone()
 }
 
-/// A message in card 1's name changes the states of its sensors.
+/// A message that the program `card1_monitor` has not written says that its sensors have failed.
 pub(crate) fn foreign_word(seed: u64) -> Vec<Breach> {
     let mut world = World::new(builtin_system("dual-board"), seed).expect("it can be simulated");
     world.run_until(Duration::from_secs(5));

@@ -1,5 +1,9 @@
 //! Tests the basics of the simulation: the same seed gives the same run, a copy of a world is
 //! independent, and simulated clients keep the rules of flow control and of the QoS 2 handshake.
+//!
+//! A [`World`] runs a whole scenario: here the dual board, two bridged brokers with programs whose
+//! sensors can be toggled. [`Sim`] is the bare event loop below it. The flag of `Client::new` is
+//! Clean Session, and that of `Message::new` is retain.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +25,7 @@ fn toggle(program: &str, sensor: u8) -> Command {
     Command::Toggle { program, sensor }
 }
 
+/// All that has happened since the last call, as lines of JSON.
 fn trace_lines(world: &mut World) -> String {
     let entries = world.take_entries();
     entries.iter().map(|entry| serde_json::to_string(&**entry).expect("JSON") + "\n").collect()
@@ -107,7 +112,8 @@ fn clients_that_flood_each_other() {
     assert!(!events.any(|event| matches!(event, Event::Broker { event, .. } if lost(event))));
 }
 
-/// The live driver has the same limit.
+/// The test plays the broker: `packet` gives the client a packet, and returns what it sends next.
+/// The client of the live world has the same limit.
 #[test]
 fn a_program_has_a_limit_of_messages_in_flight() {
     let endpoint = Endpoint::Program(NodeName::new("counter"));

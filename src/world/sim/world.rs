@@ -40,6 +40,7 @@ pub struct World {
     pub(super) system: Arc<System>,
     pub(super) sim: Sim,
     pub(super) hosts: Vec<Host>,
+    /// The cables of each host, and which programs connect to which node.
     pub(super) wiring: Arc<Wiring>,
 }
 
@@ -221,7 +222,8 @@ impl World {
     pub fn step_until(&mut self, until: Duration) -> bool {
         let stepped = self.sim.step_until(until);
         cut_looping_bridge(self);
-        // The end of a client takes time, so it must follow from an event, and not from a pause.
+        // Ending a finished `mosquitto_pub` or `mosquitto_sub` of the console advances the time. So
+        // it follows only an event: otherwise the run would depend on where its caller pauses.
         if stepped {
             ready(console::end_finished(self));
         }

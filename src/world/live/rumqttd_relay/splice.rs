@@ -15,7 +15,8 @@ use crate::engine::rumqttd::AckOrder;
 use crate::mqtt::packet::{Packet, Publish};
 use crate::mqtt::{Direction, PacketId, QoS, Topic};
 
-/// The unfinished messages that one of the two brokers has sent.
+/// The unfinished messages that one of the two brokers has sent. An `AckOrder` keeps the relay's
+/// own answers behind those that the other broker still owes, because MQTT fixes their order.
 #[derive(Debug, Default)]
 struct Sender {
     /// Its PUBLISH packets without PUBACK or PUBREC.
@@ -132,6 +133,7 @@ impl<'a> Splice<'a> {
             }
         }
         let topic = topic?;
+        // Both brokers now have this retained message, so `pass_retained` must skip its topic.
         for (end, name) in [(from, &publish.topic), (to, &topic)] {
             if publish.retain
                 && let Some(synced) = &mut self.senders[end].synced
@@ -195,6 +197,7 @@ mod tests {
         PacketId::new(number).expect("not 0")
     }
 
+    /// A retained QoS 2 PUBLISH with the packet id `number`, and `size` bytes of payload.
     fn publish(topic: &str, number: u16, size: usize) -> Packet {
         let message = Message::new(
             Topic::parse(topic).expect("a topic"),

@@ -200,6 +200,8 @@ impl Task {
             while let Some(packet) = splice.next_waiting(ends[from].way) {
                 send_on(sockets, ends[from].way, &packet, status);
             }
+            // The packet may have made more due at either end: the relay's own answers, and the
+            // retained messages that the other broker lacks.
             for end in &mut *ends {
                 while let Some(answer) = splice.next_answer(end.way) {
                     sockets[end.way as usize].queue(&answer);
@@ -255,6 +257,7 @@ fn begin(
     let sync = match (end.is_rumqttd, end.owes_retained && !is_new_session) {
         // Any other broker answers with all its retained messages.
         (false, _) => RetainedSync::Idle,
+        // rumqttd sends no retained messages for a subscription that the session has already.
         (true, true) => RetainedSync::NeedsQuery,
         (true, false) => RetainedSync::AwaitsSubAck,
     };
