@@ -1,5 +1,9 @@
 //! Tests a running broker over TCP, for what its pure core cannot show: split packets, slow
 //! readers, acknowledgements that wait for the store, and how a stop or a kill ends connections.
+//!
+//! [`Client`] sends only what a test tells it to, and has a persistent session. [`Store`] stands in
+//! for the broker's database, and can hold back a commit (a batch of changes). `soon` awaits a
+//! future with a time limit, and `publish` takes a topic, a QoS, a packet id and a payload.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -31,6 +35,7 @@ fn start(options: StartOptions) -> (BrokerHandle, SocketAddr) {
     (broker, address)
 }
 
+/// The options of a broker that starts with the state in `store`, and saves its changes there.
 pub(super) fn persistent(store: &Store) -> StartOptions {
     let settings = Settings { persistence: true, ..Settings::default() };
     StartOptions {
@@ -83,6 +88,7 @@ async fn packets_can_arrive_byte_by_byte() {
     let (broker, address) = start(in_memory(Settings::default()));
     let (mut client, _) = Client::connect(address, "slow").await;
     for _ in 0..20 {
+        // The two bytes of a PINGREQ.
         for byte in [0xc0, 0x00] {
             client.send_bytes(&[byte]).await;
             tokio::task::yield_now().await;
@@ -97,6 +103,7 @@ async fn a_violation_ends_only_its_connection_after_the_last_answer() {
     let (broker, address) = start(in_memory(Settings::default()));
     let (mut other, _) = Client::connect(address, "other").await;
     let (mut violator, _) = Client::connect(address, "violator").await;
+    // A PINGREQ, and then a packet with an invalid length.
     violator.send_bytes(&[0xc0, 0x00, 0xff, 0xff, 0xff, 0xff, 0xff]).await;
     assert_eq!(violator.next().await, Packet::PingResp);
     assert!(violator.closes_without_reset().await);
@@ -240,6 +247,7 @@ async fn a_killed_broker_resets_connections_and_frees_its_port() {
     assert!(!client.closes_without_reset().await);
     newcomer.closes_without_reset().await;
     assert_eq!(store.ended(), Some("abandoned"));
+    // The channel closes when the broker's task has ended.
     while soon(changes.changed()).await.is_ok() {}
     TcpStream::connect(address).await.expect_err("no listener");
     let listeners = vec![bind(address).expect("the port is free at once")];
@@ -247,6 +255,7 @@ async fn a_killed_broker_resets_connections_and_frees_its_port() {
     let (broker, address) = start(restarted);
     let (_client, present) = Client::connect(address, "client").await;
     assert!(present);
+    // Dropping the handle frees the port, too.
     drop(broker);
     while TcpStream::connect(address).await.is_ok() {
         tokio::task::yield_now().await;
@@ -264,6 +273,7 @@ async fn a_packet_over_the_limit_ends_the_connection() {
     client.send(&publish("a", QoS::AtMostOnce, 0, &body)).await;
     let Packet::Publish(received) = client.next().await else { panic!("no PUBLISH") };
     assert_eq!(received.payload, body);
+    // The header of a PUBLISH that announces 256 MiB.
     client.send_bytes(&[0x30, 0xff, 0xff, 0xff, 0x7f]).await;
     assert!(client.closes_without_reset().await);
     let mut newcomer = Client::dial(address).await;

@@ -1,6 +1,8 @@
 //! Tests a cable, the proxy that injects faults, between plain sockets and in front of a broker in
 //! this process. A cut resets both ends of a connection. A silent cut lets nothing pass until it is
 //! mended, and neither end notices.
+//!
+//! `soon` awaits a future with a time limit.
 
 use std::net::SocketAddr;
 
@@ -52,6 +54,7 @@ async fn send(stream: &mut TcpStream, bytes: &[u8]) {
     soon(stream.write_all(bytes)).await.expect("an open connection");
 }
 
+/// Asserts that these bytes arrive next.
 async fn expect(stream: &mut TcpStream, bytes: &[u8]) {
     let mut read = vec![0; bytes.len()];
     soon(stream.read_exact(&mut read)).await.expect("an open connection");
@@ -86,6 +89,7 @@ fn assert_no_bytes(stream: &TcpStream) {
 #[tokio::test]
 async fn whole_packets_are_forwarded_in_order() {
     let mut setup = Setup::new().await;
+    // All bytes but the last are sent one by one. The last packet must wait until it is complete.
     let stream = [&PING[..], &PUBLISH, &PUBLISH, &PONG].concat();
     for byte in &stream[..stream.len() - 1] {
         send(&mut setup.near, &[*byte]).await;
@@ -103,6 +107,7 @@ async fn whole_packets_are_forwarded_in_order() {
 #[tokio::test]
 async fn bytes_that_are_not_mqtt_are_forwarded() {
     let mut setup = Setup::new().await;
+    // The length of the second packet has five bytes, which MQTT does not allow.
     let bytes = [&PING[..], &[0x30, 0xff, 0xff, 0xff, 0xff, 0x01], b"anything"].concat();
     send(&mut setup.near, &bytes).await;
     expect(&mut setup.far, &bytes).await;
@@ -268,6 +273,7 @@ async fn a_silent_cut_delays_new_connections_and_drops_abandoned_ones() {
 #[tokio::test]
 async fn a_slow_reader_delays_the_sender_and_loses_no_bytes() {
     let mut setup = Setup::new().await;
+    // The header of a PUBLISH with 65,536 more bytes.
     let mut packet = vec![0x30, 0x80, 0x80, 0x04];
     packet.resize(4 + 65_536, b'x');
     let total = 400 * packet.len();
@@ -283,6 +289,7 @@ async fn a_slow_reader_delays_the_sender_and_loses_no_bytes() {
         let mut received = 0;
         let mut chunk = vec![0; 10_000];
         while received < total {
+            // Now and then, the cable is cut silently for a moment.
             if received % 7 == 0 {
                 setup.cable.apply(CableCommand::cut_silently());
                 let_tasks_run().await;
@@ -356,6 +363,7 @@ async fn a_broker_of_this_program_is_reached_without_a_port() {
     for number in 1..4 {
         let sent = publish("a", QoS::AtLeastOnce, number, &large);
         client.send(&sent).await;
+        // The PUBACK and the client's own message, in either order.
         for _ in 0..2 {
             if let Packet::Publish(received) = client.next().await {
                 assert_eq!(received.payload.len(), large.len());

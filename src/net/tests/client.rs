@@ -22,6 +22,7 @@ pub(crate) fn id(number: u16) -> PacketId {
     PacketId::new(number).expect("an id above 0")
 }
 
+/// A PUBLISH with the packet id `number`, which QoS 0 ignores.
 pub(crate) fn publish(topic: &str, qos: QoS, number: u16, payload: &[u8]) -> Packet {
     Packet::Publish(Publish {
         dup: false,
@@ -104,6 +105,7 @@ impl Client {
     }
 }
 
+/// A CONNECT with this client id and a persistent session.
 pub(crate) fn connect(name: &str) -> Connect {
     Connect {
         client_id: ClientId::new(name),

@@ -1,5 +1,8 @@
 //! Tests a broker's HTTP interface (`protocol http_api`) with raw requests over TCP: publishing,
 //! logins, errors, status pages and limits.
+//!
+//! `ask`, `get` and `post` return the status and the body of the response. A [`Client`] at the MQTT
+//! port sees what was published. `soon` awaits a future with a time limit.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -53,11 +56,13 @@ pub(super) async fn get(to: SocketAddr, path: &str) -> (u16, String) {
     ask(to, &format!("GET {path} HTTP/1.1"), "").await
 }
 
+/// Sends this JSON to `/publish`.
 async fn post(to: SocketAddr, publication: &Value) -> (u16, String) {
     let head = "POST /publish HTTP/1.1\r\nContent-Type: application/json";
     ask(to, head, &publication.to_string()).await
 }
 
+/// The topic, the payload, the QoS and the retain flag of the next PUBLISH.
 async fn next_message(client: &mut Client) -> (String, String, QoS, bool) {
     let Packet::Publish(publish) = client.next().await else { panic!("no PUBLISH") };
     let payload = String::from_utf8(publish.payload.to_vec()).expect("text");
@@ -83,6 +88,8 @@ async fn a_request_publishes_a_message() {
     let object = json!({ "topic": "a/b", "payload": { "sensor_2": false }, "qos": 2 });
     check(&mut subscriber, object, "{\"sensor_2\":false}", QoS::ExactlyOnce).await;
     check(&mut subscriber, json!({ "topic": "a/b", "qos": 0 }), "", QoS::AtMostOnce).await;
+    // The retain flag has two spellings, and both values of `broker` mean this broker. The key also
+    // serves as the topic and the client id.
     for (key, broker) in [("retain", "internal"), ("retained", "")] {
         let publication = json!({ "topic": key, "payload": "x", key: true, "broker": broker });
         assert_eq!(post(*http, &publication).await.0, 200);
@@ -161,16 +168,16 @@ async fn what_a_broker_says_about_itself() {
     let broker = start_broker(settings, "one");
     let [mqtt, http] = broker.addresses() else { panic!("two listeners") };
     let (_client, _) = Client::connect(*mqtt, "client").await;
-    let ask = async |path| {
+    let page = async |path| {
         let (status, body) = get(*http, path).await;
         assert_eq!(status, 200, "{body}");
         serde_json::from_str::<Value>(&body).unwrap_or(Value::String(body))
     };
-    let status = ask("/status").await;
+    let status = page("/status").await;
     assert_eq!(status["broker"]["running"], true, "{status}");
     assert_eq!(status["broker"]["uptime_s"], 0, "{status}");
     assert_eq!(status["bridges"][0]["name"], "cloud", "{status}");
-    assert_eq!(ask("/broker/status").await["running"], true);
+    assert_eq!(page("/broker/status").await["running"], true);
     let facts = |port: u16, protocol| {
         json!({
             "port": port,
@@ -181,13 +188,13 @@ async fn what_a_broker_says_about_itself() {
         })
     };
     let listeners = json!([facts(mqtt.port(), "mqtt"), facts(http.port(), "httpapi")]);
-    assert_eq!(ask("/api/v1/listeners").await["listeners"], listeners);
-    let numbers = ask("/api/v1/systree").await;
+    assert_eq!(page("/api/v1/listeners").await["listeners"], listeners);
+    let numbers = page("/api/v1/systree").await;
     assert_eq!(numbers["$SYS/broker/clients/disconnected"], 0, "{numbers}");
     assert!(numbers["$SYS/broker/version"].is_null(), "{numbers}");
-    let Value::String(metrics) = ask("/metrics").await else { panic!("no text") };
+    let Value::String(metrics) = page("/metrics").await else { panic!("no text") };
     assert!(metrics.contains("\ntwinboard_broker_clients_maximum 1\n"), "{metrics}");
-    let description = ask("/openapi.json").await;
+    let description = page("/openapi.json").await;
     let paths = description["paths"].as_object().expect("paths");
     for (path, methods) in paths {
         assert!(methods["get"].is_null() || get(*http, path).await.0 == 200, "{path}");
@@ -203,13 +210,13 @@ async fn metrics_do_not_count_themselves() {
     let broker = start_broker(Settings { sys_interval, ..Settings::default() }, "one");
     let [mqtt, http] = broker.addresses() else { panic!("two listeners") };
     let (_client, _) = Client::connect(*mqtt, "client").await;
-    let ask = async || {
+    let steady_metrics = async || {
         let (status, body) = get(*http, "/metrics").await;
         assert_eq!(status, 200, "{body}");
         let is_steady = |line: &&str| !line.contains("_uptime") && !line.contains("_load_");
         body.lines().filter(is_steady).map(str::to_owned).collect::<Vec<_>>()
     };
-    let first = ask().await;
+    let first = steady_metrics().await;
     for number in ["clients_connected 1", "connections_socket_count 1", "publish_messages_sent 0"] {
         assert!(first.contains(&format!("twinboard_broker_{number}")), "{first:?}");
     }
@@ -218,7 +225,7 @@ async fn metrics_do_not_count_themselves() {
         "{first:?}"
     );
     assert_eq!(get(*http, "/health").await, (200, "ok\n".to_owned()));
-    assert_eq!(ask().await, first);
+    assert_eq!(steady_metrics().await, first);
     soon(broker.stop()).await.expect("a clean stop");
 }
 
@@ -229,6 +236,7 @@ async fn health_is_answered_while_there_are_too_many_connections() {
     let broker = start_broker(Settings::default(), "one");
     let http = broker.addresses()[1];
     let mut idle = Vec::new();
+    // As many as `MAX_CONNECTIONS` of the server.
     for _ in 0..250 {
         idle.push(soon(TcpStream::connect(http)).await.expect("a listener"));
     }
@@ -244,6 +252,7 @@ async fn health_is_answered_while_there_are_too_many_connections() {
 async fn a_request_can_publish_at_the_other_end_of_a_bridge() {
     let remote = start_broker(Settings::default(), "remote");
     let target = Target::Addr(remote.addresses()[0]);
+    // The bridge connects through a cable: a proxy that can hold back all bytes (a silent cut).
     let cable = SharedCable::default();
     let listener = CableListener::start(cable.clone(), target, Observer::disabled());
     let listener = listener.expect("a port");

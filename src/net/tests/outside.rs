@@ -1,6 +1,8 @@
 //! Tests TLS and WebSocket at brokers, bridges, balancers and cables (the proxies that inject
 //! faults). Both protocols exist only on the outside: a [`Translator`] turns them into plain MQTT.
 //! Each test makes its own certificates.
+//!
+//! The tests' clients use the TLS settings of a bridge. `soon` awaits a future with a time limit.
 
 use std::io;
 use std::net::SocketAddr;
@@ -52,7 +54,7 @@ const PONG: [u8; 2] = [0xd0, 0x00];
 /// A CONNACK without an error.
 const ACCEPTED: [u8; 4] = [0x20, 0x02, 0x00, 0x00];
 
-/// An authority, and a folder with the certificates that it signed.
+/// A certificate authority, and a folder with its own certificate (`ca`) and those that it signed.
 struct Authority {
     folder: TempDir,
     issuer: Issuer<'static, KeyPair>,
@@ -92,12 +94,14 @@ impl Authority {
         files
     }
 
-    fn listener(&self) -> ListenerTls {
+    /// The settings of a listener whose certificate for `localhost` this authority has signed.
+    fn listener_tls(&self) -> ListenerTls {
         let certificate = self.sign("localhost", |_| {});
         ListenerTls { certificate, oldest: TlsVersion::V12, clients: None }
     }
 
-    fn bridge(&self) -> BridgeTls {
+    /// The settings of a client that trusts only this authority, and has no certificate itself.
+    fn client_tls(&self) -> BridgeTls {
         BridgeTls {
             authorities: self.authorities(),
             certificate: None,
@@ -108,15 +112,16 @@ impl Authority {
     }
 }
 
-fn of_tls(tls: ListenerTls) -> Transport {
+fn mqtt_over_tls(tls: ListenerTls) -> Transport {
     Transport { protocol: Protocol::Mqtt, tls: Some(tls) }
 }
 
 fn translator(transport: &Transport) -> Option<Arc<Translator>> {
-    read(transport).expect("correct files")
+    try_translator(transport).expect("correct files")
 }
 
-fn read(transport: &Transport) -> Result<Option<Arc<Translator>>, String> {
+/// Reads a listener's certificates and makes its translator. Plain MQTT needs none.
+fn try_translator(transport: &Transport) -> Result<Option<Arc<Translator>>, String> {
     let translators = Translator::for_listeners(&[(1883, transport)], &Settings::default());
     translators.map(|mut all| all.remove(0))
 }
@@ -190,7 +195,7 @@ async fn ping_by_websocket(stream: impl AsyncRead + AsyncWrite + Unpin) {
         }
     }
     assert_eq!(answer, [&ACCEPTED[..], &PONG, &PONG].concat());
-    // [MQTT-6.0.0-1]
+    // A text frame must end the connection [MQTT-6.0.0-1].
     soon(socket.send(Message::Text("text".into()))).await.expect("open");
     while let Some(Ok(message)) = soon(socket.next()).await {
         assert!(matches!(message, Message::Close(_)), "{message:?}");
@@ -200,22 +205,24 @@ async fn ping_by_websocket(stream: impl AsyncRead + AsyncWrite + Unpin) {
 #[tokio::test]
 async fn clients_use_tls_and_websockets() {
     let authority = Authority::new();
-    let tls = authority.listener();
+    let tls = authority.listener_tls();
     let (broker, _refusals) = start(&[
         Transport { protocol: Protocol::WebSockets, tls: None },
-        of_tls(tls.clone()),
+        mqtt_over_tls(tls.clone()),
         Transport { protocol: Protocol::WebSockets, tls: Some(tls) },
         Transport::default(),
     ]);
-    let addresses = broker.addresses().to_vec();
-    let client = authority.bridge();
-    ping_by_websocket(TcpStream::connect(addresses[0]).await.expect("a listener")).await;
-    let mut stream = tls_client(addresses[1], &client).await.expect("trusted");
+    let &[websocket, tls_only, secure_websocket, plain] = broker.addresses() else {
+        panic!("four listeners")
+    };
+    let client = authority.client_tls();
+    ping_by_websocket(TcpStream::connect(websocket).await.expect("a listener")).await;
+    let mut stream = tls_client(tls_only, &client).await.expect("trusted");
     ping(&mut stream).await;
-    let below = tls_client(addresses[2], &client).await.expect("trusted");
-    Box::pin(ping_by_websocket(below)).await;
-    ping(&mut TcpStream::connect(addresses[3]).await.expect("a listener")).await;
-    // The end arrives as a correct end of TLS.
+    let tls_stream = tls_client(secure_websocket, &client).await.expect("trusted");
+    Box::pin(ping_by_websocket(tls_stream)).await;
+    ping(&mut TcpStream::connect(plain).await.expect("a listener")).await;
+    // A broker that stops closes TLS properly, so the client reads the end and no error.
     let mut rest = [0; 1];
     let (stopped, end) = tokio::join!(broker.stop(), soon(stream.read(&mut rest)));
     stopped.expect("no store");
@@ -231,7 +238,7 @@ async fn clients_need_a_certificate_if_the_listener_says_so() {
         revoked: None,
         user: Some(UserInCertificate::CommonName),
     };
-    let tls = of_tls(ListenerTls { clients: Some(clients), ..authority.listener() });
+    let tls = mqtt_over_tls(ListenerTls { clients: Some(clients), ..authority.listener_tls() });
     let (broker, mut refusals) = start(std::slice::from_ref(&tls));
     let address = broker.addresses()[0];
     let expired = |params: &mut CertificateParams| {
@@ -242,7 +249,7 @@ async fn clients_need_a_certificate_if_the_listener_says_so() {
         (Some(other.sign("sensor", |_| {})), "was not signed by an authority in `cafile`"),
         (Some(authority.sign("old", expired)), "has expired: it needs a new one"),
     ] {
-        let settings = BridgeTls { certificate, ..authority.bridge() };
+        let settings = BridgeTls { certificate, ..authority.client_tls() };
         // With TLS 1.3, the client learns of the refusal when it reads.
         let mut stream = tls_client(address, &settings).await.expect("the first half");
         soon(stream.read(&mut [0; 1])).await.expect_err("refused");
@@ -250,7 +257,7 @@ async fn clients_need_a_certificate_if_the_listener_says_so() {
         assert!(reason.contains(expected), "{reason}");
     }
     let certificate = Some(authority.sign("sensor", |_| {}));
-    let settings = BridgeTls { certificate, ..authority.bridge() };
+    let settings = BridgeTls { certificate, ..authority.client_tls() };
     ping(&mut tls_client(address, &settings).await.expect("trusted")).await;
 
     // The pipe to the broker names the user.
@@ -292,11 +299,13 @@ async fn a_bridge_accepts_a_certificate_that_signed_itself() {
     let self_signed =
         Certificate { chain: authority.path("ca"), key: authority.path("key"), issuers: None };
     let tls = ListenerTls { certificate: self_signed, oldest: TlsVersion::V12, clients: None };
-    let (broker, _refusals) = start(&[of_tls(tls)]);
+    let (broker, _refusals) = start(&[mqtt_over_tls(tls)]);
     let address = broker.addresses()[0];
-    ping(&mut tls_client(address, &authority.bridge()).await.expect("trusted")).await;
+    ping(&mut tls_client(address, &authority.client_tls()).await.expect("trusted")).await;
     authority = Authority::new();
-    tls_client(address, &authority.bridge()).await.expect_err("not the certificate in `cafile`");
+    tls_client(address, &authority.client_tls())
+        .await
+        .expect_err("not the certificate in `cafile`");
 }
 
 /// Clients know only the root. With `cafile`, the broker also sends the intermediate certificates.
@@ -311,10 +320,10 @@ async fn the_authorities_between_are_sent() {
     let folder = tempfile::tempdir().expect("a folder");
     std::fs::write(folder.path().join("ca"), between.pem()).expect("written");
     let between = Authority { folder, issuer: Issuer::new(params, key) };
-    let mut tls = between.listener();
+    let mut tls = between.listener_tls();
     let connect = async |tls: &ListenerTls| {
-        let (broker, _refusals) = start(&[of_tls(tls.clone())]);
-        tls_client(broker.addresses()[0], &root.bridge()).await.is_ok()
+        let (broker, _refusals) = start(&[mqtt_over_tls(tls.clone())]);
+        tls_client(broker.addresses()[0], &root.client_tls()).await.is_ok()
     };
     assert!(!connect(&tls).await, "the client does not know the authority between");
     tls.certificate.issuers = Some(between.path("ca"));
@@ -346,12 +355,12 @@ async fn a_revoked_certificate_is_refused() {
         revoked: Some(authority.path("crl")),
         user: None,
     };
-    let tls = ListenerTls { clients: Some(clients), ..authority.listener() };
-    let (broker, mut refusals) = start(&[of_tls(tls)]);
+    let tls = ListenerTls { clients: Some(clients), ..authority.listener_tls() };
+    let (broker, mut refusals) = start(&[mqtt_over_tls(tls)]);
     let connect = async |serial: u64| {
         let change = |params: &mut CertificateParams| params.serial_number = Some(serial.into());
         let certificate = Some(authority.sign("sensor", change));
-        let settings = BridgeTls { certificate, ..authority.bridge() };
+        let settings = BridgeTls { certificate, ..authority.client_tls() };
         tls_client(broker.addresses()[0], &settings).await.expect("the first half")
     };
     ping(&mut connect(8).await).await;
@@ -364,13 +373,13 @@ async fn a_revoked_certificate_is_refused() {
 #[tokio::test]
 async fn a_bridge_names_the_protocol_inside_tls() {
     let authority = Authority::new();
-    let mut config = server_config(&authority.listener()).expect("correct files");
+    let mut config = server_config(&authority.listener_tls()).expect("correct files");
     config.alpn_protocols = vec![b"mqtt".to_vec()];
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("bound");
     let acceptor = TlsAcceptor::from(Arc::new(config));
     for protocol in [None, Some("mqtt".to_owned())] {
-        let settings = BridgeTls { protocol: protocol.clone(), ..authority.bridge() };
+        let settings = BridgeTls { protocol: protocol.clone(), ..authority.client_tls() };
         let accept = async {
             let (stream, _) = listener.accept().await.expect("a client");
             acceptor.accept(stream).await.expect("a bridge")
@@ -397,14 +406,14 @@ async fn limits_apply_to_clients_with_tls() {
     let limits = Limits { max_connections: Some(1), ..Limits::default() };
     let settings = Settings { limits, ..Settings::default() };
     let options = StartOptions {
-        translators: vec![translator(&of_tls(authority.listener()))],
+        translators: vec![translator(&mqtt_over_tls(authority.listener_tls()))],
         ..StartOptions::in_memory("test", settings, vec![any_port()])
     };
     let broker = BrokerHandle::start(options).expect("a listener that works");
     let address = broker.addresses()[0];
-    let mut first = tls_client(address, &authority.bridge()).await.expect("trusted");
+    let mut first = tls_client(address, &authority.client_tls()).await.expect("trusted");
     ping(&mut first).await;
-    let mut second = tls_client(address, &authority.bridge()).await.expect("trusted");
+    let mut second = tls_client(address, &authority.client_tls()).await.expect("trusted");
     assert_eq!(soon(second.read(&mut [0; 1])).await.expect("a correct end"), 0);
 }
 
@@ -412,12 +421,12 @@ async fn limits_apply_to_clients_with_tls() {
 #[tokio::test]
 async fn a_bad_handshake_delays_no_other_client() {
     let authority = Authority::new();
-    let (broker, mut refusals) = start(&[of_tls(authority.listener())]);
+    let (broker, mut refusals) = start(&[mqtt_over_tls(authority.listener_tls())]);
     let address = broker.addresses()[0];
     let _silent = TcpStream::connect(address).await.expect("a listener");
     let mut plain = TcpStream::connect(address).await.expect("a listener");
     plain.write_all(&connect_bytes()).await.expect("open");
-    ping(&mut tls_client(address, &authority.bridge()).await.expect("trusted")).await;
+    ping(&mut tls_client(address, &authority.client_tls()).await.expect("trusted")).await;
     let reason = soon(refusals.recv()).await.expect("an event");
     assert_eq!(reason, "the other side does not speak TLS");
 }
@@ -427,7 +436,8 @@ async fn a_handshake_has_a_time_limit() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let _client = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("open");
     let (accepted, _) = listener.accept().await.expect("a client");
-    let translator = translator(&of_tls(Authority::new().listener())).expect("not plain TCP");
+    let translator =
+        translator(&mqtt_over_tls(Authority::new().listener_tls())).expect("not plain TCP");
     let reason = soon(translator.accept_within(Duration::from_millis(50), accepted)).await;
     assert_eq!(reason.expect_err("silent"), "the handshake was not finished in 50ms");
 }
@@ -436,19 +446,19 @@ async fn a_handshake_has_a_time_limit() {
 async fn a_bridge_checks_the_certificate_of_its_broker() {
     let authority = Authority::new();
     let other = Authority::new();
-    let (broker, _refusals) = start(&[of_tls(authority.listener())]);
+    let (broker, _refusals) = start(&[mqtt_over_tls(authority.listener_tls())]);
     let address = broker.addresses()[0];
     let dial = async |host: &str, settings: BridgeTls| {
         let stream = TcpStream::connect(address).await.expect("a listener");
         soon(dial_tls(stream, host, Arc::new(settings))).await.map(drop)
     };
-    assert_eq!(dial("localhost", authority.bridge()).await, Ok(()));
-    let reason = dial("127.0.0.1", authority.bridge()).await.expect_err("another name");
+    assert_eq!(dial("localhost", authority.client_tls()).await, Ok(()));
+    let reason = dial("127.0.0.1", authority.client_tls()).await.expect_err("another name");
     assert!(reason.contains("is not for 127.0.0.1 but for"), "{reason}");
     assert!(reason.contains("localhost") && reason.contains("`bridge_insecure true`"), "{reason}");
-    let any_host = |authority: &Authority| BridgeTls { any_host: true, ..authority.bridge() };
+    let any_host = |authority: &Authority| BridgeTls { any_host: true, ..authority.client_tls() };
     assert_eq!(dial("127.0.0.1", any_host(&authority)).await, Ok(()));
-    for settings in [other.bridge(), any_host(&other)] {
+    for settings in [other.client_tls(), any_host(&other)] {
         let reason = dial("localhost", settings).await.expect_err("another authority");
         assert!(reason.contains("was not signed by an authority in"), "{reason}");
     }
@@ -457,12 +467,12 @@ async fn a_bridge_checks_the_certificate_of_its_broker() {
 #[test]
 fn errors_in_files_say_what_to_do() {
     let authority = Authority::new();
-    let listener = authority.listener();
+    let listener = authority.listener_tls();
     let other_certificate = authority.sign("other", |_| {});
     let check = |chain: &PathBuf, key: &PathBuf, expected: &str| {
         let certificate = Certificate { chain: chain.clone(), key: key.clone(), issuers: None };
-        let tls = of_tls(ListenerTls { certificate, ..listener.clone() });
-        let error = read(&tls).map(drop).expect_err("a wrong file");
+        let tls = mqtt_over_tls(ListenerTls { certificate, ..listener.clone() });
+        let error = try_translator(&tls).map(drop).expect_err("a wrong file");
         assert!(error.contains(expected), "{error}");
     };
     let Certificate { chain, key, .. } = &listener.certificate;
@@ -473,7 +483,7 @@ fn errors_in_files_say_what_to_do() {
     let expired =
         authority.sign("old", |params| params.not_after = rcgen::date_time_ymd(2020, 1, 1));
     let warning = |certificate| {
-        let tls = of_tls(ListenerTls { certificate, ..listener.clone() });
+        let tls = mqtt_over_tls(ListenerTls { certificate, ..listener.clone() });
         translator(&tls).expect("not plain TCP").warning()
     };
     assert_eq!(warning(other_certificate), None);
@@ -485,7 +495,7 @@ fn errors_in_files_say_what_to_do() {
 fn a_folder_of_authorities() {
     let authority = Authority::new();
     let authorities = Authorities { folder: Some(authority.path("")), ..Authorities::default() };
-    let settings = BridgeTls { authorities, ..authority.bridge() };
+    let settings = BridgeTls { authorities, ..authority.client_tls() };
     let count = || crate::net::transport::tls::trusted(&settings.authorities).map(|all| all.len());
     assert_eq!(count(), Ok(0));
     client_config(&settings).expect("mosquitto starts with an empty folder, too");
@@ -498,29 +508,29 @@ fn a_folder_of_authorities() {
 async fn certificates_are_read_again() {
     let old = Authority::new();
     let new = Authority::new();
-    let tls = old.listener();
-    let translator = translator(&of_tls(tls.clone())).expect("not plain TCP");
+    let tls = old.listener_tls();
+    let translator = translator(&mqtt_over_tls(tls.clone())).expect("not plain TCP");
     let options = StartOptions {
         translators: vec![Some(Arc::clone(&translator))],
         ..StartOptions::in_memory("test", Settings::default(), vec![any_port()])
     };
     let broker = BrokerHandle::start(options).expect("a listener that works");
     let address = broker.addresses()[0];
-    tls_client(address, &old.bridge()).await.expect("trusted");
-    let Certificate { chain, key, .. } = new.listener().certificate;
+    tls_client(address, &old.client_tls()).await.expect("trusted");
+    let Certificate { chain, key, .. } = new.listener_tls().certificate;
     std::fs::copy(chain, &tls.certificate.chain).expect("copied");
     translator.reload().expect_err("the key belongs to the old certificate");
-    tls_client(address, &old.bridge()).await.expect("the old certificate is used");
+    tls_client(address, &old.client_tls()).await.expect("the old certificate is used");
     std::fs::copy(key, &tls.certificate.key).expect("copied");
     translator.reload().expect("correct files");
-    tls_client(address, &new.bridge()).await.expect("trusted");
+    tls_client(address, &new.client_tls()).await.expect("trusted");
 }
 
 /// A client with TLS, a cable, and a broker with TLS: the cable sees plain MQTT.
 #[tokio::test]
 async fn tls_ends_outside_of_cables() {
     let authority = Authority::new();
-    let tls = of_tls(authority.listener());
+    let tls = mqtt_over_tls(authority.listener_tls());
     let (broker, _refusals) = start(std::slice::from_ref(&tls));
     let remote = Address { host: "localhost".to_owned(), port: broker.addresses()[0].port() };
     let (packets, forwarded) = mpsc::channel();
@@ -533,12 +543,13 @@ async fn tls_ends_outside_of_cables() {
             }
         }),
     };
-    let target = Target::Tls(remote, Arc::new(authority.bridge()));
+    let target = Target::Tls(remote, Arc::new(authority.client_tls()));
     let cable = SharedCable::default();
     let translator = translator(&tls);
     let listener = CableListener::listen(any_port(), translator, cable, target, observer);
     let listener = listener.expect("a listener that works");
-    let mut client = tls_client(listener.address(), &authority.bridge()).await.expect("trusted");
+    let mut client =
+        tls_client(listener.address(), &authority.client_tls()).await.expect("trusted");
     ping(&mut client).await;
     let forwarded: Vec<u8> = forwarded.try_iter().flatten().collect();
     assert!(forwarded.starts_with(&connect_bytes()), "{forwarded:?}");
@@ -551,7 +562,7 @@ async fn tls_ends_outside_of_cables() {
 #[tokio::test]
 async fn a_balancer_has_tls_on_both_sides() {
     let authority = Authority::new();
-    let tls = of_tls(authority.listener());
+    let tls = mqtt_over_tls(authority.listener_tls());
     let (broker, _refusals) = start(std::slice::from_ref(&tls));
     let remote = Address { host: "localhost".to_owned(), port: broker.addresses()[0].port() };
     for ends_tls in [true, false] {
@@ -560,7 +571,7 @@ async fn a_balancer_has_tls_on_both_sides() {
             target: watch::Sender::new(Target::Host(remote.clone())).subscribe(),
             observer: Observer::disabled(),
         };
-        let bridge_tls = Some(Arc::new(authority.bridge()));
+        let bridge_tls = Some(Arc::new(authority.client_tls()));
         let listener = any_port();
         let http = listener.local_addr().expect("a port");
         let balancer = Balancer::start(BalancerOptions {
@@ -573,8 +584,9 @@ async fn a_balancer_has_tls_on_both_sides() {
             on_change: Arc::new(|_| {}),
         });
         let balancer = balancer.expect("a port");
-        let client = tls_client(balancer.address(), &authority.bridge()).await;
+        let client = tls_client(balancer.address(), &authority.client_tls()).await;
         ping(&mut client.expect("trusted")).await;
+        // The broker has a response time once a health check has reached it over TLS.
         let passed = async || {
             let status: Value = serde_json::from_str(&get(http, "/status").await.1).expect("JSON");
             status["brokers"]["one"]["response_time"].is_number()
