@@ -1,5 +1,9 @@
 //! Tests that a store, the SQLite file with a broker's state, loads the changes (records) that were
 //! committed to it. The helpers at the top also serve the submodules, which test what goes wrong.
+//!
+//! A commit goes into the table `log` first, and a flush moves it to the other tables. Dropping a
+//! store closes it cleanly, and `abandon` leaves it as a power failure would. Each opening counts
+//! as a start of the broker.
 
 mod crash;
 mod damage;
@@ -21,6 +25,7 @@ use crate::broker::durable::{
 use crate::broker::{MessageId, Record, StoredState};
 use crate::mqtt::{ClientId, Filter, Message, PacketId, Properties, Property, QoS, Topic};
 
+/// A temporary folder, which is deleted when it is dropped, and the path for a store in it.
 fn new_path() -> (TempDir, PathBuf) {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("board1").join("broker.db");
@@ -39,11 +44,13 @@ fn packet_id(number: u16) -> PacketId {
     NonZeroU16::new(number).expect("a packet id")
 }
 
+/// The record that stores a message with this id on the topic `name`.
 fn message(id: u64, name: &str, payload: &[u8]) -> Record {
     let message = Message::new(topic(name), payload.to_vec(), QoS::ExactlyOnce, true);
     Record::Message { id: MessageId(id), message: Arc::new(message) }
 }
 
+/// An entry of a session's queue for the message `id`. `stage` is how far its handshake has got.
 fn delivery(id: u64, stage: Stage) -> StoredDelivery {
     let id = MessageId(id);
     let qos = QoS::ExactlyOnce;
@@ -59,7 +66,8 @@ fn mqtt5_message(id: u64, name: &str) -> Record {
     Record::Message { id: MessageId(id), message: Arc::new(message) }
 }
 
-/// Records that fill every table.
+/// Records that fill every table. `1 << 40` is the first message id of a broker's first start, and
+/// 268,435,455 the highest subscription identifier.
 fn sample() -> Vec<Record> {
     let client = || ClientId::new("card1_monitor");
     let filter = Filter::parse("sensors/all").expect("a filter");
@@ -103,6 +111,7 @@ fn state_of(start_count: u32, records: &[Record]) -> StoredState {
     state
 }
 
+/// The sorted names of all files in the store's folder.
 fn files(path: &Path) -> Vec<String> {
     let folder = path.parent().expect("a folder");
     let entries = std::fs::read_dir(folder).expect("a folder that can be read");
@@ -180,6 +189,7 @@ fn every_commit_is_synced_and_the_file_has_its_format() {
         let value = store.db.pragma_query_value(None, pragma, |row| row.get::<_, i64>(0));
         assert_eq!(value.expect(pragma), expected, "{pragma}");
     };
+    // 2 is SQLite's `FULL`.
     check("synchronous", 2);
     check("fullfsync", 1);
     check("checkpoint_fullfsync", 1);
@@ -235,6 +245,7 @@ fn a_busy_store_flushes_its_log() {
     // A large commit is not written to the log first.
     commit(1, 2_000_000);
     assert_eq!((count("log"), count("message")), (0, 2));
+    // The log is flushed when it has 500 commits, or 2 MiB.
     for id in 2..2000 {
         commit(id, 10);
         assert!(count("log") <= 500);
@@ -260,6 +271,7 @@ fn the_file_shrinks_after_many_messages_were_deleted() {
     assert!(std::fs::metadata(&path).expect("a file").len() < 20_000_000);
 }
 
+/// A standby is a second broker that takes over the state of its primary, in place of its own.
 #[test]
 fn a_standby_replaces_its_state_and_keeps_a_copy_of_the_old_one() {
     let (_folder, path) = new_path();
@@ -269,7 +281,7 @@ fn a_standby_replaces_its_state_and_keeps_a_copy_of_the_old_one() {
         StoredRole { start_count: 4096, is_standby: true, taken_over_after: Some(MessageId(7)) };
     let copied =
         [Record::Clear { keep_copy: true }, Record::Role(role), message(9 << 40, "x", b"1")];
-    // The copy fails half-way.
+    // A folder in the place of the temporary file makes the copy fail.
     let unfinished = path.with_file_name("broker.db.aside1.new");
     std::fs::create_dir(&unfinished).expect("a folder");
     store.commit(&copied).expect_err("the copy has no place");

@@ -1,6 +1,10 @@
 //! Tests that what a process has committed to a broker's SQLite store is still there after `kill
 //! -9` at any moment, or after a write that was cut short. The test program starts a copy of itself
 //! as the process to kill.
+//!
+//! A commit goes into the table `log` first, and a flush moves it to the other tables. SQLite
+//! appends both to its write-ahead log, the file `db-wal`. `open` returns the store and its loaded
+//! state, and `abandon` closes it as a power failure would.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
@@ -78,6 +82,7 @@ fn commits_of_a_killed_process_are_loaded() {
         // Each round may have one more commit, which the child did not print before it was killed.
         let unprinted = session.deliveries.len() - committed.len();
         assert!(unprinted <= round as usize, "{unprinted} commits were never printed");
+        // Each round opens the store twice: in the child, and here.
         assert_eq!(
             (state.role.start_count, session.deliveries.len()),
             (2 * round, state.messages.len())

@@ -1,5 +1,10 @@
 //! Tests opening a store, the SQLite file with a broker's state, that is damaged or is some other
 //! file. The error must name the file, and the file must stay unchanged.
+//!
+//! Two logs appear here: the store's table `log`, which has the commits that are not in the other
+//! tables yet, and SQLite's write-ahead log (WAL), a file beside the store. `abandon` leaves both
+//! behind, as a power failure would. `sample()` gives records (changes) that fill every table, for
+//! the client `card1_monitor`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -59,15 +64,15 @@ fn check(expected: &str, damage: impl FnOnce(&Path)) {
 
 /// Runs [`check`] with damage by an SQL statement, once in the database and once in its WAL.
 fn check_sql(expected: &str, sql: &str) {
-    for keep_log in [false, true] {
+    for keep_wal in [false, true] {
         check(expected, |path| {
             let db = Connection::open(path).expect("a database");
-            db.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, keep_log)
+            db.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, keep_wal)
                 .expect("a setting");
             let damage = format!("PRAGMA ignore_check_constraints = 1; {sql}");
             db.execute_batch(&damage).expect(sql);
             drop(db);
-            assert_eq!(contents(path).len(), 1 + usize::from(keep_log));
+            assert_eq!(contents(path).len(), 1 + usize::from(keep_wal));
         });
     }
 }
@@ -138,6 +143,7 @@ fn a_torn_store_is_refused() {
             file.set_len(keep).expect("a shorter file");
         });
     }
+    // The second page, and then the bytes after SQLite's header.
     check("is damaged", |path| overwrite(path, 4096, &[0xff; 4096]));
     check("is damaged", |path| overwrite(path, 100, &[0; 200]));
 }
@@ -188,6 +194,7 @@ fn invalid_rows_are_refused() {
 }
 
 /// Damages a store whose changes are only in the `log` table: the error must contain `expected`.
+/// Row n of that table has the nth record of [`sample`].
 fn check_log(expected: &str, sql: &str) {
     let (_folder, path) = new_path();
     let (mut store, _) = open(&path);

@@ -1,6 +1,10 @@
 //! Tests commits to a broker's SQLite store that fail: on a full disk, on a locked file, or because
 //! a change (record) contradicts the stored state. It also tests how the [`Writer`] thread retries
 //! them, and what it reports when it is stopped meanwhile.
+//!
+//! A commit goes into the table `log` first, and a flush moves it to the other tables. From the
+//! parent module come `sample()`, records that fill every table; `open`, which returns the store
+//! and its loaded state; and `state_of(n, records)`, the state to expect at the nth opening.
 
 use crossbeam_channel::{Receiver, unbounded};
 
@@ -128,7 +132,9 @@ fn a_commit_with_an_inconsistent_record_is_refused_as_a_whole() {
     }
 }
 
-/// Records that contradict the state after [`sample`].
+/// Records that contradict the state after [`sample`] and the message 99. That state has the
+/// message `1 << 40` but not 5, and the delivery 7 but not 8. The subscription identifiers 0 and
+/// 268,435,456 are out of range.
 fn inconsistent_records() -> Vec<Record> {
     let [existing, unknown] = ["card1_monitor", "unknown"].map(ClientId::new);
     let queued = |id| delivery(id, Stage::Queued);
@@ -160,6 +166,7 @@ fn inconsistent_records() -> Vec<Record> {
     ]
 }
 
+/// A commit that stores one message, whose id is the commit's number.
 fn commit(number: u64) -> Commit {
     Commit { number, records: vec![message(number, "a", b"b")] }
 }
@@ -182,7 +189,7 @@ fn next_event(events: &Receiver<WriterEvent>) -> WriterEvent {
     events.recv_timeout(TIMEOUT).expect("an event")
 }
 
-fn stored(path: &Path) -> Vec<u64> {
+fn stored_message_ids(path: &Path) -> Vec<u64> {
     open(path).1.messages.keys().map(|id| id.0).collect()
 }
 
@@ -201,7 +208,7 @@ fn a_writer_commits_in_order_and_stops() {
     writer.stop().expect("all to be saved");
     let expected: Vec<_> = (1..=50).map(|number| WriterEvent::Committed { number }).collect();
     assert_eq!(events.iter().collect::<Vec<_>>(), expected);
-    assert_eq!(stored(&path), (1..=50).collect::<Vec<_>>());
+    assert_eq!(stored_message_ids(&path), (1..=50).collect::<Vec<_>>());
 }
 
 #[test]
@@ -223,7 +230,7 @@ fn a_failing_commit_is_reported_once_and_tried_again() {
     assert_eq!(next_event(&events), WriterEvent::Committed { number: 2 });
     writer.stop().expect("all to be saved");
     expect_end(&events);
-    assert_eq!(stored(&path), [1, 2]);
+    assert_eq!(stored_message_ids(&path), [1, 2]);
 }
 
 #[test]
@@ -241,7 +248,7 @@ fn a_stop_returns_the_unsaved_commits() {
     assert!(unsaved.to_string().starts_with("the broker's last 2 changes"), "{unsaved}");
     expect_end(&events);
     drop(other);
-    assert!(stored(&path).is_empty());
+    assert!(stored_message_ids(&path).is_empty());
 }
 
 #[test]
@@ -255,7 +262,7 @@ fn a_stop_saves_a_commit_that_waits_for_its_next_try() {
     writer.stop().expect("all to be saved");
     assert_eq!(next_event(&events), WriterEvent::Committed { number: 1 });
     expect_end(&events);
-    assert_eq!(stored(&path), [1]);
+    assert_eq!(stored_message_ids(&path), [1]);
 }
 
 #[test]
@@ -271,7 +278,7 @@ fn abandon_ends_the_thread_at_once() {
         writer.abandon();
         expect_end(&events);
         drop(other);
-        assert!(stored(&path).is_empty(), "a commit that failed was written");
+        assert!(stored_message_ids(&path).is_empty(), "a commit that failed was written");
     }
 }
 

@@ -22,6 +22,7 @@ enum Step {
         c: u64,
     },
     Commit,
+    /// Moves the committed records from the table `log` to the other tables.
     Flush,
     /// A commit whose last record does not fit: nothing is written.
     Refused,
@@ -32,6 +33,7 @@ enum Step {
 }
 
 fn step() -> impl Strategy<Value = Step> {
+    // The kinds are the arms of the `match` in the function `record`.
     let record = (0..18u8, any::<usize>(), any::<usize>(), any::<u64>());
     prop_oneof![
         12 => record.prop_map(|(kind, a, b, c)| Step::Record { kind, a, b, c }),
@@ -43,6 +45,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
+/// The item that the random number `by` selects; `None` if there are no items.
 fn pick<T: Clone>(from: impl Iterator<Item = T>, by: usize) -> Option<T> {
     let all: Vec<T> = from.collect();
     if all.is_empty() { None } else { Some(all[by % all.len()].clone()) }
@@ -146,6 +149,8 @@ fn record(current: &StoredState, kind: u8, a: usize, b: usize, c: u64) -> Option
     }
 }
 
+/// Runs the steps on a new store. The model has two states: `state` with all records so far, and
+/// `committed` with those that must survive a crash.
 fn replay(steps: &[Step]) {
     let (_folder, path) = new_path();
     let (mut store, mut committed) = open(&path);
@@ -185,6 +190,7 @@ fn replay(steps: &[Step]) {
             }
         }
         committed.role.start_count += 1;
+        // Only a restart and a crash get here.
         (store, state) = open(&path);
         assert_eq!(state, committed);
     }
