@@ -204,7 +204,8 @@ pub enum DropReason {
     QueueFull,
     /// The client does not read, and the message has QoS 0.
     SlowReader,
-    /// The client or the bridge has no connection, and the message has QoS 0. Only a lab reports this.
+    /// The client or the bridge has no connection, and the message has QoS 0. This is reported only
+    /// with the trace on.
     Away,
     /// The packet would be larger than `max_packet_size` or the receiver allows.
     TooLarge,

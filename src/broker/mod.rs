@@ -116,7 +116,7 @@ pub struct Broker {
     store_overloaded_since: Option<Duration>,
     /// Its order is never used. A sorted map would be slower with many connections.
     connections: HashMap<ConnId, Connection>,
-    /// Whether acknowledgements of the present packets have made room in the window of their session.
+    /// Whether the packets being handled have acknowledged messages, so that more can be sent.
     has_window_again: bool,
     /// Connections with packets that wait for a commit, or for other nodes.
     awaiting_commit: BTreeSet<ConnId>,
@@ -261,9 +261,10 @@ impl Broker {
     /// again only after [`Input::Committed`] for the last commit.
     pub fn take_commit(&mut self) -> Option<Commit> {
         if let Some(since) = self.store_overloaded_since.take() {
-            let not_read = self.now.saturating_sub(since);
+            // No connection was read meanwhile, so that time must not count against keep-alives.
+            let paused_for = self.now.saturating_sub(since);
             for connection in self.connections.values_mut() {
-                connection.last_received += not_read;
+                connection.last_received += paused_for;
             }
         }
         self.journal.take()

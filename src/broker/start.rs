@@ -100,6 +100,7 @@ impl Broker {
 
     fn restore_sessions(&mut self, stored: &StoredState) {
         let numbered = |id: MessageId| stored_message(stored, id);
+        // These are QoS 2 messages that a broker like mosquitto passes on only at their PUBREL.
         let mut held = super::sessions::late_qos2::by_digest(stored);
         for (client, session) in &stored.sessions {
             let bridge = self.bridge_of(client);
@@ -162,9 +163,11 @@ impl Broker {
             session.set_will(None, &mut self.journal);
         }
         if session.ends_at.is_none() {
+            // Other brokers may now send all that they have kept, so the queue gets more room.
             session.outgoing.awaits_backlog = self.has_peers || self.settings.standby.is_some();
             let expiry = session.expiry;
-            // The end of the session would publish the will.
+            // The end of the session would publish the will, so the client gets time to return
+            // first.
             let least = if session.will.is_some() { now + WILL_WAIT } else { now };
             let ends_at = expiry.end_from(now).map(|at| at.max(least));
             session.set_expiry(expiry, ends_at, &mut self.journal);

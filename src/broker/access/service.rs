@@ -134,6 +134,7 @@ impl fmt::Display for Reaction {
     }
 }
 
+/// How a client must identify itself to a service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Login {
@@ -149,8 +150,8 @@ pub enum Login {
 #[derive(Debug, Clone, PartialEq)]
 pub struct AsService {
     pub service: &'static Service,
-    /// The clients for which the limits hold; for all if there are none. Each with the reason if its connection is closed
-    /// at once.
+    /// The clients for which the limits hold; empty means all. The value is `Some(reason)` for a
+    /// client whose connection the service closes at once.
     pub clients: BTreeMap<ClientId, Option<String>>,
 }
 
@@ -199,13 +200,15 @@ impl Service {
         Some(filters(usual.as_slice(), client).first()?.to_string())
     }
 
-    /// What happens to a message on this topic, and the key that says so; none if the service accepts it.
+    /// What happens to a message on this topic, and the key of the TOML file that says so; `None`
+    /// if the service accepts it. Unless the file has a `publish` list, the service's own `topics`
+    /// are exempt from `dollar_topics`.
     pub fn reaction_to(&self, topic: &Topic, client: &str) -> Option<(Reaction, &'static str)> {
         if self.is_too_deep(topic.as_str()) {
             return Some((Reaction::Closes, "max_slashes"));
         }
         if topic.is_dollar()
-            && self.topics.iter().any(|pattern| fits(pattern, topic.as_str()))
+            && self.topics.iter().any(|pattern| matches_glob(pattern, topic.as_str()))
             && self.publish.is_empty()
         {
             return None;
@@ -262,6 +265,7 @@ impl Service {
         }
     }
 
+    /// Whether a bridge has what `other_login` asks for.
     pub(crate) fn has_other_login(&self, tls: Option<&BridgeTls>, has_user: bool) -> bool {
         match self.other_login {
             Some(Login::Certificate) => tls.is_some_and(|tls| tls.certificate.is_some()),
@@ -317,13 +321,14 @@ fn filters(texts: &[String], client: &str) -> Vec<Filter> {
 /// The service with this host name.
 pub fn find(host: &str) -> Option<&'static Service> {
     let host = host.to_ascii_lowercase();
-    all().find(|service| service.hosts.iter().any(|pattern| fits(pattern, &host)))
+    all().find(|service| service.hosts.iter().any(|pattern| matches_glob(pattern, &host)))
 }
 
 /// The service to which a bridge leads, by its host name or by its topics.
 pub(crate) fn of_bridge(address: &Address, rules: &BridgeRules) -> Option<&'static Service> {
-    let has =
-        |pattern: &String| rules.iter().any(|rule| fits(pattern, rule.remote_filter().as_str()));
+    let has = |pattern: &String| {
+        rules.iter().any(|rule| matches_glob(pattern, rule.remote_filter().as_str()))
+    };
     find(&address.host).or_else(|| all().find(|service| service.topics.iter().any(has)))
 }
 
@@ -345,7 +350,7 @@ static SERVICES: LazyLock<Vec<Service>> = LazyLock::new(|| {
 });
 
 /// Whether a host name or a topic matches a pattern in which `*` stands for any characters.
-fn fits(pattern: &str, host: &str) -> bool {
+fn matches_glob(pattern: &str, host: &str) -> bool {
     let Some((first, rest)) = pattern.split_once('*') else { return pattern == host };
     let Some(mut left) = host.strip_prefix(first) else { return false };
     let parts: Vec<_> = rest.split('*').collect();

@@ -23,6 +23,7 @@ impl Broker {
         let AsService { service, clients } = self.settings.service.as_deref()?;
         let client = &connect.client_id;
         let closes = |text: &str| Some((Reaction::Closes, Reason::NotAuthorized, text.to_owned()));
+        // A list of clients exempts all others. A client listed with a reason is closed at once.
         match clients.get(client) {
             None if !clients.is_empty() => return None,
             Some(Some(reason)) => return closes(reason),
@@ -50,6 +51,7 @@ impl Broker {
             let text = Refusal::ServiceLogin.to_string();
             return Some((Reaction::Refuses, Reason::BadUserNameOrPassword, text));
         }
+        // The will's topic must be acceptable, too, unless the service would only drop the will.
         let topic = &connect.will.as_ref()?.message.topic;
         let (reaction, _) = service.reaction_to(topic, client.as_str())?;
         if reaction == Reaction::Drops {

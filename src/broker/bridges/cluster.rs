@@ -30,10 +30,11 @@ pub(super) const CONNECTED: &str = "$cluster/connected";
 
 /// With more filters than this, a node subscribes to everything.
 const MAX_FILTERS: usize = 1_000;
-/// How long a node keeps what another one misses that does not answer.
+/// How long a node queues messages for another node that is away.
 pub(super) const KEEP_SESSION_S: u32 = 3600;
 
-/// The name of a node's bridge to another one, and its client id there.
+/// The name of the bridge by which `node` gets messages from the node `to`. It is also the bridge's
+/// client id there.
 pub(super) fn bridge_name(node: &str, to: &str) -> String {
     format!("{node}_from_{to}")
 }
@@ -79,17 +80,21 @@ impl Cluster {
     }
 }
 
-/// What the clients of this node subscribe to.
+/// What the clients of this node subscribe to, and so what the node asks the other nodes for. With
+/// very many filters it asks for `#` instead, and for the shared subscriptions.
 #[derive(Debug, Clone)]
 pub struct Interest {
     /// The number of subscribers of each filter.
     pub(super) subscribers: BTreeMap<Filter, usize>,
     /// The number of filters that are not shared subscriptions.
-    single: usize,
+    unshared_count: usize,
     /// Whether the other nodes are asked for everything.
     wants_all: bool,
+    /// The filter `#`.
     all: Filter,
+    /// The parsed filter `RETAINED`.
     pub(super) retained: Filter,
+    /// The parsed filter `CONNECTED`.
     pub(super) connected: Filter,
 }
 
@@ -117,7 +122,7 @@ impl Default for Interest {
         let filter = |text| Filter::parse(text).expect("a valid filter");
         Self {
             subscribers: BTreeMap::new(),
-            single: 0,
+            unshared_count: 0,
             wants_all: false,
             all: filter("#"),
             retained: filter(RETAINED),
@@ -135,13 +140,14 @@ impl Interest {
             return Changes::default();
         }
         if filter.group().is_none() {
-            self.single += 1;
+            self.unshared_count += 1;
             if self.wants_all {
                 return Changes::default();
             }
-            if self.single > MAX_FILTERS {
+            if self.unshared_count > MAX_FILTERS {
                 self.wants_all = true;
-                let others = self.single().filter(|other| **other != self.all && *other != filter);
+                let others =
+                    self.unshared_filters().filter(|other| **other != self.all && *other != filter);
                 return Changes {
                     subscribe: vec![self.all.clone()],
                     unsubscribe: others.cloned().collect(),
@@ -160,23 +166,26 @@ impl Interest {
         }
         self.subscribers.remove(filter);
         if filter.group().is_none() {
-            self.single -= 1;
+            self.unshared_count -= 1;
             if self.wants_all {
                 // The way back is at half the limit, so that one client cannot cause many switches.
-                if self.single > MAX_FILTERS / 2 {
+                if self.unshared_count > MAX_FILTERS / 2 {
                     return Changes::default();
                 }
                 self.wants_all = false;
                 let is_wanted = self.subscribers.contains_key(&self.all);
                 let stale = if is_wanted { Vec::new() } else { vec![self.all.clone()] };
-                return Changes { subscribe: self.single().cloned().collect(), unsubscribe: stale };
+                return Changes {
+                    subscribe: self.unshared_filters().cloned().collect(),
+                    unsubscribe: stale,
+                };
             }
         }
         Changes { subscribe: Vec::new(), unsubscribe: vec![filter.clone()] }
     }
 
     /// The filters that are not shared subscriptions.
-    pub(super) fn single(&self) -> impl Iterator<Item = &Filter> {
+    pub(super) fn unshared_filters(&self) -> impl Iterator<Item = &Filter> {
         self.subscribers.keys().filter(|filter| filter.group().is_none())
     }
 
@@ -205,8 +214,8 @@ pub(super) fn connected(client: &ClientId, at: Duration) -> Message {
     Message::new(topic, format!("{} {client}", at.as_micros()), QoS::AtMostOnce, false)
 }
 
-/// What a client would subscribe to instead, if this is the filter of a node for all retained
-/// messages.
+/// Turns a node's filter `$retained/REST` into the ordinary filter `REST`; `None` for any other
+/// filter.
 pub fn all_retained(filter: &Filter) -> Option<Filter> {
     let rest = filter.as_str().strip_prefix(RETAINED.trim_end_matches('#'))?;
     Filter::parse(rest).ok()

@@ -47,7 +47,8 @@ impl Broker {
         }
     }
 
-    /// Keeps a packet of a client, which must wait. Handles one of another node.
+    /// Handles a packet before this node has joined: those of clients are held back, and those of
+    /// other nodes are handled at once.
     pub(in crate::broker) fn packet_while_joining(&mut self, conn: ConnId, packet: Packet) {
         let held = self.joining.as_mut().map(|joining| &mut joining.held);
         let Some(held) = held else { return self.packet_received(conn, packet) };
@@ -98,14 +99,14 @@ impl Broker {
     }
 
     /// Notes that another node was found. Unless one more is found, all nodes count as known from `at` on.
-    pub(super) fn node_known(&mut self, at: Duration) {
+    pub(super) fn expect_more_nodes_until(&mut self, at: Duration) {
         if let Some(joining) = &mut self.joining {
             joining.known_at = joining.known_at.max(Some(at));
             self.timers.set(at, Timer::Joined);
         }
     }
 
-    /// A node of the cluster is there, or has another address than before.
+    /// Connects a bridge to a node that was discovered, or that has a new address.
     pub(in crate::broker) fn node_found(&mut self, node: &str, address: Address) {
         let Some(cluster) = &self.settings.cluster else { return };
         if cluster.node == node {
@@ -126,13 +127,14 @@ impl Broker {
             }
         }
         if !matches!(self.bridges[index].link, Link::Up { .. }) {
-            self.node_known(self.now + FIND_INTERVAL);
+            self.expect_more_nodes_until(self.now + FIND_INTERVAL);
         }
         self.command_bridge(BridgeNumber(index), BridgeCommand::Start);
         self.command_bridge(BridgeNumber(index), BridgeCommand::Retry);
     }
 
-    /// The session of another node has ended: the node has left, or was away for too long.
+    /// Stops the bridge to a node whose session here has ended: the node has left, or was away for
+    /// too long. `client` is the client id of that session, `OTHER_from_THIS`.
     pub(in crate::broker) fn node_left(&mut self, client: &ClientId) {
         let Some(cluster) = &self.settings.cluster else { return };
         let suffix = bridge_name("", &cluster.node);
@@ -162,13 +164,13 @@ impl Broker {
             && self.sessions[key].has_no_store
         {
             self.note_ended_session(key);
-            self.end_old_session(key);
+            self.end_expired_session(key);
         }
     }
 
-    /// The last packet of this broker to a remote one. A node without a store leaves the cluster
-    /// when it stops: it would not know its sessions any more.
-    pub(super) fn last_notice(&self) -> Notice {
+    /// The content of a bridge's DISCONNECT. A stopping node without a store ends its remote
+    /// session, because it would not know that session after a restart.
+    pub(super) fn disconnect_notice(&self) -> Notice {
         let leaves = self.settings.cluster.is_some()
             && !self.settings.persistence
             && self.flow.shutting_down;
@@ -226,9 +228,9 @@ impl Broker {
         }
     }
 
-    /// Subscribes at a node to all that clients want, and ends what none wants any more. Also to
-    /// what it has granted before: its store may be an old copy, or another node may have had the
-    /// same name.
+    /// Brings the subscriptions at another node in line with what the clients here want. Granted
+    /// filters are repeated, too: that node's store may be an old copy, or another node may have
+    /// had the same name.
     pub(super) fn subscribe_all_at_node(&mut self, bridge: BridgeNumber, conn: ConnId) {
         let granted = &self.sessions[self.bridges[bridge.0].session].subscriptions;
         let wanted = self.interest.wanted();
@@ -257,6 +259,7 @@ impl Broker {
             let existing = granted().find(|(granted, _)| **granted == filter);
             let highest_used = granted().filter_map(|(_, options)| options.identifier).max();
             let identifier = existing.and_then(|(_, options)| options.identifier);
+            // A filter keeps its identifier, and a new filter gets the next free one.
             let identifier = identifier.or(Some(highest_used.unwrap_or(0) + 1));
             self.send_node_subscribe(
                 bridge,
@@ -325,17 +328,18 @@ impl Broker {
         }
     }
 
-    /// A node has answered a SUBSCRIBE, or (`None`) its connection has ended.
+    /// Releases the SUBACKs of clients that waited for a node. The node has answered the SUBSCRIBE
+    /// with this packet id, or (`None`) its connection has ended.
     pub(super) fn node_answered(&mut self, bridge: BridgeNumber, answered: Option<PacketId>) {
         if self.settings.cluster.is_none() {
             return;
         }
         for conn in &self.awaiting_commit {
             if let Some(connection) = self.connections.get_mut(conn) {
-                let awaits = |(node, id): &(BridgeNumber, PacketId)| {
+                let is_still_awaited = |(node, id): &(BridgeNumber, PacketId)| {
                     *node != bridge || answered.is_some_and(|answered| answered != *id)
                 };
-                connection.awaited_nodes.retain(awaits);
+                connection.awaited_nodes.retain(is_still_awaited);
             }
         }
         self.send_held();
@@ -350,7 +354,7 @@ impl Broker {
     }
 
     /// Adds the nodes that get a message because it is retained, and leaves one copy for each node.
-    pub(in crate::broker) fn complete_nodes(
+    pub(in crate::broker) fn adjust_recipients_for_nodes(
         &mut self,
         message: &Message,
         found: &mut crate::broker::routing::route::Recipients,
@@ -460,6 +464,7 @@ impl Broker {
         }
     }
 
+    /// Remembers a session for `take_ended_sessions`.
     pub(in crate::broker) fn note_ended_session(&mut self, key: SessionKey) {
         if let Some(ended) = &mut self.ended_sessions {
             ended.push(self.sessions[key].client.clone());

@@ -52,7 +52,7 @@ impl Broker {
         match (command, &self.bridges[bridge.0].link) {
             (BridgeCommand::Start, Link::Stopped)
             | (BridgeCommand::Retry, Link::Waiting { .. }) => {
-                self.node_known(self.now);
+                self.expect_more_nodes_until(self.now);
                 self.dial(bridge);
             }
             (BridgeCommand::Retry, Link::Dialling | Link::AwaitingConnack { .. }) => {
@@ -62,7 +62,7 @@ impl Broker {
                 let conn = *conn;
                 self.bridges[bridge.0].link = Link::Stopped;
                 self.notify_remote(bridge, conn, false);
-                let notice = self.last_notice();
+                let notice = self.disconnect_notice();
                 self.send(conn, Packet::Disconnect(notice), false);
                 self.close(conn, "the bridge was stopped");
             }
@@ -86,6 +86,7 @@ impl Broker {
         self.set_link_timer(bridge, None);
         let key = self.bridges[bridge.0].session;
         if self.settings.limits.has(Difference::MiscountedWindow) {
+            // Mosquitto counts the first queued messages as in flight from now on.
             self.sessions[key].outgoing.stage(&self.settings.limits);
         }
         if self.settings.limits.has(Difference::RetainedAgain) {
@@ -149,7 +150,8 @@ impl Broker {
         let level = self.bridge_level(bridge);
         let v5 = level == ProtocolLevel::V5;
         let key = self.bridges[bridge.0].session;
-        // Nothing is left of an earlier session, so this node would not know what comes from it.
+        // A node of a cluster that remembers no subscriptions asks for a clean start: it would not
+        // know what an earlier remote session sends.
         let is_new = self.is_bridge_to_node(key) && self.sessions[key].subscriptions.is_empty();
         let will = if notifies {
             let message = self.notification(bridge, false, QoS::AtLeastOnce);
@@ -211,7 +213,8 @@ impl Broker {
         self.bridges[bridge.0].server_keep_alive.unwrap_or(default)
     }
 
-    /// Handles a connection that could not be opened. If the link is up, that was only a probe.
+    /// Handles a connection that could not be opened. If the link is up, that was only a probe. A
+    /// bridge like mosquitto's does not count a missing answer as a failed probe.
     pub(in crate::broker) fn dial_failed(&mut self, bridge: BridgeNumber, reason: &str) {
         let failure = ConnectFailure::parse(reason);
         match &mut self.bridges[bridge.0].link {
@@ -247,7 +250,7 @@ impl Broker {
         let name = settings.name.clone();
         self.emit_event(Event::BridgeDown { bridge: name, reason: reason.to_owned() });
         let random = self.random.next_u64();
-        let takes_turns = self.settings.limits.has(Difference::NextAddress);
+        let rotates_like_mosquitto = self.settings.limits.has(Difference::NextAddress);
         let state = &mut self.bridges[bridge.0];
         if once && lasted.is_some() {
             state.link = Link::Stopped;
@@ -256,13 +259,14 @@ impl Broker {
         if lasted.is_some_and(|lasted| lasted >= restart.stable) {
             state.last_wait = Duration::ZERO;
         }
+        // After a working connection, the bridge normally begins with the first address again.
         state.address_index = match lasted {
-            Some(_) if !round_robin && !takes_turns => 0,
+            Some(_) if !round_robin && !rotates_like_mosquitto => 0,
             _ => (state.address_index + 1) % addresses,
         };
         let retries_at_once = std::mem::take(&mut state.retries_at_once);
         // The bridge waits only after it has tried every address.
-        let has_untried_address = state.address_index != 0 && !takes_turns;
+        let has_untried_address = state.address_index != 0 && !rotates_like_mosquitto;
         let wait = if lasted.is_none() && (has_untried_address || retries_at_once) {
             Duration::ZERO
         } else {

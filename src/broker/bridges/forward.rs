@@ -115,7 +115,7 @@ impl Broker {
             self.emit_not_accepted(key, &publish, DropReason::TooLarge);
             return self.accept_publish(conn, key, &publish, &publish.topic, |_| answer);
         }
-        if self.hold(conn, key, &publish) {
+        if self.hold_until_pubrel(conn, key, &publish) {
             return;
         }
         let local = self.local_form(bridge, conn, &publish);
@@ -194,8 +194,10 @@ impl Broker {
                 let Some(topic) = rules.rename(Direction::Out, &message.topic) else { continue };
                 let content = (message.payload.clone(), outgoing_retain);
                 let is_pending = pending.get(&topic) == Some(&content);
-                let is_own = retained.origin.as_ref() == Some(&self.sessions[key].client);
-                if settings.limits.has(Difference::RetainedAgain) || !is_pending && !is_own {
+                let came_over_bridge = retained.origin.as_ref() == Some(&self.sessions[key].client);
+                if settings.limits.has(Difference::RetainedAgain)
+                    || !is_pending && !came_over_bridge
+                {
                     let qos = self.delivery_qos(message.qos, rule.qos());
                     // Mosquitto's bridge subscribes to its own broker again.
                     let is_again = settings.limits.has(Difference::RetainedAgain);
@@ -248,6 +250,7 @@ impl Broker {
                     .values()
                     .any(|subscription| subscription.retain_as_published))
         {
+            // This is another broker's session: bridges subscribe with Retain As Published.
             session.set_missed_retained(true, &mut self.journal);
         }
     }

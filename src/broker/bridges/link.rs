@@ -73,6 +73,8 @@ impl Broker {
         }
     }
 
+    /// Handles CONNACK. The bridge bit is the flag by which a CONNECT with `try_private` says that
+    /// it comes from a bridge.
     fn remote_connack(&mut self, bridge: BridgeNumber, conn: ConnId, answer: &ConnAck) {
         match answer.reason {
             Reason::Success => self.link_up(bridge, conn, answer),
@@ -169,6 +171,8 @@ impl Broker {
         }
         self.send_waiting(key);
         let rules = Some(self.rules_digest(bridge));
+        // `retained_sent_for` is a hash of the rules at the last exchange of retained messages. It
+        // is `None` after a lost session or a dropped retained message.
         let exchanges_retained = self.sessions[key].retained_sent_for != rules;
         if exchanges_retained
             && !settings.peer
@@ -209,10 +213,10 @@ impl Broker {
         let had_session = session.retained_sent_for.is_some() || !session.subscriptions.is_empty();
         // Mosquitto does not look at Session Present.
         let resumes_anyway = self.settings.limits.has(Difference::Packets);
-        let received =
+        let unreleased_count =
             if resumes_anyway { 0 } else { self.sessions[key].forget_received(&mut self.journal) };
         let (outgoing, mut journal) = self.sessions[key].outgoing_and_journal(&mut self.journal);
-        let (done, again) = if resumes_anyway {
+        let (done, resent_count) = if resumes_anyway {
             outgoing.resume(accepts, &mut journal);
             (Vec::new(), outgoing.items().filter(|item| item.packet_id().is_some()).count())
         } else {
@@ -228,7 +232,7 @@ impl Broker {
         self.forget_granted(key);
         let settings = self.bridge_settings(bridge);
         if had_session && !settings.cleansession {
-            let in_flight = received + done.len() + again;
+            let in_flight = unreleased_count + done.len() + resent_count;
             let bridge = settings.name.clone();
             self.emit_event(Event::RemoteForgot { bridge, in_flight });
         }
@@ -269,7 +273,7 @@ impl Broker {
         }
     }
 
-    /// Publishes the bridge's notification on the remote broker.
+    /// Publishes the bridge's notification on the remote broker: `1` if it is `up`, else `0`.
     pub(super) fn notify_remote(&mut self, bridge: BridgeNumber, conn: ConnId, up: bool) {
         let settings = self.bridge_settings(bridge);
         if !settings.notifications || settings.notifications_local_only {

@@ -54,7 +54,8 @@ impl Broker {
         }
     }
 
-    /// Later versions of this broker will be newer than that of this message.
+    /// Makes sure that this broker's next version is newer than the one in `properties`, even if
+    /// its clock is behind.
     pub(in crate::broker) fn note_version(&mut self, properties: &Properties) {
         if let Some(version) = Version::of(properties) {
             self.newest_version_us = self.newest_version_us.max(version.time_us);
@@ -153,13 +154,7 @@ impl Broker {
             return;
         }
         let before = self.now.saturating_sub(KEEP_DELETIONS);
-        let peers = self.bridges.iter().filter(|bridge| self.is_bridge_to_peer(bridge.session));
-        let is_connected = |link: &Link| matches!(link, Link::Up { since, .. } if *since <= before);
-        let sessions = || self.sessions.iter().filter(|session| session.outgoing.for_peer);
-        let have_all = peers.clone().all(|bridge| is_connected(&bridge.link))
-            && sessions().count() >= peers.count()
-            && sessions().all(|session| session.conn.is_some() && session.outgoing.len() == 0);
-        if have_all {
+        if self.peers_have_all_until(before) {
             let is_old = |deletion: &Message| {
                 let version = Version::of(&deletion.properties);
                 version.is_none_or(|version| Duration::from_micros(version.time_us) <= before)
@@ -168,6 +163,17 @@ impl Broker {
         }
         self.retained.forget_at = None;
         self.plan_forgetting_deletions();
+    }
+
+    /// Whether no peer lacks a message from before `time`: the bridge to each has been up since
+    /// then, and each has a connected session here, with an empty queue.
+    fn peers_have_all_until(&self, time: Duration) -> bool {
+        let peers = self.bridges.iter().filter(|bridge| self.is_bridge_to_peer(bridge.session));
+        let is_connected = |link: &Link| matches!(link, Link::Up { since, .. } if *since <= time);
+        let sessions = || self.sessions.iter().filter(|session| session.outgoing.for_peer);
+        peers.clone().all(|bridge| is_connected(&bridge.link))
+            && sessions().count() >= peers.count()
+            && sessions().all(|session| session.conn.is_some() && session.outgoing.len() == 0)
     }
 
     /// Sets when old deletions are forgotten, if there are any and no time is set.
@@ -183,7 +189,8 @@ impl Broker {
         from: Option<&Publisher>,
         to: SessionKey,
     ) -> bool {
-        // The planted defect forwards only to peers with a greater name, so that the messages do not come back.
+        // Only tests plant this deliberate bug. It forwards only to peers with a greater name, so
+        // that the messages do not come back.
         let passes_on = defect::is_planted(Defect::PassesOnToPeers)
             && self.sessions[to].client > self.peer_name();
         from.is_some_and(|from| self.is_bridge_to_peer(from.session))

@@ -95,6 +95,7 @@ impl Broker {
         let settings = Arc::clone(&self.settings);
         let settings = &settings.bridges[bridge.0];
         let max_qos = self.sessions[self.bridges[bridge.0].session].outgoing.accepts().max_qos;
+        // Keyed by index, so that each rule comes once, in the order of the config file.
         let rules: BTreeMap<_, _> =
             settings.rules.kept(Direction::In).chain(settings.rules.kept(Direction::Out)).collect();
         for rule in rules.into_values() {
@@ -115,7 +116,8 @@ impl Broker {
             let granted = |qos| Subscription { qos, ..Subscription::default() };
             let pending = missing.iter().map(|(filter, qos)| (filter.clone(), granted(*qos)));
             self.bridges[bridge.0].pending_subscribes.push_back((id, pending.collect()));
-            // The same as the bridge bit in MQTT 3.1.1.
+            // These options of MQTT 5 do what `try_private` does in 3.1.1: the bridge gets no echo
+            // of its own messages, and retain flags are kept.
             let options = |qos| SubscribeOptions {
                 qos,
                 no_local: true,

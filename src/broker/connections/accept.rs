@@ -98,6 +98,7 @@ impl Broker {
         match self.check_connect(conn, &connect) {
             Ok(client) => {
                 self.close_previous_connection(&client, connect.clean_start);
+                // The CONNECT waits while packets of the client's last connection are unhandled.
                 match self.closing_session(&client) {
                     None => self.connect(conn, &client, &connect),
                     session => self.block(conn, Packet::Connect(connect), session),
@@ -247,6 +248,7 @@ impl Broker {
         let Some(key) = self.sessions.find(client) else { return };
         let session = &mut self.sessions[key];
         let is_delayed = session.will.as_ref().is_some_and(|will| will.stored.delay_s > 0);
+        // Mosquitto discards the old will if it has a delay, or if the session goes on.
         if (is_delayed || !clean && session.expiry != Expiry::Seconds(0))
             && self.settings.limits.has(Difference::NoWillAtTakeover)
         {
@@ -430,7 +432,7 @@ impl Broker {
     ) -> (SessionKey, bool) {
         if let Some(key) = self.sessions.find(client) {
             let session = &mut self.sessions[key];
-            // A session that ended with its connection may still wait with its will.
+            // A session with an expiry of 0 may still be here, but only to wait with its will.
             let expired = session.ends_at.is_some_and(|at| at <= self.now)
                 || session.expiry == Expiry::Seconds(0)
                     && (session.is_restored() || session.ends_at.is_some());
@@ -463,7 +465,7 @@ impl Broker {
     }
 }
 
-/// Where mosquitto has a property in CONNACK, if it sends it.
+/// The position of a property in mosquitto's CONNACK; `None` if mosquitto leaves it out.
 fn place_in_connack(property: &Property<'_>) -> Option<u8> {
     Some(match property {
         Property::SessionExpiryInterval(_) => return None,

@@ -53,9 +53,9 @@ pub(crate) struct Backlog {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Connection {
     pub peer: PeerKind,
-    /// See [`Input::Port`](crate::broker::Input::Port).
+    /// The port of the listener at which it came in.
     pub port: Option<u16>,
-    /// See [`Input::PasswordChecked`](crate::broker::Input::PasswordChecked).
+    /// The result of the slow password check, if the caller has made it beforehand.
     pub is_password_correct: Option<bool>,
     /// The user that its certificate names. It counts instead of the login in CONNECT.
     pub certified_user: Option<Box<str>>,
@@ -76,7 +76,7 @@ pub(crate) struct Connection {
     pub inactivity_timeout: Option<Duration>,
     /// When [`Timer::Inactivity`](crate::broker::timers::Timer::Inactivity) is due.
     pub inactivity_timer_at: Option<Duration>,
-    /// Whether CONNECT had the bridge bit: see `packet::Connect::bridge`.
+    /// Whether CONNECT said that it comes from a bridge (mosquitto's `try_private`).
     pub bridge_bit: bool,
     /// The peer's Maximum Packet Size, in bytes.
     pub max_packet_size: usize,
@@ -106,7 +106,7 @@ pub(crate) struct Connection {
     pub messages_in_second: (Duration, u32),
     /// The SUBSCRIBE packets to other nodes that must be answered before the next SUBACK.
     pub awaited_nodes: Vec<(BridgeNumber, PacketId)>,
-    /// Whether the client had [`PROPERTY`](super::http::PROPERTY) in CONNECT.
+    /// Whether the client stands for an HTTP request.
     pub is_for_http: bool,
     /// A message that a bridge must deliver before its acknowledgement is sent.
     pub awaited_delivery: Option<MessageId>,

@@ -125,6 +125,7 @@ impl Broker {
     pub(in crate::broker) fn shut_down(&mut self) {
         self.unblock_all();
         if self.settings.limits.has(Difference::WillsAtStop) {
+            // Mosquitto publishes all wills before it closes any connection.
             self.is_stopping = true;
             let keys = self.connections.values().filter_map(|connection| match connection.peer {
                 PeerKind::Client(key) => Some(key),

@@ -61,7 +61,8 @@ const PUBLISHERS_PER_TURN_PACKET: usize = 4;
 const PACKET_BYTES: usize = size_of::<Packet>();
 
 impl Broker {
-    /// The congested subscriber that a packet must wait for.
+    /// The session that a packet must wait for: for a PUBLISH a congested subscriber, and for a
+    /// CONNECT the client's own session, while its last connection has blocked packets.
     pub(in crate::broker) fn blocked_by(
         &mut self,
         conn: ConnId,
@@ -150,8 +151,8 @@ impl Broker {
         self.flow.ready = false;
         let mut bytes = 0;
         // The connections that have had their turn since the last packet was handled.
-        let mut waiting = 0;
-        while waiting < self.flow.blocked.len() {
+        let mut turns_without_progress = 0;
+        while turns_without_progress < self.flow.blocked.len() {
             if bytes >= TURN_BYTES {
                 self.flow.ready = true;
                 return;
@@ -172,11 +173,11 @@ impl Broker {
             // A connection that has ended does not wait.
             if self.connections.get(&conn).is_some_and(|connection| connection.blocked.is_some()) {
                 self.flow.blocked.push_back(conn);
-                waiting += 1;
+                turns_without_progress += 1;
             }
             if let Some(size) = size {
                 bytes += size;
-                waiting = 0;
+                turns_without_progress = 0;
             }
         }
     }
@@ -240,6 +241,7 @@ impl Broker {
             return;
         }
         if session.slow {
+            // A slow subscriber, for which nobody waits, stays so until it has read its queue.
             self.sessions[key].slow = writable != Some(true) || session.outgoing.has_waiting();
         } else if was_congested && !is_congested {
             self.clear_congested(key);

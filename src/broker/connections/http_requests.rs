@@ -77,6 +77,7 @@ impl Broker {
         if !is_for_http(connect) || connect.client_id.as_str().is_empty() {
             return None;
         }
+        // These are statistics by their topics below `$SYS/broker`.
         let values: BTreeMap<_, _> = self.additional_values().into_iter().collect();
         let count =
             |name: &str| values.get(name).map_or(0, |value| value.parse().unwrap_or(0_usize));
@@ -84,8 +85,8 @@ impl Broker {
         if self.has_standby == Some(false) {
             text += "the standby is missing\n";
         }
-        let queued = |(name, _): &(&String, &String)| name.ends_with("/queued");
-        let queued: usize = values.iter().filter(queued).map(|(name, _)| count(name)).sum();
+        let queue_topics = values.keys().filter(|name| name.ends_with("/queued"));
+        let queued: usize = queue_topics.map(String::as_str).map(count).sum();
         for (count, what) in
             [(count("cluster/missing"), "nodes are missing"), (queued, "messages wait")]
         {

@@ -62,6 +62,7 @@ impl Room {
 }
 
 impl Broker {
+    /// Lists the persistent sessions and the retained messages, as far as the limits allow.
     pub(crate) fn inventory(&self) -> Inventory {
         let mut sessions: Vec<_> =
             self.sessions.iter().filter(|session| session.persistent).collect();
@@ -76,7 +77,7 @@ impl Broker {
             .list(sessions, |session| self.list_session(session, &mut for_filters, &mut for_queue));
         let retained = self
             .retained
-            .some_numbered(MAX_RETAINED)
+            .sample_numbered(MAX_RETAINED)
             .map(|numbered| (numbered.message.topic.as_str(), numbered));
         let mut retained = Room::new(MAX_RETAINED).list(retained, MessageDigest::of);
         retained.items.sort_by_key(|message| message.number);
@@ -161,6 +162,7 @@ mod tests {
             .items
             .iter()
             .map(|session| (session.queue.items.len(), session.queue.left_out));
+        // (listed, left out) for the short queue, and for the long one.
         assert_eq!(queues.collect::<Vec<_>>(), [(10, 0), (4_990, 1_000)]);
         assert!(!serde_json::to_string(&inventory).expect("JSON").contains("secret"));
     }

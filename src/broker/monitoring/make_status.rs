@@ -48,7 +48,7 @@ impl Broker {
         sessions.sort_by(|a, b| a.client.cmp(&b.client));
         Status {
             retained: self.retained.count(),
-            retained_messages: self.retained.some(MAX_RETAINED),
+            retained_messages: self.retained.sample(MAX_RETAINED),
             refused: self.counters.dropped,
             store_error: self.journal.refusal().map(str::to_owned),
             sessions,

@@ -93,6 +93,7 @@ pub(crate) fn is_reserved_topic(topic: &Topic) -> bool {
     let Some(rest) = topic.as_str().strip_prefix("$SYS") else { return false };
     let bridge =
         rest.strip_prefix("/broker/connection/").and_then(|rest| rest.strip_suffix("/state"));
+    // A bridge's name is one level, so with a slash in it the topic is not a bridge's state.
     (rest.is_empty() || rest.starts_with('/')) && bridge.is_none_or(|name| name.contains('/'))
 }
 

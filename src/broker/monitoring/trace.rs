@@ -97,8 +97,8 @@ impl Broker {
         }
     }
 
-    /// Reports a QoS 0 message that a session without a connection does not get. This is normal, so only a
-    /// lab wants to know.
+    /// Reports a QoS 0 message that a session without a connection does not get. This is normal, so
+    /// it is reported only in the trace.
     pub(in crate::broker) fn report_missed(&mut self, key: SessionKey, numbered: &NumberedMessage) {
         let topic = &numbered.message.topic;
         if self.settings.trace && !topic.is_dollar() {

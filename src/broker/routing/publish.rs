@@ -115,7 +115,7 @@ impl Broker {
             }
             return self.accept_publish(conn, key, &publish, &publish.topic, |_| ack_reason);
         }
-        if self.hold(conn, key, &publish) {
+        if self.hold_until_pubrel(conn, key, &publish) {
             return;
         }
         self.accept_publish(conn, key, &publish, &publish.topic, |broker| {
@@ -149,7 +149,9 @@ impl Broker {
         }
     }
 
-    /// Passes on an accepted message, and returns the reason code for its acknowledgement.
+    /// Passes on an accepted message, and returns the reason code for its acknowledgement. A client
+    /// that stands for an HTTP request can address a bridge directly, and is told if a subscriber's
+    /// full queue has refused the message.
     #[inline]
     pub(in crate::broker) fn publish_from_client(
         &mut self,
@@ -410,7 +412,7 @@ impl Broker {
         }
         if self.settings.limits.has(Difference::MiscountedWindow) {
             self.sessions[key].outgoing.miscount(is_unexpected);
-            // Before the answers to the next packets.
+            // Mosquitto refills the window before it answers the next packets.
             self.send_waiting(key);
         }
     }

@@ -40,7 +40,7 @@ pub(crate) struct Retained {
     deleted: BTreeMap<Topic, RetainedMessage>,
     /// When old deletions are forgotten.
     pub forget_at: Option<Duration>,
-    /// For snapshots. It learns here which of its messages are retained.
+    /// The table from which the windows show the broker's topics. It is only for display.
     pub table: TopicTable,
 }
 
@@ -114,6 +114,7 @@ impl Retained {
         }
         self.table.retain_last(&topic);
         let expiry = retained.expiry();
+        // A topic is either in `tree` or in `deleted`, so its old entry can come from either.
         let previous = if retained.numbered.message.payload.is_empty() {
             let message = self.tree.remove(topic.levels());
             self.count -= usize::from(message.is_some() && durable);
@@ -167,16 +168,16 @@ impl Retained {
     }
 
     /// At most `most` messages outside `$SYS`, sorted by topic.
-    pub(crate) fn some(&self, most: usize) -> Vec<Arc<Message>> {
+    pub(crate) fn sample(&self, most: usize) -> Vec<Arc<Message>> {
         let mut messages: Vec<_> =
-            self.some_numbered(most).map(|numbered| Arc::clone(&numbered.message)).collect();
+            self.sample_numbered(most).map(|numbered| Arc::clone(&numbered.message)).collect();
         messages.sort_by(|one, other| one.topic.cmp(&other.topic));
         messages
     }
 
-    /// As [`Self::some`], in any order, with their numbers.
-    pub(crate) fn some_numbered(&self, most: usize) -> impl Iterator<Item = &NumberedMessage> {
-        self.tree.some(most).into_iter().map(|retained| &retained.numbered)
+    /// As [`Self::sample`], in any order, with their numbers.
+    pub(crate) fn sample_numbered(&self, most: usize) -> impl Iterator<Item = &NumberedMessage> {
+        self.tree.sample(most).into_iter().map(|retained| &retained.numbered)
     }
 
     /// The messages whose topics `filter` matches.
@@ -201,6 +202,7 @@ impl Retained {
 }
 
 impl RetainedMessage {
+    /// The message's entry in `Retained::expiring`, if it expires.
     fn expiry(&self) -> Option<(Duration, Topic)> {
         let message = &self.numbered.message;
         // Deletions do not expire.

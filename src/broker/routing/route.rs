@@ -212,7 +212,7 @@ impl Broker {
         let publisher = origin.map(|publisher| publisher.session);
         found.retain(|copy| !copy.options.no_local || publisher != Some(copy.session));
         if self.has_peers {
-            self.complete_nodes(message, &mut found);
+            self.adjust_recipients_for_nodes(message, &mut found);
             found.retain(|copy| !self.is_between_peers(origin, copy.session));
         }
         found

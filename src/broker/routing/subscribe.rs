@@ -30,12 +30,13 @@ impl Broker {
         key: SessionKey,
         packet: &Subscribe,
     ) {
+        // A bridge with `try_private` gets No Local and Retain As Published without asking.
         let is_bridge = self.connections.get(&conn).is_some_and(|connection| connection.bridge_bit);
         let identifier = packet.properties.subscription_identifier();
         let mut reasons = Vec::with_capacity(packet.filters.len());
         let mut with_retained = Vec::with_capacity(packet.filters.len());
         if self.is_for_http(conn) && !self.settings.sys_interval.is_zero() {
-            // It asks for the state of the broker now.
+            // A client that stands for an HTTP request cannot wait for the next `$SYS` update.
             self.update_statistics();
         }
         let max_qos = self.limits_of(conn).max_qos.min(self.service_qos());
@@ -71,11 +72,13 @@ impl Broker {
             reasons.pop();
         }
         self.journal.count_change();
+        // In a cluster, the SUBACK waits until the other nodes know the subscription.
         self.await_nodes(conn, key);
         let ack = FilterAck::new(packet.id, reasons);
         let persistent = self.sessions[key].persistent;
         self.send(conn, Packet::SubAck(ack), persistent); // [MQTT-3.8.4-1]
         if packet.filters.iter().any(|(filter, _)| cluster::is_for_notices(filter)) {
+            // The subscriber is another node, which asks who is connected here.
             self.announce_clients(key);
         }
         let mut room = if self.is_writable(conn) { MAX_BURST_BYTES } else { 0 };
@@ -95,20 +98,27 @@ impl Broker {
         options: SubscribeOptions,
         key: SessionKey,
     ) -> Option<Reason> {
-        // A session that cannot be stored cannot be promised retained messages. While only the disk
-        // is full, a client may renew the subscriptions that it has. A peer may also add those without
-        // retained messages: the store has a reserve for them, and the peer's clients already rely on them.
+        if self.store_refuses(filter, options, key) || !self.has_subscription_room(filter, key) {
+            return Some(Reason::QuotaExceeded);
+        }
+        None
+    }
+
+    /// Whether a persistent session cannot get a subscription, because the store fails or is full.
+    fn store_refuses(&self, filter: &Filter, options: SubscribeOptions, key: SessionKey) -> bool {
         let session = &self.sessions[key];
+        if !session.persistent || self.journal.refusal().is_none() {
+            return false;
+        }
+        if self.journal.commit_error().is_some() {
+            return true;
+        }
+        // The disk is only full, so a client may renew the subscriptions that it has. A peer may
+        // also add those without retained messages: the store has a reserve for them, and the
+        // peer's clients already rely on them.
         let fits_into_reserve =
             session.outgoing.for_peer && options.retain_handling == RetainHandling::DoNotSend;
-        let cannot_store = session.persistent
-            && match self.journal.refusal() {
-                Some(_) if self.journal.commit_error().is_none() => {
-                    !session.subscriptions.contains_key(filter) && !fits_into_reserve
-                }
-                refusal => refusal.is_some(),
-            };
-        (cannot_store || !self.has_subscription_room(filter, key)).then_some(Reason::QuotaExceeded)
+        !session.subscriptions.contains_key(filter) && !fits_into_reserve
     }
 
     /// Checks `max_subscriptions_per_client`. An existing subscription takes no more room.

@@ -144,7 +144,7 @@ impl<V> Tree<V> {
         stack.push((ROOT, Some(topic.as_str())));
         let mut is_dollar = topic.is_dollar();
         while let Some((index, rest)) = stack.pop() {
-            // [MQTT-4.7.2-1]
+            // Only at the root, which is visited first, a `$` excludes wildcards. [MQTT-4.7.2-1]
             let is_leading_dollar = std::mem::take(&mut is_dollar);
             let has_wildcards = self.nodes[index].wildcards > 0 && !is_leading_dollar;
             let all = if has_wildcards { self.child(index, "#") } else { None };
@@ -189,7 +189,7 @@ impl<V> Tree<V> {
     }
 
     /// At most `most` of the values that `#` matches. It visits few nodes more than it returns.
-    pub(crate) fn some(&self, most: usize) -> Vec<&V> {
+    pub(crate) fn sample(&self, most: usize) -> Vec<&V> {
         let mut found = Vec::new();
         let mut stack = vec![ROOT];
         while found.len() < most
@@ -295,6 +295,7 @@ mod tests {
 
     use super::*;
 
+    /// Makes a topic or filter from random indexes. Only index 4 is a wildcard.
     fn path(levels: &[usize]) -> String {
         levels.iter().map(|n| ["a", "b", "", "$x", "+"][*n]).collect::<Vec<_>>().join("/")
     }
@@ -318,19 +319,19 @@ mod tests {
                 .chain(["#".to_owned()])
                 .filter_map(|f| Filter::parse(&f).ok())
                 .collect();
-            let mut names = Tree::default();
-            let mut wanted = Tree::default();
+            let mut topic_tree = Tree::default();
+            let mut filter_tree = Tree::default();
             for topic in &topics {
-                *names.entry(topic.levels()) = Some(topic.clone());
+                *topic_tree.entry(topic.levels()) = Some(topic.clone());
             }
             for filter in &filters {
-                *wanted.entry(filter.levels()) = Some(filter.clone());
+                *filter_tree.entry(filter.levels()) = Some(filter.clone());
             }
             for (topic, _) in topics.iter().zip(&gone).filter(|(_, gone)| **gone) {
-                names.remove(topic.levels());
+                topic_tree.remove(topic.levels());
             }
             for (filter, _) in filters.iter().zip(&gone).filter(|(_, gone)| **gone) {
-                wanted.remove(filter.levels());
+                filter_tree.remove(filter.levels());
             }
             let removed = topics.iter().zip(&gone).filter(|(_, gone)| **gone);
             let removed: Vec<_> = removed.map(|(topic, _)| topic.clone()).collect();
@@ -344,7 +345,7 @@ mod tests {
             filters.dedup();
             for topic in &topics {
                 let mut found = Vec::new();
-                wanted.matching(topic, |f: &mut Filter| found.push(f.clone()));
+                filter_tree.matching(topic, |f: &mut Filter| found.push(f.clone()));
                 found.sort();
                 let expected: Vec<_> =
                     filters.iter().filter(|filter| filter.matches(topic)).cloned().collect();
@@ -352,7 +353,7 @@ mod tests {
             }
             for filter in &filters {
                 let mut found = Vec::new();
-                names.matched_by(filter, |t: &Topic| found.push(t.clone()));
+                topic_tree.matched_by(filter, |t: &Topic| found.push(t.clone()));
                 found.sort();
                 let expected: Vec<_> =
                     topics.iter().filter(|topic| filter.matches(topic)).cloned().collect();

@@ -70,7 +70,7 @@ impl Broker {
         let qos = options.qos;
         let trace_info = TraceInfo { message: Some(numbered.id), cause: options.cause };
         let conn = self.sessions[key].conn;
-        if !self.fits(conn, numbered, &options, for_peer) {
+        if !self.fits_packet_size(conn, numbered, &options, for_peer) {
             return self.drop_message(key, numbered, qos, DropReason::TooLarge);
         }
         let ready = conn.is_some_and(|conn| self.is_writable(conn));
@@ -114,6 +114,7 @@ impl Broker {
     ) -> OfferResult {
         let (outgoing, mut journal) = self.sessions[key].outgoing_and_journal(&mut self.journal);
         let limits = &self.settings.limits;
+        // The longer queue for a client that is expected back after a restart is temporary.
         outgoing.awaits_backlog &= self.now < self.clients_return_until;
         if options.refusable && outgoing.is_full(limits, numbered.message.size_bytes()) {
             for (numbered, qos) in outgoing.drop_expired(self.now, &mut journal) {
@@ -159,20 +160,21 @@ impl Broker {
         let limits = &self.settings.limits;
         let outgoing = &session.outgoing;
         let size = numbered.message.size_bytes();
-        let is_kept = limits.queue_qos0_messages && session.persistent;
+        let queues_qos0 = limits.queue_qos0_messages && session.persistent;
         let pauses = conn.is_some() && (!ready || outgoing.has_qos_0()) && limits.allows_pauses();
         if pauses && outgoing.is_full_for_qos_0(size) {
             return self.drop_and_mark_missed(key, numbered, qos, DropReason::SlowReader);
         }
-        let may_wait = is_kept || pauses;
+        let may_wait = queues_qos0 || pauses;
         let overtakes = limits.has(Difference::Qos0Overtakes);
         // Queued messages are sent first. [MQTT-4.6.0-6]
-        let must_queue = pauses || is_kept && outgoing.has_waiting() && !overtakes;
+        let must_queue = pauses || queues_qos0 && outgoing.has_waiting() && !overtakes;
         let mut has_room = |conn| {
             self.connections.get_mut(&conn).is_some_and(|connection| {
                 connection.add_to_backlog(size, limits.max_queued_messages)
             })
         };
+        // Mosquitto keeps writing QoS 0 to a stalled connection until its buffers are full.
         let ready = ready || overtakes && conn.is_some_and(&mut has_room);
         match conn {
             Some(conn) if ready && !must_queue => {
@@ -254,7 +256,7 @@ impl Broker {
 
     /// Whether the PUBLISH would be small enough to be sent. A bridge's prefix can make it larger
     /// than MQTT allows. [MQTT-3.1.2-25]
-    fn fits(
+    fn fits_packet_size(
         &self,
         conn: Option<ConnId>,
         numbered: &NumberedMessage,

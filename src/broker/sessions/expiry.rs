@@ -22,6 +22,7 @@ impl Broker {
         let now = self.now;
         let session = &mut self.sessions[key];
         let expiry = session.expiry;
+        // Mosquitto keeps even a session with an expiry of 0 until its will is due.
         let lasts = match &session.will {
             Some(will)
                 if expiry == Expiry::Seconds(0)
@@ -33,7 +34,7 @@ impl Broker {
         };
         session.set_expiry(expiry, lasts.end_from(now), &mut self.journal);
         if lasts == Expiry::Seconds(0) {
-            return self.end_old_session(key);
+            return self.end_expired_session(key);
         }
         if let Some(will) = session.will.clone() {
             // [MQTT-3.1.2-8, MQTT-3.1.3-9]
@@ -60,7 +61,7 @@ impl Broker {
         session.timer_at = None;
         if session.ends_at.is_some_and(|at| at <= self.now) {
             let client = session.client.clone();
-            self.end_old_session(key);
+            self.end_expired_session(key);
             self.counters.expired += 1;
             return self.emit_event(Event::SessionExpired { client });
         }
@@ -82,7 +83,7 @@ impl Broker {
 
     /// Removes a session whose time is over. If it belonged to another node of the cluster, that
     /// node counts as having left.
-    pub(in crate::broker) fn end_old_session(&mut self, key: SessionKey) {
+    pub(in crate::broker) fn end_expired_session(&mut self, key: SessionKey) {
         let session = &self.sessions[key];
         let node = if session.outgoing.for_peer { Some(session.client.clone()) } else { None };
         self.end_session(key);

@@ -21,7 +21,7 @@ use crate::mqtt::{Packet, PacketId, QoS, Reason};
 impl Broker {
     /// Keeps a message of QoS 2 and answers it. Drops a message that comes while `max_inflight_messages` others are
     /// kept. Returns `false` if the message is to be handled now.
-    pub(in crate::broker) fn hold(
+    pub(in crate::broker) fn hold_until_pubrel(
         &mut self,
         conn: ConnId,
         key: SessionKey,
@@ -35,11 +35,12 @@ impl Broker {
         let session = &self.sessions[key];
         let of_bridge =
             session.bridge.and_then(|bridge| self.bridge_settings(bridge).receive_maximum);
-        let most = match of_bridge {
-            Some(most) if self.is_v5(conn) => most.get(),
+        let max_held = match of_bridge {
+            Some(max_held) if self.is_v5(conn) => max_held.get(),
             _ => self.settings.limits.max_inflight_messages,
         };
-        if most > 0 && session.held.len() >= most.into() && !session.held.contains_key(&id) {
+        if max_held > 0 && session.held.len() >= max_held.into() && !session.held.contains_key(&id)
+        {
             // It is acknowledged and lost. [mosquitto 2.1.2, `src/handle_publish.c`]
             self.emit_not_accepted(key, publish, DropReason::InFlight);
             let ack = self.ack_with_reason(conn, id, Reason::QuotaExceeded);
@@ -85,7 +86,8 @@ impl Broker {
     }
 }
 
-/// The stored messages that wait for PUBREL, the oldest one last.
+/// The stored messages that wait for PUBREL: those that nothing refers to. They are keyed by their
+/// digest, a hash of topic, QoS and payload. Of equal ones the oldest is last, for `pop`.
 pub(in crate::broker) fn by_digest(stored: &StoredState) -> HashMap<Digest, Vec<NumberedMessage>> {
     let mut all = HashMap::<_, Vec<_>>::new();
     if stored.sessions.values().all(|session| session.received.is_empty()) {

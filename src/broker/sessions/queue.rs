@@ -230,7 +230,8 @@ impl Outgoing {
         self.staged = Staged::default();
     }
 
-    /// Fills the window before there is a connection. [mosquitto 2.1.2, `src/database.c`]
+    /// Counts as many queued messages as `Staged` as fit into the window. Mosquitto's bridge does
+    /// so at each dial. [mosquitto 2.1.2, `src/database.c`]
     pub(crate) fn stage(&mut self, limits: &Limits) {
         let mut room =
             self.window(limits).saturating_sub(self.in_flight.len() + self.staged.with_ack);
@@ -278,7 +279,9 @@ impl Outgoing {
         !self.has_waiting() && self.has_window(limits, 0)
     }
 
-    /// Whether `max_queued_messages` or `max_queued_bytes` leaves no room for `more_bytes`.
+    /// Whether the queue has no room for a message of `more_bytes`. The limits are
+    /// `max_queued_messages` and `max_queued_bytes`, where 0 means none. They are higher for a
+    /// client that is expected back after a restart, for a link, and for a client that pauses.
     pub(crate) fn is_full(&self, limits: &Limits, more_bytes: usize) -> bool {
         let (max_messages, max_bytes) = if self.awaits_backlog {
             (peer::MAX_QUEUED, 0)
@@ -400,6 +403,8 @@ impl Outgoing {
         let stage = if at_once { Stage::Published(self.new_packet_id()) } else { Stage::Queued };
         let DeliveryOptions { qos, retain, subscription_ids, cause, .. } = options;
         let (qos, retain) = if at_once { self.accepts.lower(qos, retain) } else { (qos, retain) };
+        // A fleeting message only waits out a pause: it is not stored, and ends with the
+        // connection.
         let is_fleeting = !at_once && qos == QoS::AtMostOnce && !limits.queue_qos0_messages;
         log.journal.add_ref(numbered, log.persistent && !is_fleeting);
         if log.persistent && !is_fleeting {
@@ -607,6 +612,7 @@ impl Outgoing {
         self.is_connected = true;
         self.miscounted = 0;
         self.awaits_backlog = false;
+        // Messages above the new Maximum QoS are queued again, to be sent with a lower QoS.
         let is_too_high = |item: &&PendingDelivery| {
             item.qos > accepts.max_qos && matches!(item.stage, Stage::Published(_))
         };

@@ -91,9 +91,11 @@ pub(crate) struct Session {
     pub(super) connection_number: u32,
     /// Whether a new QoS 2 message came on this connection.
     pub(super) received_new: bool,
-    /// For a bridge's session: see [`Record::BridgeRetainedSent`].
+    /// For a bridge's session: the hash of the rules by which it last sent the retained messages.
+    /// `None` if it must send them at its next connection.
     pub retained_sent_for: Option<Digest>,
-    /// For the session of a remote broker's bridge: see [`Record::MissedRetained`].
+    /// For the session of a remote broker's bridge: whether it must get the retained messages
+    /// again, because some were dropped.
     pub missed_retained: bool,
 }
 

@@ -1,6 +1,10 @@
 //! The system clock is changed while the broker is off. State without an expiry time is never lost.
 //! State with one expires when the clock shows that time. So a clock that was wrong for a while, as
 //! on a board without a battery, deletes nothing that expires later.
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time.
+//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
+//! `bench.publish` sends one and completes its handshake.
 
 use super::test_bench::*;
 
@@ -19,23 +23,23 @@ fn restart_with_clock_change(bench: &mut TestBench, seconds: i64) {
 fn bench_with_state() -> TestBench {
     let mut bench = TestBench::new();
     bench.wait(secs(FIRST_START_S));
-    let watcher = bench.connect5("watcher", true, &[session_expiry(NEVER)]);
+    let watcher = bench.connect5("watcher", CLEAN, &[session_expiry(NEVER)]);
     bench.subscribe(watcher, "will", Q1);
     for (name, expiry) in [("forever", NEVER), ("an hour", HOUR_S)] {
-        let conn = bench.connect5(name, true, &[session_expiry(expiry)]);
+        let conn = bench.connect5(name, CLEAN, &[session_expiry(expiry)]);
         bench.subscribe(conn, "t", Q2);
         bench.cut(conn);
     }
-    let old = bench.connect("3.1.1", false);
+    let old = bench.connect("3.1.1", KEEP_SESSION);
     bench.subscribe(old, "t", Q2);
     bench.cut(old);
     let will = Will { delay_s: HOUR_S, ..message("will", "gone", Q1, false).into() };
     let conn = bench.send_connect(Connect {
         will: Some(will),
-        ..connect5("wills", true, &[session_expiry(NEVER)])
+        ..connect5("wills", CLEAN, &[session_expiry(NEVER)])
     });
     bench.cut(conn);
-    let a = bench.connect5("a", true, &[]);
+    let a = bench.connect5("a", CLEAN, &[]);
     bench.publish(a, retain(publish("t", "stays", Q2, 1)));
     bench.publish(a, retain(with(publish("u", "goes", Q2, 1), &[message_expiry(HOUR_S)])));
     bench.publish(a, with(publish("t", "goes", Q2, 1), &[message_expiry(HOUR_S)]));
@@ -64,9 +68,9 @@ fn clock_change_deletes_only_state_that_expired() {
             for name in ["forever", "3.1.1"] {
                 let properties = [session_expiry(NEVER)];
                 let conn = if name == "3.1.1" {
-                    bench.send_connect(connect(name, false))
+                    bench.send_connect(connect(name, KEEP_SESSION))
                 } else {
-                    bench.send_connect(connect5(name, false, &properties))
+                    bench.send_connect(connect5(name, KEEP_SESSION, &properties))
                 };
                 assert!(bench.expect_accepted(conn), "{context}: {name}");
                 let expected: &[_] =
@@ -76,7 +80,7 @@ fn clock_change_deletes_only_state_that_expired() {
             let end = secs(FIRST_START_S + u64::from(HOUR_S));
             bench.wait(end.saturating_sub(bench.now));
             assert!(!has(&bench, "an hour"), "{context}");
-            let watcher = bench.connect5("watcher", false, &[session_expiry(NEVER)]);
+            let watcher = bench.connect5("watcher", KEEP_SESSION, &[session_expiry(NEVER)]);
             assert_eq!(bench.take_payloads(watcher), ["gone"], "{context}");
         }
     }

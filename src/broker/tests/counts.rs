@@ -8,7 +8,7 @@ use crate::broker::storage::message_refs::MessageRefs;
 
 /// Counts everything and compares it with the counters.
 #[track_caller]
-pub(crate) fn check(broker: &Broker) {
+pub(crate) fn assert_consistent(broker: &Broker) {
     let mut bodies = MessageRefs::default();
     let durable = broker.settings.persistence;
     for (text, kept_on_disk) in [("#", true), ("$SYS/#", false)] {

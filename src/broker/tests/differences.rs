@@ -1,6 +1,11 @@
 //! Tests the option `like_mosquitto`, with which the broker imitates mosquitto. Each `Difference`
 //! has a short scenario that provokes it. It must show when the broker imitates a version of
 //! mosquitto that has it, and never otherwise.
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time.
+//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
+//! `bench.publish` sends one and completes its handshake. `bench.stored` is what the disk has. A
+//! connection takes no bytes from `Stalled` until `Drained`.
 
 use super::test_bench::*;
 use crate::broker::MosquittoVersion::{self, V2_0, V2_1};
@@ -9,11 +14,12 @@ use crate::broker::reasons::ConnectFailure;
 use crate::broker::settings::StartType;
 use crate::broker::settings::differences::Difference;
 
-/// A broker with a bridge that has dialled the first of two addresses, a publisher, and a subscriber of `t` with a session.
+/// The setup of each scenario: a broker, a publisher, and a persistent subscriber of `t`. The
+/// broker's bridge sends the topic `out`, and has dialled the first of its two addresses.
 struct Trial {
     bench: TestBench,
-    from: ConnId,
-    to: ConnId,
+    publisher: ConnId,
+    subscriber: ConnId,
 }
 
 impl Trial {
@@ -28,18 +34,19 @@ impl Trial {
             bridge.addresses.push(Address { host: "second".to_owned(), port: 1 });
             settings.bridges = vec![BridgeSettings { level: ProtocolLevel::V5, ..bridge }];
         });
-        let from = bench.connect5("from", true, &[]);
-        let to = bench.connect("to", false);
-        bench.subscribe(to, "t", Q2);
-        Self { bench, from, to }
+        let publisher = bench.connect5("from", CLEAN, &[]);
+        let subscriber = bench.connect("to", KEEP_SESSION);
+        bench.subscribe(subscriber, "t", Q2);
+        Self { bench, publisher, subscriber }
     }
 
     fn publish(&mut self, count: usize, topic: &str, qos: QoS) {
         for _ in 0..count {
-            self.bench.publish(self.from, publish(topic, "x", qos, u16::from(qos > Q0)));
+            self.bench.publish(self.publisher, publish(topic, "x", qos, u16::from(qos > Q0)));
         }
     }
 
+    /// How many messages on `topic` a connection has received since the last call.
     fn count(&mut self, conn: ConnId, topic: &str) -> usize {
         let is_wanted = |packet: &&Packet| match packet {
             Packet::Publish(publish) => publish.topic.as_str() == topic,
@@ -50,13 +57,15 @@ impl Trial {
 
     /// How many messages on `t` the subscriber has received since the last call.
     fn arrived(&mut self) -> usize {
-        self.count(self.to, "t")
+        self.count(self.subscriber, "t")
     }
 
-    fn with_will(&mut self, expiry_s: u32, delay_s: u32) -> ConnId {
+    fn connect_with_will(&mut self, expiry_s: u32, delay_s: u32) -> ConnId {
         let will = Some(Will { delay_s, ..message("t", "gone", Q2, false).into() });
-        self.bench
-            .send_connect(Connect { will, ..connect5("will", false, &[session_expiry(expiry_s)]) })
+        self.bench.send_connect(Connect {
+            will,
+            ..connect5("will", KEEP_SESSION, &[session_expiry(expiry_s)])
+        })
     }
 
     fn fail_dial(&mut self, reason: &str) {
@@ -65,100 +74,113 @@ impl Trial {
     }
 
     /// Runs the scenario of a difference, and returns whether the broker behaved as mosquitto does.
+    /// Each comment says what mosquitto does. By default 20 messages may be in flight.
     #[expect(clippy::too_many_lines, reason = "one arm for each difference")]
     fn shows(mut self, difference: Difference) -> bool {
-        let Self { from, to, .. } = self;
+        let Self { publisher, subscriber, .. } = self;
         match difference {
+            // It has not saved the subscriber's session yet.
             Difference::RareSaves => self.bench.stored.sessions.is_empty(),
+            // It queues only 1,000 messages, even for a bridge.
             Difference::ShortQueues => {
                 self.publish(1100, "out", Q1);
                 self.bench.dropped(DropReason::QueueFull) == 100
             }
+            // It delivers only after PUBREL.
             Difference::LateQos2 => {
-                self.bench.send(from, publish("t", "x", Q2, 1));
+                self.bench.send(publisher, publish("t", "x", Q2, 1));
                 self.arrived() == 0
             }
+            // It sends one more message for a PUBACK that belongs to none.
             Difference::MiscountedWindow => {
                 self.publish(30, "out", Q2);
-                let link = self.bench.connect_bridge(true);
+                let link = self.bench.connect_bridge(SESSION_PRESENT);
                 self.bench.send(link, puback(999));
                 self.count(link, "out") == 21
             }
+            // It uses a client's higher limit, and tolerates a publisher that exceeds 20.
             Difference::ReceiveMaximum => {
-                let wide = self.bench.connect5("wide", true, &[Property::ReceiveMaximum(25)]);
+                let wide = self.bench.connect5("wide", CLEAN, &[Property::ReceiveMaximum(25)]);
                 self.bench.subscribe(wide, "t", Q1);
                 self.publish(30, "t", Q1);
                 for id in 1..=21 {
-                    self.bench.send(from, publish("other", "x", Q2, id));
+                    self.bench.send(publisher, publish("other", "x", Q2, id));
                 }
-                assert_eq!(self.count(wide, "t") == 25, self.bench.is_open(from));
-                self.bench.is_open(from)
+                assert_eq!(self.count(wide, "t") == 25, self.bench.is_open(publisher));
+                self.bench.is_open(publisher)
             }
+            // It sends QoS 0 ahead of the ten queued messages.
             Difference::Qos0Overtakes => {
                 self.publish(30, "t", Q1);
                 self.publish(1, "t", Q0);
                 self.arrived() == 21
             }
+            // It gives an offline member its half.
             Difference::StrictRotation => {
-                let away = self.bench.connect("away", false);
-                for member in [to, away] {
+                let away = self.bench.connect("away", KEEP_SESSION);
+                for member in [subscriber, away] {
                     self.bench.subscribe(member, "$share/g/s", Q1);
                 }
                 self.bench.cut(away);
                 self.publish(10, "s", Q1);
-                self.count(to, "s") == 5
+                self.count(subscriber, "s") == 5
             }
+            // It saves only the subscription to `t`.
             Difference::GroupsAreNotSaved => {
-                self.bench.subscribe(to, "$share/g/s", Q1);
+                self.bench.subscribe(subscriber, "$share/g/s", Q1);
                 self.bench.input(Input::Shutdown);
                 self.bench.stored.sessions[&ClientId::new("to")].subscriptions.len() == 1
             }
+            // It sends an MQTT 5 client a copy for each subscription.
             Difference::FirstSubscription => {
                 for filter in ["s", "+"] {
-                    self.bench.subscribe(from, filter, Q0);
+                    self.bench.subscribe(publisher, filter, Q0);
                 }
                 self.publish(1, "s", Q0);
-                self.count(from, "s") == 2
+                self.count(publisher, "s") == 2
             }
             Difference::NoWillAtTakeover => {
-                self.with_will(60, 0);
-                self.with_will(60, 0);
+                self.connect_with_will(60, 0);
+                self.connect_with_will(60, 0);
                 self.arrived() == 0
             }
             Difference::WillOutlivesSession => {
-                let conn = self.with_will(0, 3);
+                let conn = self.connect_with_will(0, 3);
                 self.bench.cut(conn);
                 let early = self.arrived();
                 self.bench.wait(secs(3));
                 (early, self.arrived()) == (0, 1)
             }
+            // It publishes the wills while the subscriber is still connected.
             Difference::WillsAtStop => {
-                self.with_will(0, 0);
-                self.bench.subscribe(to, "t", Q0);
+                self.connect_with_will(0, 0);
+                self.bench.subscribe(subscriber, "t", Q0);
                 self.bench.input(Input::Shutdown);
                 self.arrived() == 1
             }
+            // It takes an expiry of 0 for none.
             Difference::ExpiryZero => {
-                self.bench.cut(to);
-                self.bench.publish(from, with(publish("t", "x", Q1, 1), &[message_expiry(0)]));
+                self.bench.cut(subscriber);
+                self.bench.publish(publisher, with(publish("t", "x", Q1, 1), &[message_expiry(0)]));
                 self.bench.wait(secs(2));
-                self.to = self.bench.connect("to", false);
+                self.subscriber = self.bench.connect("to", KEEP_SESSION);
                 self.arrived() == 1
             }
             Difference::RetainedAgain => {
-                let link = self.bench.connect_bridge(true);
-                self.bench.publish(from, retain(publish("out", "x", Q0, 0)));
+                let link = self.bench.connect_bridge(SESSION_PRESENT);
+                self.bench.publish(publisher, retain(publish("out", "x", Q0, 0)));
                 self.bench.cut(link);
-                let link = self.bench.connect_bridge(true);
+                let link = self.bench.connect_bridge(SESSION_PRESENT);
                 self.count(link, "out") > 0
             }
+            // It accepts a message that no `in` rule matches.
             Difference::OldSubscriptions => {
-                let link = self.bench.connect_bridge(true);
+                let link = self.bench.connect_bridge(SESSION_PRESENT);
                 self.bench.send(link, publish("t", "x", Q0, 0));
                 self.arrived() == 1
             }
             Difference::RefusalIsFinal => {
-                let link = self.bench.connect_bridge(true);
+                let link = self.bench.connect_bridge(SESSION_PRESENT);
                 self.bench.take_sent(link);
                 self.publish(1, "out", Q1);
                 let id = self.bench.take_publishes(link)[0].packet_id.expect("an id");
@@ -166,14 +188,15 @@ impl Trial {
                 self.bench.broker.status().bridges[0].queued == 0
             }
             Difference::NextAddress => {
-                let link = self.bench.connect_bridge(true);
+                let link = self.bench.connect_bridge(SESSION_PRESENT);
                 self.bench.cut(link);
                 self.bench.wait(secs(30));
                 self.bench.dials[0].host == "second"
             }
+            // It leaves the second address as soon as the first one does not refuse.
             Difference::HastyReturn => {
                 self.fail_dial(ConnectFailure::Refused.text());
-                let link = self.bench.connect_bridge(true);
+                let link = self.bench.connect_bridge(SESSION_PRESENT);
                 for reason in
                     [ConnectFailure::Refused, ConnectFailure::Refused, ConnectFailure::NoAnswer]
                         .map(ConnectFailure::text)
@@ -190,9 +213,11 @@ impl Trial {
                 self.bench.power_cycle(|settings| settings.bridges[0].start = StartType::Once);
                 self.bench.dials.is_empty()
             }
+            // Its DISCONNECT has no reason string.
             Difference::Packets => {
-                self.bench.connect5("from", true, &[]);
-                self.bench.take_sent(from) == [Packet::Disconnect(Reason::SessionTakenOver.into())]
+                self.bench.connect5("from", CLEAN, &[]);
+                self.bench.take_sent(publisher)
+                    == [Packet::Disconnect(Reason::SessionTakenOver.into())]
             }
             Difference::NoAliases => self.bench.dial().1.properties.topic_alias_maximum().is_none(),
         }
@@ -229,11 +254,11 @@ fn the_manual_has_the_table() {
 fn the_own_broker_keeps_all_for_a_subscriber_that_pauses() {
     for qos in [Q0, Q1] {
         let mut trial = Trial::new(None);
-        let to = trial.bench.connect("pauses", true);
-        let other = trial.bench.connect("other", true);
-        trial.bench.subscribe(to, "s", qos);
+        let subscriber = trial.bench.connect("pauses", CLEAN);
+        let other = trial.bench.connect("other", CLEAN);
+        trial.bench.subscribe(subscriber, "s", qos);
         trial.bench.subscribe(other, "s", Q0);
-        trial.bench.input(Input::Stalled { conn: to });
+        trial.bench.input(Input::Stalled { conn: subscriber });
         trial.publish(1, "s", qos);
         trial.bench.wait(secs(2));
         trial.publish(4999, "s", qos);
@@ -241,18 +266,19 @@ fn the_own_broker_keeps_all_for_a_subscriber_that_pauses() {
         // 64 MiB are the limit, and half of that for QoS 0.
         let large = publish("s", &"x".repeat(1 << 20), qos, u16::from(qos > Q0));
         for _ in 0..100 {
-            trial.bench.publish(trial.from, large.clone());
+            trial.bench.publish(trial.publisher, large.clone());
         }
-        trial.bench.input(Input::Drained { conn: to });
+        trial.bench.input(Input::Drained { conn: subscriber });
         let mut count = 0;
         while let Some(Packet::Publish(message)) =
-            trial.bench.sent.entry(to).or_default().pop_front()
+            trial.bench.sent.entry(subscriber).or_default().pop_front()
         {
             count += 1;
             if let Some(id) = message.packet_id {
-                trial.bench.send(to, puback(id.get()));
+                trial.bench.send(subscriber, puback(id.get()));
             }
         }
+        // All 5,000 small messages arrive, and as many of 1 MiB as fitted.
         assert_eq!(count, if qos == Q0 { 5030 } else { 5062 }, "{qos}");
     }
 }
@@ -260,9 +286,9 @@ fn the_own_broker_keeps_all_for_a_subscriber_that_pauses() {
 #[test]
 fn the_own_broker_takes_the_21st_message_of_mosquittos_bridge() {
     let mut trial = Trial::new(None);
-    trial.bench.subscribe(trial.to, "t", Q0);
+    trial.bench.subscribe(trial.subscriber, "t", Q0);
     let will = Some(message("$SYS/broker/connection/b/state", "0", Q1, true).into());
-    let bridge = trial.bench.send_connect(Connect { will, ..connect5("b", false, &[]) });
+    let bridge = trial.bench.send_connect(Connect { will, ..connect5("b", KEEP_SESSION, &[]) });
     for id in 1..=21 {
         trial.bench.send(bridge, publish("t", "x", Q2, id));
     }
@@ -272,17 +298,17 @@ fn the_own_broker_takes_the_21st_message_of_mosquittos_bridge() {
 #[test]
 fn qos_0_for_a_subscriber_that_pauses_takes_no_room_from_its_session() {
     let mut bench = TestBench::new();
-    let from = bench.connect("from", true);
-    let to = bench.connect("to", false);
-    bench.subscribe(to, "t", Q1);
-    bench.input(Input::Stalled { conn: to });
+    let publisher = bench.connect("from", CLEAN);
+    let subscriber = bench.connect("to", KEEP_SESSION);
+    bench.subscribe(subscriber, "t", Q1);
+    bench.input(Input::Stalled { conn: subscriber });
     bench.wait(secs(2));
     for _ in 0..2000 {
-        bench.publish(from, publish("t", "0", Q0, 0));
+        bench.publish(publisher, publish("t", "0", Q0, 0));
     }
     assert_eq!(bench.stored.messages.len(), 0);
-    bench.cut(to);
-    bench.publish(from, publish("t", "1", Q1, 1));
-    let to = bench.connect("to", false);
-    assert_eq!(bench.take_payloads(to), ["1"]);
+    bench.cut(subscriber);
+    bench.publish(publisher, publish("t", "1", Q1, 1));
+    let subscriber = bench.connect("to", KEEP_SESSION);
+    assert_eq!(bench.take_payloads(subscriber), ["1"]);
 }

@@ -1,5 +1,8 @@
 //! Random inputs in random order: the broker does not panic, its records are consistent, it
 //! continues from its store with the same state, and its trace agrees with the packets sent.
+//!
+//! The test is at the end. It applies a list of `Step`s to a `TestBench`, which plays the broker's
+//! network, clock and disk, and compares the broker with its disk before each restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -30,6 +33,8 @@ enum Step {
     Restart,
 }
 
+/// Any packet, whether or not it is allowed now. There are only a few ids and topics, so that they
+/// often collide. `local.host.link` is the client id of the broker's own bridge.
 fn packet() -> impl Strategy<Value = Packet> {
     let id = || (1_u16..5).prop_map(id);
     let topic = || prop::sample::select(vec!["t", "t/u", "v", "$SYS/x"]);
@@ -159,6 +164,8 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
+/// A broker with small limits and a bridge, and its open connections. Its changes reach the disk
+/// only at `Step::Commit` and `Step::Restart`.
 struct RandomRun {
     bench: TestBench,
     open: Vec<ConnId>,
@@ -240,7 +247,8 @@ impl RandomRun {
         }
     }
 
-    /// The store has the same state for later connections as the broker.
+    /// Asserts that the disk has the broker's sessions, queues and retained messages, and no
+    /// others.
     fn check(&self) {
         let status = self.bench.broker.status();
         let disk = &self.bench.stored;
@@ -265,7 +273,7 @@ impl RandomRun {
         let referred: BTreeSet<_> =
             referred.chain(queued.map(|entry| entry.id)).chain(wills).collect();
         let bodies: BTreeSet<_> = disk.messages.keys().copied().collect();
-        counts::check(&self.bench.broker);
+        counts::assert_consistent(&self.bench.broker);
         assert_eq!(
             bodies, referred,
             "a message body is stored exactly while something refers to it"

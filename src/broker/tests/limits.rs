@@ -1,5 +1,11 @@
 //! Tests the broker's limits, such as `max_inflight_messages` and `max_queued_messages`: what it
 //! keeps for a client is bounded, and what happens to the messages beyond the bound.
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
+//! completes its handshake. After `hold_commits`, changes reach the disk only at `commit`. A bridge
+//! rule is `(pattern, direction, QoS, local prefix, remote prefix)`.
 
 use super::test_bench::*;
 use crate::broker::event::DropReason;
@@ -8,8 +14,8 @@ use crate::broker::settings::Limits;
 /// A broker, and a subscriber that has acknowledged none of `count` QoS 1 messages.
 fn flooded(change: impl FnOnce(&mut Limits), online: bool, count: u16) -> (TestBench, ConnId) {
     let mut bench = TestBench::with(|settings| change(&mut settings.limits));
-    let a = bench.connect("a", true);
-    let b = bench.connect("b", false);
+    let a = bench.connect("a", CLEAN);
+    let b = bench.connect("b", KEEP_SESSION);
     bench.subscribe(b, "t", Q1);
     if !online {
         bench.cut(b);
@@ -35,6 +41,8 @@ fn inflight_limits_bound_what_is_sent_before_a_puback() {
         }
         assert_eq!(bench.take_sent(b).len(), expected.min(50 - expected));
     };
+    // Columns: the limits in messages and bytes (0 for none), and how many of 50 are sent. Each
+    // message has 9 bytes.
     check(20, 0, 20);
     check(1, 0, 1);
     check(0, 0, 50);
@@ -60,6 +68,7 @@ fn queue_limits_refuse_the_newest_message() {
         });
         assert_eq!(drops.count(), 50 - kept);
     };
+    // Columns: the limits in messages and bytes (0 for none), and how many of 50 are kept.
     check(1000, 0, 50);
     check(7, 0, 7);
     check(0, 0, 50);
@@ -69,7 +78,7 @@ fn queue_limits_refuse_the_newest_message() {
 #[test]
 fn stalled_connection_gets_nothing_until_it_reads_again() {
     let (mut bench, b) = flooded(|limits| limits.wait_for_subscribers = false, true, 0);
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     bench.input(Input::Stalled { conn: b });
     bench.publish(a, publish("t", "1", Q1, 1));
     bench.publish(a, publish("t", "2", Q0, 0));
@@ -85,22 +94,22 @@ fn max_connections_and_max_qos_of_wills_are_enforced() {
         settings.limits.max_connections = Some(2);
         settings.limits.max_qos = Q1;
     });
-    let a = bench.connect("a", true);
-    bench.connect("b", true);
+    let a = bench.connect("a", CLEAN);
+    bench.connect("b", CLEAN);
     let third = bench.new_conn();
     bench.input(Input::Accepted { conn: third });
     bench.expect_closed(third, "max_connections");
     bench.cut(a);
     let will = Some(message("will", "gone", Q2, false).into());
-    let conn = bench.send_connect(Connect { will, ..connect("c", true) });
-    bench.expect(conn, [connack(false, Reason::NotAuthorized)]);
+    let conn = bench.send_connect(Connect { will, ..connect("c", CLEAN) });
+    bench.expect(conn, [connack(NO_SESSION, Reason::NotAuthorized)]);
 }
 
 /// The limits are a number of answers and a number of bytes.
 #[test]
 fn answers_that_wait_for_the_store_are_bounded() {
     let mut bench = TestBench::new();
-    let a = bench.connect("a", false);
+    let a = bench.connect("a", KEEP_SESSION);
     bench.hold_commits();
     bench.send(a, publish("t", "x", Q2, 1));
     let mut sent: u32 = 0;
@@ -111,8 +120,8 @@ fn answers_that_wait_for_the_store_are_bounded() {
     bench.expect_closed(a, "wait for the store");
 
     let mut bench = TestBench::new();
-    let a = bench.connect("a", true);
-    let b = bench.connect("b", false);
+    let a = bench.connect("a", CLEAN);
+    let b = bench.connect("b", KEEP_SESSION);
     bench.subscribe(b, "#", Q0);
     bench.hold_commits();
     bench.send(b, publish("u", "x", Q2, 1));
@@ -136,13 +145,13 @@ fn unlimited_window_leaves_packet_ids_for_a_bridge() {
         let rules = [("t", Direction::Out, Q1, "", ""), ("u", Direction::In, Q1, "", "")];
         settings.bridges = vec![bridge(&rules)];
     });
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     for _ in 0..=u16::MAX {
         bench.send(a, publish("t", "x", Q1, 1));
     }
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     bench.cut(link);
-    let link = bench.connect_bridge(true);
+    let link = bench.connect_bridge(SESSION_PRESENT);
     let mut used = std::collections::BTreeSet::new();
     for packet in bench.take_sent(link) {
         if let Packet::Publish(Publish { packet_id: Some(id), .. })
@@ -151,6 +160,7 @@ fn unlimited_window_leaves_packet_ids_for_a_bridge() {
             assert!(used.insert(id), "{id} is in use");
         }
     }
+    // Messages leave 15 packet ids free, and the SUBSCRIBE takes one of those.
     assert_eq!(used.len(), usize::from(u16::MAX) - 14);
 }
 
@@ -158,9 +168,9 @@ fn unlimited_window_leaves_packet_ids_for_a_bridge() {
 fn memory_limit_refuses_large_messages_until_memory_is_free() {
     let body = "x".repeat(10_000);
     let mut bench = TestBench::with(|settings| settings.limits.memory_limit = 35_000);
-    let five = |id: &str| Connect { level: ProtocolLevel::V5, ..connect(id, true) };
-    let a = bench.send_connect(five("a"));
-    let b = bench.connect("b", false);
+    let v5_connect = |id: &str| Connect { level: ProtocolLevel::V5, ..connect(id, CLEAN) };
+    let a = bench.send_connect(v5_connect("a"));
+    let b = bench.connect("b", KEEP_SESSION);
     bench.subscribe(b, "t", Q1);
     bench.cut(b);
     bench.take_sent(a);
@@ -183,16 +193,16 @@ fn memory_limit_refuses_large_messages_until_memory_is_free() {
     bench.send(a, retain(publish("r", "small", Q1, 6)));
     bench.expect(a, [Packet::PubAck(Ack::with_reason(id(6), Reason::NoMatchingSubscribers))]);
     // MQTT 3.1.1 and QoS 0 have no error code for this.
-    let c = bench.connect("c", true);
+    let c = bench.connect("c", CLEAN);
     bench.send(c, publish("t", &body, Q1, 1));
     bench.expect_closed(c, "memory_limit is reached");
-    let c = bench.send_connect(five("c"));
+    let c = bench.send_connect(v5_connect("c"));
     bench.send(c, retain(publish("t", &body, Q0, 0)));
     bench.expect_closed(c, "memory_limit is reached");
     let will = Some(message("t", &body, Q1, false).into());
-    let d = bench.send_connect(Connect { will, ..connect("d", true) });
-    bench.expect(d, [connack(false, reason)]);
-    let b = bench.connect("b", false);
+    let d = bench.send_connect(Connect { will, ..connect("d", CLEAN) });
+    bench.expect(d, [connack(NO_SESSION, reason)]);
+    let b = bench.connect("b", KEEP_SESSION);
     for number in 1..=3 {
         bench.send(b, puback(number));
     }
@@ -204,7 +214,7 @@ fn memory_limit_refuses_large_messages_until_memory_is_free() {
 #[test]
 fn clearing_retained_messages_frees_full_memory() {
     let mut bench = TestBench::with(|settings| settings.limits.memory_limit = 2000);
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     bench.send(a, publish("t", "x", Q2, 1));
     bench.expect(a, [pubrec(1)]);
     let mut kept = 0;
@@ -213,17 +223,17 @@ fn clearing_retained_messages_frees_full_memory() {
         kept += 1;
     }
     bench.expect_closed(a, "memory_limit is reached");
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     bench.send(a, retain(publish("not/there", "", Q1, 1)));
     bench.expect_closed(a, "memory_limit is reached");
-    let mut b = bench.connect("b", false);
+    let mut b = bench.connect("b", KEEP_SESSION);
     bench.send(b, retain(publish("r/0", "", Q1, 1)));
     bench.send(b, publish("t", "x", Q2, 2));
     bench.expect(b, [puback(1), pubrec(2)]);
     bench.send(b, retain(publish("r/new", "x", Q1, 3)));
     bench.expect(b, [puback(3)]);
     bench.cut(b);
-    b = bench.connect("b", false);
+    b = bench.connect("b", KEEP_SESSION);
     bench.send(b, dup(publish("t", "x", Q2, 2)));
     bench.expect(b, [pubrec(2)]);
 }
@@ -236,8 +246,8 @@ fn qos_0_message_is_accepted_but_not_queued_if_memory_is_full() {
             settings.limits.queue_qos0_messages = queue;
             settings.limits.upgrade_outgoing_qos = upgrade;
         });
-        let a = bench.connect("a", true);
-        let b = bench.connect("b", false);
+        let a = bench.connect("a", CLEAN);
+        let b = bench.connect("b", KEEP_SESSION);
         bench.subscribe(b, "t", if upgrade { Q1 } else { Q0 });
         bench.cut(b);
         for _ in 0..100 {
@@ -260,19 +270,19 @@ fn global_max_clients_limits_the_number_of_sessions() {
         settings.limits.global_max_clients = Some(2);
         settings.bridges = vec![bridge(&[("t", Direction::Out, Q1, "", "")])];
     });
-    let a = bench.connect("a", true);
-    let b = bench.connect("b", false);
+    let a = bench.connect("a", CLEAN);
+    let b = bench.connect("b", KEEP_SESSION);
     bench.cut(b);
-    let conn = bench.send_connect(connect("c", true));
-    bench.expect(conn, [connack(false, Reason::ServerBusy)]);
+    let conn = bench.send_connect(connect("c", CLEAN));
+    bench.expect(conn, [connack(NO_SESSION, Reason::ServerBusy)]);
     bench.expect_closed(conn, "global_max_clients is reached");
-    let conn = bench.send_connect(connect("", true));
-    bench.expect(conn, [connack(false, Reason::ServerBusy)]);
+    let conn = bench.send_connect(connect("", CLEAN));
+    bench.expect(conn, [connack(NO_SESSION, Reason::ServerBusy)]);
     // A client that has a session may connect, also with a clean session.
-    bench.connect("b", false);
-    bench.connect("b", true);
+    bench.connect("b", KEEP_SESSION);
+    bench.connect("b", CLEAN);
     bench.send(a, disconnect());
-    bench.connect("c", true);
+    bench.connect("c", CLEAN);
 }
 
 /// As with a full disk: nothing that was acknowledged is lost. It is the same for a bridge of this broker and for one that
@@ -287,12 +297,12 @@ fn messages_for_a_full_bridge_are_refused() {
             }
         });
         if !is_own {
-            let far = bench.send_connect(Connect { bridge: true, ..connect("far", false) });
+            let far = bench.send_connect(Connect { bridge: true, ..connect("far", KEEP_SESSION) });
             bench.subscribe(far, "t", Q1);
             bench.cut(far);
             bench.power_cycle(|_| {});
         }
-        let a = bench.connect("a", true);
+        let a = bench.connect("a", CLEAN);
         for number in 1..=2 {
             bench.publish(a, publish("t", &number.to_string(), Q1, number));
         }
@@ -301,13 +311,13 @@ fn messages_for_a_full_bridge_are_refused() {
         bench.send(a, publish("t", "3", Q1, 4));
         bench.expect_closed(a, "the queue of a bridge is full");
         let far = if is_own {
-            bench.connect_bridge(false)
+            bench.connect_bridge(NO_SESSION)
         } else {
-            bench.send_connect(Connect { bridge: true, ..connect("far", false) })
+            bench.send_connect(Connect { bridge: true, ..connect("far", KEEP_SESSION) })
         };
         bench.take_sent(far);
         bench.send(far, puback(1));
-        let a = bench.connect("a", true);
+        let a = bench.connect("a", CLEAN);
         bench.publish(a, publish("t", "3", Q1, 1));
         assert!(bench.is_open(a), "{is_own}");
     }

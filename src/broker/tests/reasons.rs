@@ -1,5 +1,11 @@
 //! Reason codes of acknowledgements, and the effect of an error code. [MQTT 5.0, sections 2.4,
 //! 4.3.2, 4.3.3 and 4.13.2]
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
+//! completes its handshake. After `hold_commits`, changes reach the disk only at `commit`.
+//! `bench.stored` is what the disk has.
 
 use super::test_bench::*;
 use crate::broker::event::DropReason;
@@ -11,9 +17,9 @@ fn publish_is_answered_with_the_right_reason_code() {
         for qos in [Q1, Q2] {
             for level in [ProtocolLevel::V5, ProtocolLevel::V311] {
                 let mut bench = TestBench::with(|settings| settings.limits.message_size_limit = 10);
-                let b = bench.connect("b", true);
+                let b = bench.connect("b", CLEAN);
                 bench.subscribe(b, "wanted", Q2);
-                let a = bench.send_connect(Connect { level, ..connect("a", true) });
+                let a = bench.send_connect(Connect { level, ..connect("a", CLEAN) });
                 bench.expect_accepted(a);
                 bench.send(a, publish(topic, payload, qos, 1));
                 let ack = if qos == Q2 { pubrec(1) } else { puback(1) };
@@ -24,14 +30,18 @@ fn publish_is_answered_with_the_right_reason_code() {
                 if qos == Q2 {
                     // An error has ended the handshake. [MQTT-4.3.3-9]
                     bench.send(a, pubrel(1));
-                    let known = !reason.is_error();
-                    let reason =
-                        if known { Reason::Success } else { Reason::PacketIdentifierNotFound };
+                    let is_open_handshake = !reason.is_error();
+                    let reason = if is_open_handshake {
+                        Reason::Success
+                    } else {
+                        Reason::PacketIdentifierNotFound
+                    };
                     bench.expect(a, [with_reason(pubcomp(1), reason)]);
                 }
             }
         }
     };
+    // Columns: topic, payload (10 bytes are allowed), reason code, and whether it is delivered.
     check("wanted", "x", Reason::Success, true);
     check("not/wanted", "x", Reason::NoMatchingSubscribers, false);
     check("$SYS/x", "x", Reason::NotAuthorized, false);
@@ -46,7 +56,7 @@ fn unknown_packet_ids_are_answered_with_a_reason_code() {
         (ProtocolLevel::V311, Reason::Success),
     ] {
         let mut bench = TestBench::new();
-        let a = bench.send_connect(Connect { level, ..connect("a", true) });
+        let a = bench.send_connect(Connect { level, ..connect("a", CLEAN) });
         bench.expect_accepted(a);
         bench.send(a, pubrel(7));
         bench.expect(a, [with_reason(pubcomp(7), reason)]);
@@ -63,7 +73,7 @@ fn unknown_packet_ids_are_answered_with_a_reason_code() {
 #[test]
 fn suback_and_unsuback_have_a_reason_code_for_each_filter() {
     let mut bench = TestBench::with(|settings| settings.limits.max_subscriptions_per_client = 3);
-    let a = bench.connect5("a", true, &[]);
+    let a = bench.connect5("a", CLEAN, &[]);
     bench.send(a, subscribe(1, &[("a", Q0), ("b", Q1), ("c", Q2), ("d", Q2), ("a", Q2)]));
     bench.expect(a, [suback(1, &[Some(Q0), Some(Q1), Some(Q2), None, Some(Q2)])]);
     bench.send(a, unsubscribe(2, &["a", "d", "a"]));
@@ -86,23 +96,23 @@ fn error_from_the_receiver_ends_the_delivery() {
             Reason::PayloadFormatInvalid,
         ] {
             let mut bench = TestBench::with(|settings| settings.limits.max_inflight_messages = 1);
-            let b = bench.connect5("b", true, &[session_expiry(NEVER)]);
+            let b = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
             bench.subscribe(b, "t", Q2);
-            let a = bench.connect5("a", true, &[]);
+            let a = bench.connect5("a", CLEAN, &[]);
             bench.publish(a, publish("t", "1", qos, 1));
             bench.publish(a, publish("t", "2", qos, 1));
             bench.expect(b, [publish("t", "1", qos, 1)]);
             bench.send(b, with_reason(answer.clone(), reason));
             bench.expect(b, [publish("t", "2", qos, 2)]);
-            let told = |event: &&Event| {
+            let is_refusal_event = |event: &&Event| {
                 matches!(event, Event::Dropped { message: Some(_), client, reason, .. }
                     if client.as_str() == "b" && *reason == DropReason::Refused)
             };
-            assert_eq!(bench.events.iter().filter(told).count(), 1);
+            assert_eq!(bench.events.iter().filter(is_refusal_event).count(), 1);
             assert_eq!(bench.broker.status().refused, 1);
             assert_eq!(bench.stored.messages.len(), 1);
             bench.power_off_for(secs(1));
-            let b = bench.connect5("b", false, &[session_expiry(NEVER)]);
+            let b = bench.connect5("b", KEEP_SESSION, &[session_expiry(NEVER)]);
             bench.expect(b, [dup(publish("t", "2", qos, 2))]);
         }
     }
@@ -112,9 +122,9 @@ fn error_from_the_receiver_ends_the_delivery() {
 #[test]
 fn pubrec_error_after_a_success_changes_nothing() {
     let mut bench = TestBench::new();
-    let b = bench.connect5("b", true, &[session_expiry(NEVER)]);
+    let b = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
     bench.subscribe(b, "t", Q2);
-    let a = bench.connect5("a", true, &[]);
+    let a = bench.connect5("a", CLEAN, &[]);
     bench.publish(a, publish("t", "1", Q2, 1));
     bench.send(b, pubrec(1));
     bench.expect(b, [publish("t", "1", Q2, 1), pubrel(1)]);
@@ -123,7 +133,7 @@ fn pubrec_error_after_a_success_changes_nothing() {
         bench.expect(b, []);
     }
     bench.cut(b);
-    let b = bench.connect5("b", false, &[session_expiry(NEVER)]);
+    let b = bench.connect5("b", KEEP_SESSION, &[session_expiry(NEVER)]);
     bench.expect(b, [pubrel(1)]);
     bench.send(b, pubcomp(1));
     assert_eq!(bench.broker.status().refused, 0);
@@ -135,10 +145,10 @@ fn pubrec_error_after_a_success_changes_nothing() {
 fn mqtt_5_client_gets_quota_exceeded_while_the_store_fails() {
     for (qos, answer) in [(Q1, puback(1)), (Q2, pubrec(1))] {
         let mut bench = TestBench::new();
-        let b = bench.connect5("b", true, &[session_expiry(NEVER)]);
+        let b = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
         bench.subscribe(b, "t", Q2);
-        let a = bench.connect5("a", true, &[]);
-        let old = bench.connect("old", true);
+        let a = bench.connect5("a", CLEAN, &[]);
+        let v311_client = bench.connect("old", CLEAN);
         bench.hold_commits();
         bench.send(b, subscribe(1, &[("u", Q1)]));
         bench.store_fails();
@@ -153,9 +163,9 @@ fn mqtt_5_client_gets_quota_exceeded_while_the_store_fails() {
         }
         assert!(bench.is_open(a));
         assert_eq!(bench.dropped(DropReason::Store), 50);
-        bench.send(old, publish("t", "x", qos, 1));
-        bench.expect(old, []);
-        bench.expect_closed(old, "the store");
+        bench.send(v311_client, publish("t", "x", qos, 1));
+        bench.expect(v311_client, []);
+        bench.expect_closed(v311_client, "the store");
         // QoS 0 needs no store.
         bench.send(a, publish("u", "0", Q0, 0));
         bench.send(a, publish("t", "0", Q0, 0));
@@ -175,9 +185,9 @@ fn mqtt_5_client_gets_quota_exceeded_while_the_store_fails() {
 #[test]
 fn repeat_is_answered_when_the_first_message_is_durable() {
     let mut bench = TestBench::new();
-    let b = bench.connect5("b", true, &[session_expiry(NEVER)]);
+    let b = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
     bench.subscribe(b, "t", Q2);
-    let a = bench.connect5("a", true, &[session_expiry(NEVER)]);
+    let a = bench.connect5("a", CLEAN, &[session_expiry(NEVER)]);
     bench.hold_commits();
     bench.send(a, publish("t", "x", Q2, 1));
     bench.store_fails();
@@ -201,7 +211,7 @@ fn repeat_is_answered_when_the_first_message_is_durable() {
 #[test]
 fn repeat_of_a_durable_message_is_answered_while_the_store_fails() {
     let mut bench = TestBench::new();
-    let a = bench.connect5("a", true, &[session_expiry(NEVER)]);
+    let a = bench.connect5("a", CLEAN, &[session_expiry(NEVER)]);
     bench.send(a, publish("t", "x", Q2, 1));
     bench.take_sent(a);
     bench.hold_commits();
@@ -219,7 +229,7 @@ fn request_problem_information_0_disables_reason_strings() {
         let properties: Vec<_> =
             wanted.map(Property::RequestProblemInformation).into_iter().collect();
         let mut bench = TestBench::new();
-        let a = bench.connect5("a", true, &properties);
+        let a = bench.connect5("a", CLEAN, &properties);
         bench.store_fails();
         for (qos, id) in [(Q1, 1), (Q2, 2)] {
             bench.send(a, publish("t", "x", qos, id));

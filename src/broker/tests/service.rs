@@ -1,5 +1,9 @@
 //! Tests a broker that imitates a public MQTT service: it must refuse, disconnect or drop as the
 //! service's file in `assets/services` says.
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,8 +21,9 @@ fn bench(id: &str) -> TestBench {
     TestBench::with(|settings| settings.service = Some(Arc::new(AsService { service, clients })))
 }
 
+/// The CONNECT of the client `limited`, with a user name, as `change` adjusts it.
 fn login(change: impl FnOnce(&mut Connect)) -> Connect {
-    let mut connect = connect("limited", true);
+    let mut connect = connect("limited", CLEAN);
     connect.username = Some("ann".to_owned());
     change(&mut connect);
     connect
@@ -29,12 +34,13 @@ fn connections_that_a_service_does_not_accept() {
     let check = |id: &str, connect: Connect, answer: Option<Reason>| {
         let mut bench = bench(id);
         let conn = bench.send_connect(connect);
-        let answer = answer.map(|reason| connack(false, reason));
+        let answer = answer.map(|reason| connack(NO_SESSION, reason));
         assert_eq!(bench.take_sent(conn), answer.into_iter().collect::<Vec<_>>(), "{id}");
     };
     let refused = Some(Reason::UnsupportedProtocolVersion);
     let accepted = Some(Reason::Success);
     let lacks_login = Some(Reason::BadUserNameOrPassword);
+    // The last column is the reason in CONNACK; `None` means that no CONNACK comes.
     check("azure-iot-hub", login(|_| {}), accepted);
     check("azure-iot-hub", login(|connect| connect.username = None), lacks_login);
     check("azure-iot-hub", login(|connect| connect.bridge = true), refused);
@@ -43,14 +49,14 @@ fn connections_that_a_service_does_not_accept() {
     check("aws-iot-core", login(|connect| connect.will = will("$SYS/x")), None);
     check("aws-iot-core", login(|connect| connect.will = will("x")), accepted);
     check("aws-iot-core", login(|connect| connect.client_id = ClientId::new("cut")), None);
-    check("hivemq-cloud", connect("other", true), accepted);
+    check("hivemq-cloud", connect("other", CLEAN), accepted);
 }
 
 #[test]
 fn messages_that_a_service_does_not_accept() {
     let check = |id: &str, packet: Packet, answer: &[Packet], is_open: bool, arrives: bool| {
         let mut bench = bench(id);
-        let reader = bench.connect("reader", true);
+        let reader = bench.connect("reader", CLEAN);
         bench.subscribe(reader, "#", Q0);
         let conn = bench.send_connect(login(|_| {}));
         bench.take_sent(conn);
@@ -60,6 +66,7 @@ fn messages_that_a_service_does_not_accept() {
         assert_eq!(found, (is_open, arrives), "{id}: {packet:?}");
     };
     let events = "devices/limited/messages/events/a";
+    // Columns: service, message, answer, whether the connection stays open, whether it arrives.
     check("azure-iot-hub", publish(events, "x", Q1, 1), &[puback(1)], true, true);
     check("azure-iot-hub", publish("a", "x", Q1, 1), &[], false, false);
     check("azure-iot-hub", publish("devices/b/messages/events/a", "x", Q1, 1), &[], false, false);
@@ -79,6 +86,7 @@ fn a_service_never_acknowledges_what_is_above_its_rate() {
         bench.wait(secs(1));
         bench.take_sent(conn).len()
     };
+    // In each of two seconds, 100 of 150 messages are acknowledged.
     assert_eq!((acknowledged(1), acknowledged(201)), (100, 100));
 }
 
@@ -107,6 +115,7 @@ fn retained_messages_at_services() {
         bench.send(conn, subscribe(1, &[(filter, Q0)]));
         assert_eq!(bench.take_sent(conn).len() - 1, expected, "{id} {filter}");
     };
+    // Columns: service, retained topic, filter, and how many messages follow the SUBACK.
     check("thingsboard", "v1/gateway/rpc", "v1/gateway/rpc", 1);
     check("aws-iot-core", "a", "#", 0);
     check("aws-iot-core", "a", "a", 1);
@@ -122,7 +131,7 @@ fn the_topics_and_payloads_of_services() {
         ("rabbitmq", "a.b", "x", Some("a/b")),
     ] {
         let mut bench = bench(id);
-        let reader = bench.connect("reader", true);
+        let reader = bench.connect("reader", CLEAN);
         bench.subscribe(reader, "#", Q0);
         let conn = bench.send_connect(login(|connect| connect.password = Some("secret".into())));
         bench.send(conn, publish(topic, payload, Q0, 0));

@@ -1,4 +1,10 @@
 //! Sessions: what is kept after a connection has ended. [MQTT 3.1.1, sections 3.1.2.4 and 4.1]
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
+//! completes its handshake. `bench.stored` is what the disk has. A bridge rule is
+//! `(pattern, direction, QoS, local prefix, remote prefix)`.
 
 use super::test_bench::*;
 use crate::broker::storage::durable::{SessionKind, StoredRole};
@@ -36,8 +42,8 @@ fn session_is_resumed_only_if_neither_connect_is_clean() {
 fn messages_wait_in_order_for_an_offline_client() {
     for (qos0, restart) in [(false, false), (true, false), (true, true)] {
         let mut bench = TestBench::with(|settings| settings.limits.queue_qos0_messages = qos0);
-        let a = bench.connect("a", true);
-        let b = bench.connect("b", false);
+        let a = bench.connect("a", CLEAN);
+        let b = bench.connect("b", KEEP_SESSION);
         bench.subscribe(b, "t", Q2);
         bench.cut(b);
         bench.publish(a, publish("t", "1", Q1, 1));
@@ -46,7 +52,7 @@ fn messages_wait_in_order_for_an_offline_client() {
         if restart {
             bench.power_cycle(|_| {});
         }
-        let b = bench.connect("b", false);
+        let b = bench.connect("b", KEEP_SESSION);
         let mut expected = vec![publish("t", "1", Q1, 1), publish("t", "3", Q2, 2)];
         if qos0 {
             expected.insert(1, publish("t", "2", Q0, 0));
@@ -62,14 +68,14 @@ fn new_qos_0_message_does_not_overtake_a_queued_one() {
         settings.limits.queue_qos0_messages = true;
         settings.limits.max_inflight_messages = 1;
     });
-    let a = bench.connect("a", true);
-    let b = bench.connect("b", false);
+    let a = bench.connect("a", CLEAN);
+    let b = bench.connect("b", KEEP_SESSION);
     bench.subscribe(b, "t", Q2);
     bench.cut(b);
     bench.publish(a, publish("t", "1", Q1, 1));
     bench.publish(a, publish("t", "2", Q1, 1));
     bench.publish(a, publish("t", "3", Q0, 0));
-    let b = bench.connect("b", false);
+    let b = bench.connect("b", KEEP_SESSION);
     bench.publish(a, publish("t", "4", Q0, 0));
     bench.expect(b, [publish("t", "1", Q1, 1)]);
     bench.send(b, puback(1));
@@ -79,12 +85,12 @@ fn new_qos_0_message_does_not_overtake_a_queued_one() {
 #[test]
 fn clean_session_deletes_the_stored_one_and_stores_nothing() {
     let mut bench = TestBench::new();
-    let b = bench.connect("b", false);
+    let b = bench.connect("b", KEEP_SESSION);
     bench.subscribe(b, "t", Q2);
     bench.publish(b, publish("t", "x", Q2, 1));
     bench.send(b, publish("u", "y", Q2, 2));
     bench.cut(b);
-    let b = bench.connect("b", true);
+    let b = bench.connect("b", CLEAN);
     assert!(bench.stored.sessions.is_empty() && bench.stored.messages.is_empty());
     bench.send(b, publish("u", "y", Q2, 2));
     bench.expect(b, [pubrec(2)]);
@@ -95,7 +101,7 @@ fn clean_session_deletes_the_stored_one_and_stores_nothing() {
 #[test]
 fn without_persistence_nothing_is_written() {
     let mut bench = TestBench::with(|settings| settings.persistence = false);
-    let a = bench.connect("a", false);
+    let a = bench.connect("a", KEEP_SESSION);
     bench.subscribe(a, "t", Q2);
     bench.publish(a, retain(publish("t", "x", Q2, 1)));
     bench.expect(a, [publish("t", "x", Q2, 1)]);
@@ -110,14 +116,14 @@ fn session_of_a_bridge_follows_the_configuration() {
     let mut bench = TestBench::with(|settings| {
         settings.bridges = vec![bridge(&[("#", Direction::Out, Q2, "", "")])];
     });
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     bench.publish(a, publish("t", "x", Q2, 1));
     assert_eq!(bench.broker.status().bridges[0].queued, 1);
     bench.power_cycle(|_| {});
     assert_eq!(bench.broker.status().bridges[0].queued, 1);
     bench.power_cycle(|settings| settings.bridges.clear());
     assert!(bench.stored.sessions.is_empty() && bench.stored.messages.is_empty());
-    bench.connect("local.host.link", false);
+    bench.connect("local.host.link", KEEP_SESSION);
     bench.power_cycle(|settings| {
         settings.bridges = vec![bridge(&[("#", Direction::Out, Q2, "", "")])];
     });
@@ -131,10 +137,10 @@ fn shutdown_closes_all_connections_and_keeps_sessions() {
     let mut bench = TestBench::with(|settings| {
         settings.bridges = vec![bridge(&[("#", Direction::Out, Q2, "", "")])];
     });
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     bench.take_bridge_sent(link);
-    let a = bench.connect("a", false);
-    let b = bench.connect("b", true);
+    let a = bench.connect("a", KEEP_SESSION);
+    let b = bench.connect("b", CLEAN);
     bench.subscribe(a, "t", Q2);
     bench.publish(b, publish("t", "x", Q2, 1));
     bench.take_sent(link);
@@ -147,7 +153,7 @@ fn shutdown_closes_all_connections_and_keeps_sessions() {
     bench.expect(link, [state, disconnect()]);
     assert_eq!(bench.stored.sessions.len(), 2);
     bench.power_cycle(|_| {});
-    let a = bench.send_connect(connect("a", false));
+    let a = bench.send_connect(connect("a", KEEP_SESSION));
     let repeat = dup(publish("t", "x", Q2, 1));
-    bench.expect(a, [connack(true, Reason::Success), repeat]);
+    bench.expect(a, [connack(SESSION_PRESENT, Reason::Success), repeat]);
 }

@@ -1,4 +1,11 @@
-//! Session Expiry Interval. [MQTT 5.0, sections 3.1.2.4, 3.1.2.11.2 and 3.14.2.2.2]
+//! Tests the Session Expiry Interval: how long a session outlives its connection, also across
+//! restarts of the broker. [MQTT 5.0, sections 3.1.2.4, 3.1.2.11.2 and 3.14.2.2.2]
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
+//! `bench.publish` sends one and completes its handshake. `bench.stored` is what the disk has.
+//! `has_session(id, expiry_s)` reconnects, and returns Session Present.
 
 use super::test_bench::*;
 
@@ -21,6 +28,7 @@ enum Interruption {
 
 use Interruption::{Cut, CutThenOff, PowerFails, PowerFailsTwice, StopThenOff};
 
+/// Ends the connection, and lets `seconds` of the session's interval pass.
 fn interrupt(bench: &mut TestBench, conn: ConnId, interruption: Interruption, seconds: u64) {
     match interruption {
         Cut => {
@@ -68,6 +76,7 @@ fn session_lasts_for_its_expiry_interval() {
             }
         }
     };
+    // Columns: the interval, the seconds without a connection, and whether the session is left.
     check(None, 0, false);
     check(Some(0), 0, false);
     check(Some(10), 9, true);
@@ -80,11 +89,11 @@ fn session_lasts_for_its_expiry_interval() {
 fn expired_session_is_deleted_with_its_messages_and_subscriptions() {
     for end in ["time", "restart", "command"] {
         let mut bench = TestBench::new();
-        let b = bench.connect5("b", true, &[session_expiry(10)]);
+        let b = bench.connect5("b", CLEAN, &[session_expiry(10)]);
         bench.input(Input::EndSession { client: ClientId::new("b") });
         assert_eq!(bench.broker.status().sessions.len(), 1, "a connected client keeps its session");
         bench.subscribe(b, "t", Q2);
-        let a = bench.connect5("a", true, &[]);
+        let a = bench.connect5("a", CLEAN, &[]);
         bench.send(b, publish("u", "open", Q2, 7));
         bench.publish(a, publish("t", "in flight", Q2, 1));
         bench.cut(b);
@@ -97,7 +106,7 @@ fn expired_session_is_deleted_with_its_messages_and_subscriptions() {
         assert!(bench.stored.sessions.is_empty() && bench.stored.messages.is_empty());
         let expired = Event::SessionExpired { client: ClientId::new("b") };
         assert_eq!(bench.events.iter().filter(|event| **event == expired).count(), 1);
-        let a = bench.connect5("a", true, &[]);
+        let a = bench.connect5("a", CLEAN, &[]);
         bench.send(a, publish("t", "x", Q1, 1));
         bench.expect(a, [with_reason(puback(1), Reason::NoMatchingSubscribers)]);
         assert!(!bench.has_session("b", 0));
@@ -109,7 +118,7 @@ fn disconnect_can_change_the_interval() {
     let check = |before: u32, after: Option<u32>, seconds: u64, expected: bool| {
         for restart in [false, true] {
             let mut bench = TestBench::new();
-            let conn = bench.connect5("a", true, &[session_expiry(before)]);
+            let conn = bench.connect5("a", CLEAN, &[session_expiry(before)]);
             let properties: Vec<_> = after.map(session_expiry).into_iter().collect();
             bench.send(conn, with(disconnect(), &properties));
             bench.expect(conn, []);
@@ -122,6 +131,7 @@ fn disconnect_can_change_the_interval() {
             assert_eq!(bench.has_session("a", 1), expected, "{context}");
         }
     };
+    // Columns: the intervals in CONNECT and DISCONNECT, the wait, and whether the session is left.
     check(10, None, 9, true);
     check(10, None, 10, false);
     check(10, Some(100), 99, true);
@@ -138,7 +148,7 @@ fn disconnect_cannot_extend_an_interval_of_0() {
     for before in [vec![], vec![session_expiry(0)]] {
         for after in [1, NEVER] {
             let mut bench = TestBench::new();
-            let conn = bench.connect5("a", true, &before);
+            let conn = bench.connect5("a", CLEAN, &before);
             bench.send(conn, with(disconnect(), &[session_expiry(after)]));
             bench.expect_disconnect(conn, Reason::ProtocolError);
             assert!(!bench.has_session("a", 0));
@@ -151,7 +161,7 @@ fn each_connect_sets_a_new_interval() {
     let check = |expiries: [u32; 2], seconds: u64, expected: bool| {
         let mut bench = TestBench::new();
         for expiry in expiries {
-            let conn = bench.connect5("a", false, &[session_expiry(expiry)]);
+            let conn = bench.connect5("a", KEEP_SESSION, &[session_expiry(expiry)]);
             bench.cut(conn);
         }
         bench.wait(secs(seconds));
@@ -168,11 +178,11 @@ fn each_connect_sets_a_new_interval() {
 #[test]
 fn session_does_not_expire_while_its_client_is_connected() {
     let mut bench = TestBench::new();
-    let conn = bench.connect5("a", true, &[session_expiry(10)]);
+    let conn = bench.connect5("a", CLEAN, &[session_expiry(10)]);
     bench.subscribe(conn, "t", Q1);
     bench.cut(conn);
     bench.wait(secs(9));
-    let conn = bench.connect5("a", false, &[session_expiry(10)]);
+    let conn = bench.connect5("a", KEEP_SESSION, &[session_expiry(10)]);
     bench.wait(secs(1000));
     bench.send(conn, publish("t", "x", Q1, 1));
     bench.expect(conn, [publish("t", "x", Q1, 1), puback(1)]);
@@ -182,16 +192,16 @@ fn session_does_not_expire_while_its_client_is_connected() {
 #[test]
 fn session_can_be_resumed_with_another_mqtt_version() {
     let mut bench = TestBench::new();
-    let conn = bench.connect("a", false);
+    let conn = bench.connect("a", KEEP_SESSION);
     bench.cut(conn);
     bench.wait(secs(YEAR_S));
     assert!(bench.has_session("a", 10));
-    let conn = bench.send_connect(connect("a", false));
+    let conn = bench.send_connect(connect("a", KEEP_SESSION));
     assert!(bench.expect_accepted(conn));
     bench.cut(conn);
     bench.wait(secs(YEAR_S));
     assert!(bench.has_session("a", 0));
-    let conn = bench.send_connect(connect("a", false));
+    let conn = bench.send_connect(connect("a", KEEP_SESSION));
     assert!(!bench.expect_accepted(conn), "the session ended with its last connection");
 }
 
@@ -203,7 +213,7 @@ fn persistent_client_expiration_is_the_longest_interval() {
         let mut bench = TestBench::with(|settings| {
             settings.limits.persistent_client_expiration_s = Some(limit);
         });
-        let conn = bench.send_connect(connect5("a", true, &[session_expiry(asked)]));
+        let conn = bench.send_connect(connect5("a", CLEAN, &[session_expiry(asked)]));
         assert_eq!(bench.take_connack(conn).properties.session_expiry_s(), given);
         bench.send(conn, with(disconnect(), &[session_expiry(NEVER)]));
         bench.wait(secs(lasts_s - 1));
@@ -211,13 +221,15 @@ fn persistent_client_expiration_is_the_longest_interval() {
         bench.wait(secs(1));
         assert_eq!(bench.broker.status().sessions.len(), 0);
     };
+    // Columns: the intervals in CONNECT and CONNACK, and how long the session lasts after a
+    // DISCONNECT that asks to keep it for ever.
     check(10, None, 60);
     check(60, None, 60);
     check(61, Some(limit), 60);
     check(NEVER, Some(limit), 60);
     let mut bench =
         TestBench::with(|settings| settings.limits.persistent_client_expiration_s = Some(limit));
-    let conn = bench.connect("a", false);
+    let conn = bench.connect("a", KEEP_SESSION);
     bench.cut(conn);
     bench.wait(secs(59));
     assert_eq!(bench.broker.status().sessions.len(), 1);
@@ -229,20 +241,20 @@ fn persistent_client_expiration_is_the_longest_interval() {
 #[test]
 fn clean_start_deletes_the_old_session_and_keeps_the_new_one() {
     let mut bench = TestBench::new();
-    let b = bench.connect5("b", true, &[session_expiry(NEVER)]);
+    let b = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
     bench.subscribe(b, "t", Q1);
     bench.cut(b);
-    let a = bench.connect5("a", true, &[]);
+    let a = bench.connect5("a", CLEAN, &[]);
     bench.publish(a, publish("t", "old", Q1, 1));
-    let b = bench.send_connect(connect5("b", true, &[session_expiry(NEVER)]));
+    let b = bench.send_connect(connect5("b", CLEAN, &[session_expiry(NEVER)]));
     assert!(!bench.expect_accepted(b));
     bench.expect(b, []);
     assert!(bench.stored.messages.is_empty());
     bench.subscribe(b, "u", Q1);
     bench.power_off_for(secs(YEAR_S));
-    let a = bench.connect5("a", true, &[]);
+    let a = bench.connect5("a", CLEAN, &[]);
     bench.publish(a, publish("u", "new", Q1, 1));
-    let b = bench.send_connect(connect5("b", false, &[session_expiry(NEVER)]));
+    let b = bench.send_connect(connect5("b", KEEP_SESSION, &[session_expiry(NEVER)]));
     assert!(bench.expect_accepted(b));
     bench.expect(b, [publish("u", "new", Q1, 1)]);
 }
@@ -251,7 +263,7 @@ fn clean_start_deletes_the_old_session_and_keeps_the_new_one() {
 #[test]
 fn connection_is_closed_when_its_disconnect_is_durable() {
     let mut bench = TestBench::new();
-    let conn = bench.connect5("a", false, &[session_expiry(NEVER)]);
+    let conn = bench.connect5("a", KEEP_SESSION, &[session_expiry(NEVER)]);
     bench.hold_commits();
     let properties = Properties::of(&[session_expiry(0)]);
     bench.send(conn, Packet::Disconnect(Notice { reason: Reason::Success, properties }));

@@ -1,14 +1,19 @@
 //! A store that fails or is full: the broker acknowledges nothing that is not durable, undoes
 //! nothing, and continues when the store works again.
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
+//! completes its handshake. After `hold_commits`, changes reach the disk only at `commit`.
 
 use super::test_bench::*;
 
 #[test]
 fn failing_store_refuses_only_what_must_be_durable() {
     let mut bench = TestBench::new();
-    let a = bench.connect("a", false);
-    let b = bench.connect("b", true);
-    let c = bench.connect("c", true);
+    let a = bench.connect("a", KEEP_SESSION);
+    let b = bench.connect("b", CLEAN);
+    let c = bench.connect("c", CLEAN);
     bench.subscribe(c, "#", Q2);
     bench.hold_commits();
     bench.send(a, publish("t", "1", Q2, 1));
@@ -22,15 +27,15 @@ fn failing_store_refuses_only_what_must_be_durable() {
     bench.send(a, subscribe(2, &[("t", Q1)]));
     bench.send(b, publish("t", "2", Q1, 1));
     bench.expect_closed(b, "the store does not take anything");
-    let refused = [connack(false, Reason::ServerUnavailable)];
-    let conn = bench.send_connect(connect("d", false));
+    let refused = [connack(NO_SESSION, Reason::ServerUnavailable)];
+    let conn = bench.send_connect(connect("d", KEEP_SESSION));
     bench.expect(conn, refused.clone());
     // A will may need the store when the client is gone and cannot get an error.
     let will = Some(message("t", "gone", Q1, true).into());
-    let conn = bench.send_connect(Connect { will, ..connect("e", true) });
+    let conn = bench.send_connect(Connect { will, ..connect("e", CLEAN) });
     bench.expect(conn, refused);
     // QoS 0 needs no store.
-    let conn = bench.send_connect(connect("f", true));
+    let conn = bench.send_connect(connect("f", CLEAN));
     bench.send(conn, publish("t", "3", Q0, 0));
     assert!(bench.is_open(conn));
     bench.commit();
@@ -45,33 +50,33 @@ fn failing_store_refuses_only_what_must_be_durable() {
 #[test]
 fn uncommitted_records_do_not_grow_while_the_store_fails() {
     let mut bench = TestBench::new();
-    let a = bench.connect("a", false);
+    let a = bench.connect("a", KEEP_SESSION);
     bench.hold_commits();
     bench.send(a, subscribe(1, &[("#", Q2)]));
     bench.store_fails();
-    let mut most = 0;
+    let mut waiting_after_round_10 = 0;
     for round in 0..100 {
         let will = Some(message("t", "gone", Q1, true).into());
-        let conn = bench.send_connect(Connect { will, ..connect(&format!("c{round}"), true) });
+        let conn = bench.send_connect(Connect { will, ..connect(&format!("c{round}"), CLEAN) });
         bench.send(conn, publish("t", "x", Q0, 0));
         bench.send(conn, retain(publish("t", "x", Q0, 0)));
         bench.cut(conn);
         if round == 10 {
-            most = bench.broker.journal.waiting();
+            waiting_after_round_10 = bench.broker.journal.waiting();
         }
     }
-    assert_eq!(bench.broker.journal.waiting(), most);
+    assert_eq!(bench.broker.journal.waiting(), waiting_after_round_10);
 }
 
 #[test]
 fn client_without_a_stored_session_gets_errors_while_the_store_fails() {
     let mut bench = TestBench::new();
-    let stuck = bench.connect("stuck", false);
+    let stuck = bench.connect("stuck", KEEP_SESSION);
     bench.hold_commits();
     bench.send(stuck, retain(publish("t", "x", Q1, 1)));
     bench.store_fails();
     bench.expect(stuck, []);
-    let v5 = bench.send_connect(Connect { level: ProtocolLevel::V5, ..connect("v5", true) });
+    let v5 = bench.send_connect(Connect { level: ProtocolLevel::V5, ..connect("v5", CLEAN) });
     assert!(matches!(bench.take_sent(v5)[..], [Packet::ConnAck(_)]));
     bench.send(v5, subscribe(1, &[("u", Q1)]));
     bench.expect(v5, [suback(1, &[Some(Q1)])]);
@@ -80,36 +85,36 @@ fn client_without_a_stored_session_gets_errors_while_the_store_fails() {
     let quota = Reason::QuotaExceeded;
     assert!(matches!(&sent[..], [Packet::PubAck(ack)] if ack.reason == quota), "{sent:?}");
     assert!(bench.is_open(v5));
-    let v311 = bench.send_connect(connect("v311", true));
-    bench.expect(v311, [connack(false, Reason::Success)]);
+    let v311 = bench.send_connect(connect("v311", CLEAN));
+    bench.expect(v311, [connack(NO_SESSION, Reason::Success)]);
     bench.send(v311, publish("t", "z", Q1, 3));
     bench.expect_closed(v311, "store");
     // A client whose clean session replaces a stored one has to wait.
     bench.cut(stuck);
-    let again = bench.send_connect(connect("stuck", true));
+    let again = bench.send_connect(connect("stuck", CLEAN));
     bench.expect(again, []);
     bench.commit();
     bench.expect(again, []);
     bench.commit();
-    bench.expect(again, [connack(false, Reason::Success)]);
+    bench.expect(again, [connack(NO_SESSION, Reason::Success)]);
 }
 
 /// The store still commits from its reserve, and the broker accepts no new messages.
 #[test]
 fn clients_can_empty_their_queues_while_the_disk_is_full() {
     let mut bench = TestBench::new();
-    let away = bench.connect("away", false);
+    let away = bench.connect("away", KEEP_SESSION);
     bench.subscribe(away, "t", Q1);
     bench.cut(away);
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     bench.publish(a, publish("t", "1", Q1, 1));
     bench.publish(a, retain(publish("old", "x", Q1, 2)));
     let full = |reason: Option<&str>| Input::StoreFull { reason: reason.map(str::to_owned) };
     bench.input(full(Some("no space")));
     bench.input(full(Some("no space")));
     assert_eq!(bench.broker.status().store_error.as_deref(), Some("no space"));
-    let away = bench.send_connect(connect("away", false));
-    bench.expect(away, [connack(true, Reason::Success), publish("t", "1", Q1, 1)]);
+    let away = bench.send_connect(connect("away", KEEP_SESSION));
+    bench.expect(away, [connack(SESSION_PRESENT, Reason::Success), publish("t", "1", Q1, 1)]);
     bench.send(away, puback(1));
     bench.send(away, subscribe(2, &[("t", Q1), ("u", Q1)]));
     bench.expect(away, [suback(2, &[Some(Q1), None])]);
@@ -126,7 +131,7 @@ fn clients_can_empty_their_queues_while_the_disk_is_full() {
 
     // An MQTT 5 client gets an error code, even if an earlier message is not answered yet.
     bench.input(full(None));
-    let v5 = bench.send_connect(Connect { level: ProtocolLevel::V5, ..connect("v5", true) });
+    let v5 = bench.send_connect(Connect { level: ProtocolLevel::V5, ..connect("v5", CLEAN) });
     bench.take_sent(v5);
     bench.hold_commits();
     bench.send(v5, publish("t", "4", Q1, 1));
@@ -152,9 +157,9 @@ fn clients_can_empty_their_queues_while_the_disk_is_full() {
 #[test]
 fn disk_can_still_be_full_when_commits_work_again() {
     let mut bench = TestBench::new();
-    bench.connect("a", false);
+    bench.connect("a", KEEP_SESSION);
     bench.hold_commits();
-    let b = bench.send_connect(connect("b", true));
+    let b = bench.send_connect(connect("b", CLEAN));
     bench.send(b, retain(publish("t", "1", Q1, 1)));
     bench.input(Input::StoreFull { reason: Some("no space".to_owned()) });
     bench.store_fails();
@@ -170,7 +175,7 @@ fn disk_can_still_be_full_when_commits_work_again() {
 #[test]
 fn a_client_with_very_many_waiting_answers_is_not_read_until_the_commit() {
     let mut bench = TestBench::new();
-    let a = bench.connect("a", false);
+    let a = bench.connect("a", KEEP_SESSION);
     bench.hold_commits();
     bench.send(a, subscribe(1, &[("t", Q1)]));
     let mut requests = 1;

@@ -1,4 +1,9 @@
 //! Statistics that a broker publishes under `$SYS`.
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
+//! completes its handshake. `bench.stored` is what the disk has.
 
 use std::collections::BTreeMap;
 
@@ -22,6 +27,7 @@ fn take_values(bench: &mut TestBench, conn: ConnId) -> BTreeMap<String, String> 
     values
 }
 
+/// Asserts that each of these topics has this value. Other topics are not checked.
 #[track_caller]
 fn expect(values: &BTreeMap<String, String>, expected: &[(&str, &str)]) {
     for (name, value) in expected {
@@ -33,7 +39,7 @@ fn expect(values: &BTreeMap<String, String>, expected: &[(&str, &str)]) {
 #[test]
 fn new_subscriber_gets_all_values_under_the_names_of_mosquitto() {
     let mut bench = bench_with_statistics();
-    let conn = bench.connect("a", true);
+    let conn = bench.connect("a", CLEAN);
     bench.subscribe(conn, "$SYS/broker/#", Q0);
     let values = take_values(&mut bench, conn);
     let mut names: Vec<String> = "version uptime clients/total clients/connected clients/active \
@@ -63,7 +69,7 @@ fn new_subscriber_gets_all_values_under_the_names_of_mosquitto() {
 #[test]
 fn later_only_changed_values_are_published() {
     let mut bench = bench_with_statistics();
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     bench.subscribe(a, "$SYS/#", Q0);
     bench.take_sent(a);
     bench.wait(secs(INTERVAL_S - 1));
@@ -94,9 +100,9 @@ fn later_only_changed_values_are_published() {
 #[test]
 fn values_count_clients_messages_and_bytes() {
     let mut bench = bench_with_statistics();
-    let watcher = bench.connect("watcher", true);
-    let a = bench.connect("a", true);
-    let b = bench.connect("b", false);
+    let watcher = bench.connect("watcher", CLEAN);
+    let a = bench.connect("a", CLEAN);
+    let b = bench.connect("b", KEEP_SESSION);
     bench.subscribe(b, "t/#", Q1);
     bench.subscribe(b, "$share/g/u", Q1);
     bench.publish(a, publish("t", "1234", Q0, 0));
@@ -147,8 +153,8 @@ fn values_count_expired_sessions_and_dropped_messages() {
         settings.limits.persistent_client_expiration_s = Some(3);
         settings.limits.max_queued_messages = 1;
     });
-    let a = bench.connect("a", true);
-    let b = bench.connect("b", false);
+    let a = bench.connect("a", CLEAN);
+    let b = bench.connect("b", KEEP_SESSION);
     bench.subscribe(b, "t", Q1);
     bench.cut(b);
     for number in 1..=3 {
@@ -165,7 +171,7 @@ fn values_count_expired_sessions_and_dropped_messages() {
 #[test]
 fn values_are_retained_and_available_with_qos_2() {
     let mut bench = bench_with_statistics();
-    let conn = bench.connect("a", false);
+    let conn = bench.connect("a", KEEP_SESSION);
     bench.subscribe(conn, "$SYS/broker/version", Q2);
     let text = format!("twinboard version {}", env!("CARGO_PKG_VERSION"));
     bench.expect(conn, [retain(publish("$SYS/broker/version", &text, Q2, 1))]);
@@ -175,7 +181,7 @@ fn values_are_retained_and_available_with_qos_2() {
     bench.expect(conn, [publish("$SYS/broker/uptime", "10 seconds", Q2, 3)]);
     bench.cut(conn);
     bench.wait(secs(INTERVAL_S));
-    let conn = bench.send_connect(connect("a", false));
+    let conn = bench.send_connect(connect("a", KEEP_SESSION));
     let queued = bench.take_sent(conn).pop();
     assert_eq!(queued, Some(publish("$SYS/broker/uptime", "20 seconds", Q2, 4)));
 }
@@ -189,11 +195,11 @@ fn statistics_change_nothing_else() {
         settings.trace = true;
         settings.limits.max_queued_messages = 1;
     });
-    let conn = bench.connect("a", false);
+    let conn = bench.connect("a", KEEP_SESSION);
     for filter in ["#", "+/broker/uptime", "+/#"] {
         bench.subscribe(conn, filter, Q2);
     }
-    let absent = bench.connect("b", false);
+    let absent = bench.connect("b", KEEP_SESSION);
     bench.subscribe(absent, "$SYS/broker/uptime", Q0);
     bench.cut(absent);
     let status = bench.broker.status();
@@ -205,7 +211,7 @@ fn statistics_change_nothing_else() {
     assert_eq!(bench.stored, stored);
     assert_eq!(bench.events.len(), events);
     // Statistics that a full queue refuses do not count as a loss.
-    let absent = bench.connect("b", false);
+    let absent = bench.connect("b", KEEP_SESSION);
     bench.subscribe(absent, "$SYS/broker/uptime", Q1);
     bench.cut(absent);
     bench.events.clear();
@@ -220,11 +226,11 @@ fn statistics_start_again_with_the_broker() {
     let mut bench = bench_with_statistics();
     bench.wait(secs(7 * INTERVAL_S));
     bench.power_cycle(|_| {});
-    let conn = bench.connect("a", true);
+    let conn = bench.connect("a", CLEAN);
     bench.subscribe(conn, "$SYS/broker/uptime", Q0);
     expect(&take_values(&mut bench, conn), &[("uptime", "0 seconds")]);
     bench.power_cycle(|settings| settings.sys_interval = secs(0));
-    let conn = bench.connect("a", true);
+    let conn = bench.connect("a", CLEAN);
     bench.subscribe(conn, "$SYS/#", Q0);
     bench.expect(conn, []);
     assert_eq!(bench.broker.deadline(), None);
@@ -236,7 +242,7 @@ fn only_statistics_due_is_false_if_a_timer_is_due() {
     let mut bench = bench_with_statistics();
     assert!(bench.broker.only_statistics_due(secs(INTERVAL_S)));
     let keep_alive_s = u16::try_from(INTERVAL_S).expect("few");
-    let conn = bench.send_connect(Connect { keep_alive_s, ..connect("a", true) });
+    let conn = bench.send_connect(Connect { keep_alive_s, ..connect("a", CLEAN) });
     assert!(bench.broker.only_statistics_due(secs(INTERVAL_S)));
     assert!(!bench.broker.only_statistics_due(secs(2 * INTERVAL_S)));
     bench.cut(conn);

@@ -23,7 +23,16 @@ pub(crate) use crate::mqtt::{
 pub(crate) const Q0: QoS = QoS::AtMostOnce;
 pub(crate) const Q1: QoS = QoS::AtLeastOnce;
 pub(crate) const Q2: QoS = QoS::ExactlyOnce;
+/// The broker's first bridge.
 pub(crate) const BRIDGE: BridgeNumber = BridgeNumber(0);
+
+// The values of CONNECT's flag Clean Session, which MQTT 5 calls Clean Start.
+pub(crate) const CLEAN: bool = true;
+pub(crate) const KEEP_SESSION: bool = false;
+
+// The values of CONNACK's flag Session Present.
+pub(crate) const SESSION_PRESENT: bool = true;
+pub(crate) const NO_SESSION: bool = false;
 
 /// A broker, its outputs, and the disk that keeps its commits.
 #[derive(Default)]
@@ -31,8 +40,10 @@ pub(crate) struct TestBench {
     pub broker: Broker,
     pub settings: Settings,
     pub now: Duration,
+    /// What is on the disk.
     pub stored: StoredState,
     pub events: Vec<Event>,
+    /// The addresses to which a bridge has asked to be connected.
     pub dials: VecDeque<Address>,
     /// Compares the trace events with the packets sent, if the broker traces.
     pub trace_checker: TraceChecker,
@@ -87,7 +98,7 @@ impl TestBench {
                 self.trace_checker.read(&self.broker, &outputs);
             }
             for output in outputs {
-                self.take(output);
+                self.record_output(output);
             }
             if !self.holds_commits
                 && let Some(commit) = self.broker.take_commit()
@@ -98,7 +109,7 @@ impl TestBench {
         }
     }
 
-    fn take(&mut self, output: Output) {
+    fn record_output(&mut self, output: Output) {
         match output {
             Output::Send { conn, packet } => {
                 assert!(
@@ -338,6 +349,7 @@ pub(crate) fn subscribe(number: u16, filters: &[(&str, QoS)]) -> Packet {
     Packet::Subscribe(Subscribe::new(id(number), filters))
 }
 
+/// SUBACK with the granted QoS of each filter; `None` refuses one.
 pub(crate) fn suback(number: u16, codes: &[Option<QoS>]) -> Packet {
     let reasons = codes.iter().map(|qos| qos.map_or(Reason::QuotaExceeded, granted)).collect();
     Packet::SubAck(FilterAck::new(id(number), reasons))

@@ -39,7 +39,7 @@ impl TestBench {
     /// Whether the client has a session. This resumes it, with a new expiry interval.
     #[track_caller]
     pub(crate) fn has_session(&mut self, id: &str, expiry_s: u32) -> bool {
-        let conn = self.send_connect(connect5(id, false, &[session_expiry(expiry_s)]));
+        let conn = self.send_connect(connect5(id, KEEP_SESSION, &[session_expiry(expiry_s)]));
         self.expect_accepted(conn)
     }
 

@@ -1,6 +1,16 @@
 //! Tests the events that a broker with `Settings::trace` reports for each message, from its PUBLISH
 //! to the end of each delivery. Events are compared as short lines: `m1 from p on 2/7: t 1` says
 //! that message 1 came from client `p`, on connection 2 with packet id 7, on topic `t` with QoS 1.
+//!
+//! `m1 to s on 1/1: t 1 Live` is a delivery in the same form. Its last word is the cause: `Live`
+//! for a message that was just published, `Subscribed` or `BridgeConnected` for a retained one.
+//! `waits for` (queued) and `not for` (dropped) end with the reason.
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time.
+//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties. After
+//! `hold_commits`, changes reach the disk only at `commit`. `bench.stored` is what the disk has. A
+//! bridge rule is `(pattern, direction, QoS, local prefix, remote prefix)`. `take_bridge_sent`
+//! grants the bridge's subscriptions, and returns its other packets without its notification.
 
 use super::test_bench::*;
 use crate::broker::MessageId;
@@ -34,6 +44,7 @@ fn expect(bench: &mut TestBench, expected: &[&str]) {
     assert_eq!(lines, expected);
 }
 
+/// The short line for an event; `None` if the event is not about a message.
 fn line(event: &Event) -> Option<String> {
     let flag = |set: bool, word: &'static str| if set { word } else { "" };
     let packet = |conn: &ConnId, id: &Option<PacketId>| match id {
@@ -83,6 +94,7 @@ fn line(event: &Event) -> Option<String> {
     })
 }
 
+/// Names a message by its number, whose upper bits count the starts of the broker.
 fn message_name(message: MessageId) -> String {
     let start = message.0 >> MessageId::START_SHIFT;
     let number = message.0 - (start << MessageId::START_SHIFT) + 1;
@@ -91,9 +103,9 @@ fn message_name(message: MessageId) -> String {
 
 /// Subscriber `s` on connection 1, whose session is kept, and publisher `p` on 2.
 fn subscriber_and_publisher(bench: &mut TestBench, qos: QoS) -> (ConnId, ConnId) {
-    let s = bench.connect("s", false);
+    let s = bench.connect("s", KEEP_SESSION);
     bench.subscribe(s, "t", qos);
-    (s, bench.connect("p", true))
+    (s, bench.connect("p", CLEAN))
 }
 
 #[test]
@@ -138,12 +150,12 @@ fn trace_shows_that_a_message_waits_for_an_offline_client() {
     bench.cut(s);
     bench.send(p, publish("t", "x", Q2, 1));
     expect(&mut bench, &["m1 from p on 2/1: t 2", "m1 waits for s: 2 Live Offline"]);
-    let s = bench.connect("s", false);
+    let s = bench.connect("s", KEEP_SESSION);
     expect(&mut bench, &["m1 to s on 3/1: t 2 Live"]);
     bench.send(s, pubrec(1));
     bench.cut(s);
     // Only PUBREL is sent again, and it has no message.
-    let s = bench.connect("s", false);
+    let s = bench.connect("s", KEEP_SESSION);
     expect(&mut bench, &[]);
     bench.send(s, pubcomp(1));
     expect(&mut bench, &["m1 delivered to s"]);
@@ -156,13 +168,13 @@ fn trace_shows_repeats_after_a_reconnect_and_a_restart() {
     bench.send(p, publish("t", "x", Q1, 1));
     expect(&mut bench, &["m1 from p on 2/1: t 1", "m1 to s on 1/1: t 1 Live"]);
     bench.cut(s);
-    let s = bench.connect("s", false);
+    let s = bench.connect("s", KEEP_SESSION);
     expect(&mut bench, &["m1 to s on 3/1: t 1 again Live"]);
     bench.cut(s);
     bench.power_cycle(|_| {});
-    let s = bench.connect("s", false);
+    let s = bench.connect("s", KEEP_SESSION);
     bench.send(s, puback(1));
-    let p = bench.connect("p", true);
+    let p = bench.connect("p", CLEAN);
     bench.send(p, publish("t", "x", Q1, 1));
     let second = ["start 2 m1 from p on 5/1: t 1", "start 2 m1 to s on 4/2: t 1 Live"];
     let first = ["m1 to s on 4/1: t 1 again Live", "m1 delivered to s"];
@@ -206,20 +218,20 @@ fn trace_shows_why_a_message_waits() {
 #[test]
 fn trace_shows_why_a_retained_message_is_sent() {
     let mut bench = tracing_bench();
-    let p = bench.connect("p", true);
+    let p = bench.connect("p", CLEAN);
     bench.send(p, retain(publish("t", "x", Q1, 1)));
     expect(&mut bench, &["m1 from p on 1/1: t 1 retained"]);
-    let s = bench.connect("s", false);
+    let s = bench.connect("s", KEEP_SESSION);
     bench.subscribe(s, "t", Q1);
     expect(&mut bench, &["m1 to s on 2/1: t 1 retained Subscribed"]);
     bench.cut(s);
     // The cause is known until the broker restarts.
-    let s = bench.connect("s", false);
+    let s = bench.connect("s", KEEP_SESSION);
     expect(&mut bench, &["m1 to s on 3/1: t 1 retained again Subscribed"]);
     bench.cut(s);
     bench.power_cycle(|_| {});
-    bench.connect("s", false);
-    let s = bench.connect("other", true);
+    bench.connect("s", KEEP_SESSION);
+    let s = bench.connect("other", CLEAN);
     bench.subscribe(s, "#", Q0);
     let again = "m1 to s on 4/1: t 1 retained again Live";
     expect(&mut bench, &[again, "m1 to other on 5: t 0 retained Subscribed"]);
@@ -230,7 +242,7 @@ fn trace_shows_a_will_when_it_is_published() {
     let mut bench = tracing_bench();
     let (s, p) = subscriber_and_publisher(&mut bench, Q1);
     let will = Some(message("t", "gone", Q1, false).into());
-    let w = bench.send_connect(Connect { will, ..connect("w", true) });
+    let w = bench.send_connect(Connect { will, ..connect("w", CLEAN) });
     bench.cut(w);
     // The will has the number `m1` since CONNECT, but is published with a new number.
     expect(&mut bench, &["m2 from w: t 1", "m2 to s on 1/1: t 1 Live"]);
@@ -242,21 +254,21 @@ fn trace_shows_a_will_when_it_is_published() {
 #[test]
 fn trace_shows_the_rule_of_an_outgoing_bridge_message() {
     let mut bench = bench_with_bridge(("#", Direction::Out, Q1, "", "far/"));
-    let p = bench.connect("p", true);
+    let p = bench.connect("p", CLEAN);
     bench.send(p, retain(publish("t", "x", Q2, 1)));
     let name = "local.host.link";
     let rule = "topic # out 1 \"\" far/";
     let out = format!("m1 out by {name}, {rule}: m2 far/t");
     let waits = format!("m2 waits for {name}: 1 Live Offline");
     expect(&mut bench, &["m1 from p on 1/1: t 2 retained", &out, &waits]);
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     // A waiting message is not sent again as a retained one.
     expect(&mut bench, &[&format!("m2 to {name} on 2/1: far/t 1 retained Live")]);
     bench.take_bridge_sent(link);
     bench.send(link, puback(1));
     expect(&mut bench, &[&format!("m2 delivered to {name}")]);
     bench.cut(link);
-    bench.connect_bridge(false);
+    bench.connect_bridge(NO_SESSION);
     let out = format!("m1 out by {name}, {rule}: m3 far/t");
     let sent = format!("m3 to {name} on 3/2: far/t 1 retained BridgeConnected");
     expect(&mut bench, &[&out, &sent]);
@@ -265,8 +277,8 @@ fn trace_shows_the_rule_of_an_outgoing_bridge_message() {
 #[test]
 fn outgoing_bridge_message_with_the_same_topic_keeps_its_number() {
     let mut bench = bench_with_bridge(("t", Direction::Out, Q2, "", ""));
-    let link = bench.connect_bridge(false);
-    let p = bench.connect("p", true);
+    let link = bench.connect_bridge(NO_SESSION);
+    let p = bench.connect("p", CLEAN);
     bench.send(p, publish("t", "x", Q2, 1));
     let name = "local.host.link";
     let out = format!("m1 out by {name}, topic t out 2: m1 t");
@@ -280,7 +292,7 @@ fn outgoing_bridge_message_with_the_same_topic_keeps_its_number() {
     bench.cut(link);
     // The remote broker lost the session: the message with a PUBREC counts as delivered, the other
     // one is sent as new.
-    bench.connect_bridge(false);
+    bench.connect_bridge(NO_SESSION);
     let sent = format!("m2 to {name} on 3/2: t 2 Live");
     expect(&mut bench, &[&format!("m1 delivered to {name}"), &sent]);
 }
@@ -293,22 +305,22 @@ fn trace_shows_that_a_message_waits_after_quota_exceeded() {
         settings.bridges =
             vec![BridgeSettings { level: ProtocolLevel::V5, notifications: false, ..bridge }];
     });
-    let link = bench.connect_bridge(false);
-    let p = bench.connect("p", true);
+    let link = bench.connect_bridge(NO_SESSION);
+    let p = bench.connect("p", CLEAN);
     bench.send(p, publish("t", "x", Q1, 1));
     bench.events.clear();
     bench.send(link, with_reason(puback(1), Reason::QuotaExceeded));
     expect(&mut bench, &["m1 waits for local.host.link: 1 Live Offline"]);
-    bench.connect_bridge(true);
+    bench.connect_bridge(SESSION_PRESENT);
     expect(&mut bench, &["m1 to local.host.link on 3/2: t 1 Live"]);
 }
 
 #[test]
 fn trace_shows_the_rule_of_an_incoming_bridge_message() {
     let mut bench = bench_with_bridge(("#", Direction::In, Q1, "near/", ""));
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     bench.take_bridge_sent(link);
-    let s = bench.connect("s", true);
+    let s = bench.connect("s", CLEAN);
     bench.subscribe(s, "near/t", Q2);
     bench.send(link, publish("t", "x", Q2, 9));
     let came = "m1 from local.host.link on 1/9, topic # in 1 near/ \"\": near/t 1";
@@ -325,7 +337,7 @@ fn bridge_notification_for_the_remote_broker_has_no_message_number() {
     let name = "local.host.link";
     let published = |number| format!("m{number} from {name}: {topic} 1 retained");
     expect(&mut bench, &[&published(1)]);
-    bench.connect_bridge(true);
+    bench.connect_bridge(SESSION_PRESENT);
     let sent = format!("unnumbered to {name} on 1: {topic} 0 retained Live");
     expect(&mut bench, &[&sent, &published(2)]);
 }
@@ -333,14 +345,14 @@ fn bridge_notification_for_the_remote_broker_has_no_message_number() {
 #[test]
 fn events_of_the_start_come_with_the_first_input() {
     let mut bench = tracing_bench();
-    let s = bench.connect("s", false);
+    let s = bench.connect("s", KEEP_SESSION);
     bench.subscribe(s, "$SYS/broker/connection/#", Q1);
     bench.cut(s);
     bench.power_cycle(|settings| settings.bridges = vec![bridge(&[])]);
     let topic = "$SYS/broker/connection/host.link/state";
     let published = format!("start 2 m1 from local.host.link: {topic} 1 retained");
     expect(&mut bench, &[&published, "start 2 m1 waits for s: 1 Live Offline"]);
-    bench.connect("s", false);
+    bench.connect("s", KEEP_SESSION);
     expect(&mut bench, &[&format!("start 2 m1 to s on 2/1: {topic} 1 Live")]);
 }
 
@@ -350,11 +362,11 @@ fn trace_shows_retained_messages_that_a_remote_bridge_had_missed() {
         settings.limits.max_queued_for_bridge = 1;
         settings.limits.queue_qos0_messages = true;
     });
-    let far = || Connect { bridge: true, ..connect("far", false) };
+    let far = || Connect { bridge: true, ..connect("far", KEEP_SESSION) };
     let conn = bench.send_connect(far());
     bench.subscribe(conn, "#", Q1);
     bench.cut(conn);
-    let p = bench.connect("p", true);
+    let p = bench.connect("p", CLEAN);
     bench.send(p, retain(publish("t", "x", Q1, 1)));
     expect(&mut bench, &["m1 from p on 2/1: t 1 retained", "m1 waits for far: 1 Live Offline"]);
     bench.send(p, publish("t", "x", Q0, 0));
@@ -370,12 +382,12 @@ fn trace_shows_retained_messages_that_a_remote_bridge_had_missed() {
 #[test]
 fn trace_shows_that_a_message_moves_to_another_group_member() {
     let mut bench = tracing_bench();
-    let one = bench.connect("one", true);
-    let two = bench.connect("two", true);
+    let one = bench.connect("one", CLEAN);
+    let two = bench.connect("two", CLEAN);
     for conn in [one, two] {
         bench.subscribe(conn, "$share/g/t", Q1);
     }
-    let p = bench.connect("p", true);
+    let p = bench.connect("p", CLEAN);
     bench.send(p, publish("t", "x", Q1, 1));
     expect(&mut bench, &["m1 from p on 3/1: t 1", "m1 to one on 1/1: t 1 Live"]);
     bench.cut(one);
@@ -391,9 +403,9 @@ fn trace_shows_why_a_message_is_dropped() {
         settings.limits.message_size_limit = 10;
     });
     let lasting = [session_expiry(NEVER), Property::MaximumPacketSize(20)];
-    let s = bench.connect5("s", false, &lasting);
+    let s = bench.connect5("s", KEEP_SESSION, &lasting);
     bench.subscribe(s, "t", Q1);
-    let p = bench.connect5("p", true, &[]);
+    let p = bench.connect5("p", CLEAN, &[]);
     bench.send(p, publish("$SYS/x", "x", Q1, 1));
     bench.send(p, publish("t", "far too large", Q1, 1));
     let refused =
@@ -423,9 +435,9 @@ fn trace_shows_why_a_message_is_dropped() {
 #[test]
 fn trace_shows_the_topic_that_an_alias_stands_for() {
     let mut bench = tracing_bench();
-    let s = bench.connect5("s", true, &[Property::TopicAliasMaximum(1)]);
+    let s = bench.connect5("s", CLEAN, &[Property::TopicAliasMaximum(1)]);
     bench.subscribe(s, "topic", Q0);
-    let p = bench.connect("p", true);
+    let p = bench.connect("p", CLEAN);
     bench.send(p, publish("topic", "x", Q0, 0));
     bench.send(p, publish("topic", "x", Q0, 0));
     let first = ["m1 from p on 2: topic 0", "m1 to s on 1: topic 0 Live"];
@@ -444,7 +456,7 @@ fn trace_shows_a_packet_only_when_it_is_sent() {
     bench.cut(s);
     bench.commit();
     expect(&mut bench, &[]);
-    let s = bench.connect("s", false);
+    let s = bench.connect("s", KEEP_SESSION);
     expect(&mut bench, &["m1 to s on 3/1: t 1 again Live"]);
     bench.send(p, publish("t", "y", Q1, 2));
     bench.events.clear();
@@ -460,7 +472,7 @@ fn trace_shows_a_packet_only_when_it_is_sent() {
 fn trace_shows_each_commit() {
     let mut bench = tracing_bench();
     let before = bench.stored.clone();
-    let s = bench.connect("s", false);
+    let s = bench.connect("s", KEEP_SESSION);
     bench.subscribe(s, "t", Q1);
     let commits: Vec<_> = bench
         .events
@@ -470,10 +482,11 @@ fn trace_shows_each_commit() {
             _ => None,
         })
         .collect();
+    // (commit number, records): first the session, then its subscription.
     assert_eq!(commits, [(1, 1), (2, 1)]);
     assert_ne!(before.sessions, bench.stored.sessions);
     let mut bench = TestBench::new();
-    bench.connect("s", false);
+    bench.connect("s", KEEP_SESSION);
     assert!(!bench.events.iter().any(|event| matches!(event, Event::Committed { .. })));
     assert_ne!(bench.stored.sessions, StoredState::default().sessions);
 }
@@ -481,7 +494,7 @@ fn trace_shows_each_commit() {
 #[test]
 fn subscriptions_are_reported_without_trace() {
     let mut bench = TestBench::with(|settings| settings.limits.max_subscriptions_per_client = 2);
-    let s = bench.connect("s", true);
+    let s = bench.connect("s", CLEAN);
     bench.events.clear();
     bench.send(s, subscribe(1, &[("t", Q1), ("$share/g/t", Q2), ("u", Q1)]));
     bench.send(s, subscribe(2, &[("t", Q0)]));

@@ -7,12 +7,13 @@ use proptest::test_runner::{Config, TestRunner};
 
 use super::test_bench::*;
 
-/// Three clients and the remote broker of a bridge.
+/// Three clients (0 with MQTT 3.1.1, 1 with MQTT 5, 2 another broker's bridge), and the remote
+/// broker of this broker's bridge.
 const PEERS: usize = 4;
 /// The index of the remote broker among the peers.
 const REMOTE: usize = 3;
 
-/// What a peer does, or what happens to the broker.
+/// What a peer does, or what happens to the broker. The first `usize` is the peer's index.
 #[derive(Debug, Clone, Copy)]
 enum Step {
     /// If true, with a clean session. The remote broker has then lost the session of the bridge.
@@ -21,6 +22,7 @@ enum Step {
     Disconnect(usize),
     Subscribe(usize, &'static str, QoS),
     Unsubscribe(usize, &'static str),
+    /// The topic, the QoS and the retain flag.
     Publish(usize, &'static str, QoS, bool),
     /// Answers this number of received packets.
     Answer(usize, usize),
@@ -40,7 +42,7 @@ fn step() -> impl Strategy<Value = Step> {
     let filters = ["#", "t/#", "v", "$share/g/t", "$share/g/#", "$SYS/#", "near/+"];
     let filter = move || prop::sample::select(filters.to_vec());
     prop_oneof![
-        6 => (peer(), any::<bool>()).prop_map(|(peer, new)| Step::Connect(peer, new)),
+        6 => (peer(), any::<bool>()).prop_map(|(peer, is_clean)| Step::Connect(peer, is_clean)),
         1 => peer().prop_map(Step::Cut),
         1 => peer().prop_map(Step::Disconnect),
         4 => (peer(), filter(), qos())
@@ -93,7 +95,7 @@ impl Peers {
 
     fn step(&mut self, step: Step) {
         match step {
-            Step::Connect(peer, new) => self.connect(peer, new),
+            Step::Connect(peer, is_clean) => self.connect(peer, is_clean),
             Step::HoldCommits => self.bench.hold_commits(),
             Step::Commit => self.bench.commit(),
             Step::StoreFails => self.bench.store_fails(),
@@ -119,25 +121,26 @@ impl Peers {
         }
     }
 
-    fn connect(&mut self, peer: usize, new: bool) {
+    fn connect(&mut self, peer: usize, is_clean: bool) {
         if peer == REMOTE {
             if self.conn(peer).is_none() {
-                self.conns[peer] = Some(self.bench.connect_bridge(!new));
+                self.conns[peer] = Some(self.bench.connect_bridge(!is_clean));
             }
             return;
         }
         let name = ["a", "b", "c"][peer];
-        let five =
+        let v5_properties =
             [session_expiry(20), Property::TopicAliasMaximum(2), Property::ReceiveMaximum(2)];
         let connect = match peer {
-            0 => connect(name, new),
-            1 => connect5(name, new, &five),
-            _ => Connect { bridge: true, ..connect(name, new) },
+            0 => connect(name, is_clean),
+            1 => connect5(name, is_clean, &v5_properties),
+            _ => Connect { bridge: true, ..connect(name, is_clean) },
         };
         let will = Some(message("t", "gone", Q1, false).into());
         self.conns[peer] = Some(self.bench.send_connect(Connect { will, ..connect }));
     }
 
+    /// Carries out a step that needs an open connection.
     fn act(&mut self, peer: usize, conn: ConnId, step: Step) {
         self.next_id = self.next_id % 1000 + 1;
         let id = self.next_id;
@@ -181,6 +184,7 @@ impl Peers {
     }
 }
 
+/// The acknowledgement that the protocol demands for a packet, if any.
 fn answer(packet: &Packet) -> Option<Packet> {
     Some(match packet {
         Packet::Publish(publish) if publish.qos == Q1 => Packet::PubAck(publish.packet_id?.into()),
@@ -196,7 +200,8 @@ fn answer(packet: &Packet) -> Option<Packet> {
     })
 }
 
-/// The checks are in [`TraceChecker::read`](super::trace_checker::TraceChecker::read).
+/// The bench itself compares events and packets after each input, in its `TraceChecker`. The last
+/// assertion makes sure that it had enough to compare.
 #[test]
 fn trace_events_agree_with_the_packets_sent() {
     let config = Config { failure_persistence: None, ..Config::with_cases(150) };

@@ -1,5 +1,12 @@
 //! Bridges with MQTT 5: their CONNECT and SUBSCRIBE, and the limits of the remote broker.
 //! [mosquitto.conf manual, `bridge_protocol_version`]
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
+//! `bench.publish` sends one and completes its handshake. A bridge rule is
+//! `(pattern, direction, QoS, local prefix, remote prefix)`. `take_bridge_sent` grants the bridge's
+//! subscriptions, and returns its other packets without its notification.
 
 use crate::broker::event::DropReason;
 use crate::broker::monitoring::status::BridgeState;
@@ -8,6 +15,7 @@ use crate::broker::tests::test_bench::*;
 const OUT: (&str, Direction, QoS, &str, &str) = ("o/#", Direction::Out, Q2, "", "");
 const IN: (&str, Direction, QoS, &str, &str) = ("i/#", Direction::In, Q2, "", "");
 
+/// A broker whose MQTT 5 bridge sends `o/#` out and brings `i/#` in.
 fn with_bridge(change: impl FnOnce(&mut Settings)) -> TestBench {
     TestBench::with(|settings| {
         let mut bridge = bridge(&[OUT, IN]);
@@ -29,14 +37,14 @@ fn connect_bridge(bench: &mut TestBench, session_present: bool, properties: &[Pr
 
 /// Connects the bridge with a new session, and grants its SUBSCRIBE.
 fn connect_and_subscribe(bench: &mut TestBench, properties: &[Property]) -> ConnId {
-    let conn = connect_bridge(bench, false, properties);
+    let conn = connect_bridge(bench, NO_SESSION, properties);
     bench.take_bridge_sent(conn);
     conn
 }
 
 /// A local client publishes these numbers.
 fn publish_out(bench: &mut TestBench, qos: QoS, numbers: impl IntoIterator<Item = u16>) {
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     for number in numbers {
         bench.publish(a, publish("o/t", &number.to_string(), qos, number));
     }
@@ -57,6 +65,7 @@ fn connect_has_the_limits_and_keeps_the_session_only_with_an_interval() {
         Property::TopicAliasMaximum(10),
         Property::SessionExpiryInterval(60),
         Property::ReceiveMaximum(20),
+        // A remote broker may exceed the default `max_packet_size` by 1,024 bytes.
         Property::MaximumPacketSize(2_001_024),
     ];
     let without_session = [limits[0], limits[2], limits[3]];
@@ -88,7 +97,7 @@ fn subscription_options_replace_the_bridge_bit() {
     // As in mosquitto, `try_private` changes nothing.
     for private in [false, true] {
         let mut bench = with_bridge(|settings| settings.bridges[0].try_private = private);
-        let conn = connect_bridge(&mut bench, false, &[]);
+        let conn = connect_bridge(&mut bench, NO_SESSION, &[]);
         let options = SubscribeOptions {
             no_local: true,
             retain_as_published: true,
@@ -99,26 +108,27 @@ fn subscription_options_replace_the_bridge_bit() {
     }
 }
 
-/// It sends no echo and keeps retain flags.
+/// The bridge bit is how `try_private` marks a CONNECT of MQTT 3.1.1. With either, the broker sends
+/// no echo and keeps retain flags.
 #[test]
 fn broker_treats_these_options_like_the_bridge_bit() {
     let mut bench = TestBench::new();
-    let far = bench.connect5("far", false, &[session_expiry(NEVER)]);
+    let far = bench.connect5("far", KEEP_SESSION, &[session_expiry(NEVER)]);
     let options = SubscribeOptions { no_local: true, retain_as_published: true, ..Q2.into() };
     bench.subscribe5(far, "#", options, &[]);
     bench.send(far, retain(publish("t", "own", Q2, 1)));
     bench.send(far, pubrel(1));
     bench.take_sent(far);
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     bench.publish(a, retain(publish("t", "other", Q2, 1)));
     bench.expect(far, [retain(publish("t", "other", Q2, 1))]);
     // Retained messages that a full queue dropped are sent later, as with the bridge bit.
     bench.cut(far);
     bench.power_cycle(|settings| settings.limits.max_queued_messages = 1);
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     bench.publish(a, retain(publish("u", "1", Q2, 1)));
     bench.publish(a, retain(publish("v", "2", Q2, 1)));
-    let far = bench.connect5("far", false, &[session_expiry(NEVER)]);
+    let far = bench.connect5("far", KEEP_SESSION, &[session_expiry(NEVER)]);
     assert_eq!(bench.take_payloads(far), ["other", "1", "2"]);
 }
 
@@ -145,6 +155,7 @@ fn bridge_respects_the_receive_maximum_of_each_connection() {
             }
         }
     };
+    // Columns: the remote Receive Maximum, the own limit (0 for none), and how many of 30 are sent.
     check(None, 20, 20);
     check(Some(1), 20, 1);
     check(Some(5), 20, 5);
@@ -159,11 +170,11 @@ fn message_above_the_remote_maximum_packet_size_is_dropped() {
         let mut bench = with_bridge(|_| {});
         let limit = [Property::MaximumPacketSize(100)];
         let first = if waits { None } else { Some(connect_and_subscribe(&mut bench, &limit)) };
-        let a = bench.connect("a", true);
+        let a = bench.connect("a", CLEAN);
         bench.publish(a, publish("o/t", "1", Q2, 1));
         bench.publish(a, publish("o/t", &"large ".repeat(20), Q2, 1));
         bench.publish(a, publish("o/t", "3", Q2, 1));
-        let conn = first.unwrap_or_else(|| connect_bridge(&mut bench, false, &limit));
+        let conn = first.unwrap_or_else(|| connect_bridge(&mut bench, NO_SESSION, &limit));
         assert_eq!(bench.take_payloads(conn), ["1", "3"], "waits {waits}");
         assert_eq!(bench.dropped(DropReason::TooLarge), 1);
         assert_eq!(bench.broker.status().refused, 1);
@@ -176,7 +187,7 @@ fn bridge_respects_topic_alias_maximum_in_both_directions() {
         let mut bench = with_bridge(|settings| settings.limits.max_topic_alias_broker = 2);
         let properties: Vec<_> = remote_max.map(Property::TopicAliasMaximum).into_iter().collect();
         let conn = connect_and_subscribe(&mut bench, &properties);
-        let a = bench.connect("a", true);
+        let a = bench.connect("a", CLEAN);
         for number in 0..4 {
             bench.publish(a, publish(&format!("o/{number}"), "x", Q0, 0));
             bench.publish(a, publish(&format!("o/long/{number}"), "x", Q0, 0));
@@ -187,7 +198,7 @@ fn bridge_respects_topic_alias_maximum_in_both_directions() {
     }
     let mut bench = with_bridge(|_| {});
     let conn = connect_and_subscribe(&mut bench, &[]);
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     bench.subscribe(a, "i/#", Q0);
     let full = with(publish("i/t", "x", Q0, 0), &[Property::TopicAlias(10)]);
     bench.send(conn, full.clone());
@@ -201,7 +212,7 @@ fn bridge_respects_topic_alias_maximum_in_both_directions() {
 /// The value is valid only for that connection.
 #[test]
 fn server_keep_alive_replaces_the_configured_one() {
-    let pings = |bench: &mut TestBench, conn: ConnId, after: u64| {
+    let expect_ping_after = |bench: &mut TestBench, conn: ConnId, after: u64| {
         bench.wait(secs(after - 1));
         assert_eq!(bench.take_sent(conn), [], "not before {after} s");
         bench.wait(secs(1));
@@ -210,13 +221,13 @@ fn server_keep_alive_replaces_the_configured_one() {
     };
     let mut bench = with_bridge(|settings| settings.bridges[0].keepalive_interval = secs(60));
     let conn = connect_and_subscribe(&mut bench, &[Property::ServerKeepAlive(10)]);
-    pings(&mut bench, conn, 10);
-    pings(&mut bench, conn, 10);
+    expect_ping_after(&mut bench, conn, 10);
+    expect_ping_after(&mut bench, conn, 10);
     bench.wait(secs(20));
     bench.expect_closed(conn, "PINGREQ was not answered");
-    let conn = connect_bridge(&mut bench, true, &[]);
+    let conn = connect_bridge(&mut bench, SESSION_PRESENT, &[]);
     bench.take_bridge_sent(conn);
-    pings(&mut bench, conn, 60);
+    expect_ping_after(&mut bench, conn, 60);
 }
 
 /// This holds in both directions, with and without prefixes, and after a restart.
@@ -242,19 +253,19 @@ fn properties_and_remaining_expiry_time_cross_the_bridge() {
             if waits {
                 bench.cut(conn);
             }
-            let a = bench.connect5("a", true, &[]);
+            let a = bench.connect5("a", CLEAN, &[]);
             let out = retain(publish(&format!("{local}o/t"), "x", Q2, 1));
             bench.publish(a, with(with(out, &properties), &[message_expiry(10)]));
             if waits {
                 bench.power_off_for(secs(4));
-                conn = connect_bridge(&mut bench, true, &[]);
+                conn = connect_bridge(&mut bench, SESSION_PRESENT, &[]);
             }
             let sent = bench.take_bridge_sent(conn);
             let [Packet::Publish(crossed)] = sent.as_slice() else { panic!("{sent:?}") };
             assert_eq!((crossed.topic.as_str(), crossed.retain), (&*format!("{remote}o/t"), true));
             let left = [message_expiry(if waits { 6 } else { 10 })];
             assert_eq!(crossed.properties, Properties::of(&properties).with(&left));
-            let b = bench.connect5("b", true, &[]);
+            let b = bench.connect5("b", CLEAN, &[]);
             bench.subscribe(b, "#", Q2);
             bench.take_sent(b);
             let into = publish(&format!("{remote}i/t"), "y", Q2, 9);
@@ -288,7 +299,7 @@ fn message_refused_with_quota_exceeded_is_sent_again() {
             if restart {
                 bench.power_off_for(secs(1));
             }
-            let conn = connect_bridge(&mut bench, true, &[]);
+            let conn = connect_bridge(&mut bench, SESSION_PRESENT, &[]);
             // First the message that was in flight, then the head of the queue.
             let first = dup(publish("o/t", "2", qos, 3));
             bench.expect(conn, [first, publish("o/t", "1", qos, 4)]);
@@ -317,7 +328,7 @@ fn messages_refused_with_quota_exceeded_keep_their_order() {
     for number in 2..6 {
         bench.expect(conn, [publish("o/t", "1", Q2, number)]);
         bench.send(conn, with_reason(pubrec(number), Reason::QuotaExceeded));
-        conn = connect_bridge(&mut bench, true, &[]);
+        conn = connect_bridge(&mut bench, SESSION_PRESENT, &[]);
     }
     let mut got = Vec::new();
     for number in 6..=8 {
@@ -356,7 +367,7 @@ fn bridge_reports_the_disconnect_reason_and_dials_again() {
         "{last}"
     );
     assert!(matches!(bench.broker.status().bridges[0].state, BridgeState::Waiting { .. }));
-    connect_bridge(&mut bench, true, &[]);
+    connect_bridge(&mut bench, SESSION_PRESENT, &[]);
 }
 
 #[test]
@@ -364,20 +375,20 @@ fn a_bridge_adapts_to_what_the_remote_broker_refuses() {
     let mut bench = with_bridge(|settings| settings.bridges[0].notifications = true);
     let (conn, connect) = bench.dial();
     assert!(connect.will.is_some_and(|will| will.message.retain));
-    bench.send(conn, connack(false, Reason::RetainNotSupported));
+    bench.send(conn, connack(NO_SESSION, Reason::RetainNotSupported));
     let (conn, connect) = bench.dial();
     assert!(connect.will.is_some_and(|will| !will.message.retain));
-    bench.send(conn, connack(false, Reason::UnsupportedProtocolVersion));
+    bench.send(conn, connack(NO_SESSION, Reason::UnsupportedProtocolVersion));
     assert_eq!(bench.dial().1.level, ProtocolLevel::V311);
 }
 
 #[test]
 fn messages_have_the_qos_and_retain_flag_that_the_remote_broker_accepts() {
     let mut bench = with_bridge(|_| {});
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     bench.publish(a, retain(publish("o/x", "1", Q2, 1)));
     let most = [Property::MaximumQos(1), Property::RetainAvailable(0)];
-    let conn = connect_bridge(&mut bench, false, &most);
+    let conn = connect_bridge(&mut bench, NO_SESSION, &most);
     bench.take_sent(conn);
     bench.publish(a, retain(publish("o/x", "2", Q2, 2)));
     let sent = bench.take_sent(conn);
@@ -401,7 +412,7 @@ fn bridge_reports_the_connack_reason_and_dials_again() {
         let mut bench = with_bridge(|_| {});
         let (conn, _) = bench.dial();
         let reason_text = [Property::ReasonString("not you")];
-        bench.send(conn, with(connack(false, reason), &reason_text));
+        bench.send(conn, with(connack(NO_SESSION, reason), &reason_text));
         bench.expect_closed(conn, "not you");
         let reasons = down_reasons(&bench);
         assert!(
@@ -449,7 +460,7 @@ fn remote_broker_gets_quota_exceeded_while_the_store_fails() {
 #[test]
 fn bridge_session_survives_a_change_of_the_mqtt_version() {
     let mut bench = with_bridge(|settings| settings.bridges[0].level = ProtocolLevel::V311);
-    let conn = bench.connect_bridge(false);
+    let conn = bench.connect_bridge(NO_SESSION);
     bench.take_bridge_sent(conn);
     publish_out(&mut bench, Q2, 1..=2);
     assert_eq!(bench.take_payloads(conn), ["1", "2"]);
@@ -457,7 +468,7 @@ fn bridge_session_survives_a_change_of_the_mqtt_version() {
         bench.power_cycle(|settings| settings.bridges[0].level = level);
         let (conn, connect) = bench.dial();
         assert_eq!((connect.level, connect.bridge), (level, level == ProtocolLevel::V311));
-        bench.send(conn, connack(true, Reason::Success));
+        bench.send(conn, connack(SESSION_PRESENT, Reason::Success));
         let repeat = |number: u16| dup(publish("o/t", &(number - 1).to_string(), Q2, number));
         bench.expect(conn, [repeat(2), repeat(3)]);
     }

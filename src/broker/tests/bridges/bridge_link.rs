@@ -1,11 +1,18 @@
 //! Tests the connection of a bridge: when it dials (connects) and to which address, how it obeys
 //! commands, and its keep-alive. Each test plays the remote broker.
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
+//! completes its handshake. A bridge rule is
+//! `(pattern, direction, QoS, local prefix, remote prefix)`.
 
 use crate::broker::monitoring::status::BridgeState;
 use crate::broker::settings::StartType;
 use crate::broker::tests::counts;
 use crate::broker::tests::test_bench::*;
 
+/// A broker whose bridge sends `t` out to the host `first`.
 fn bench_with_bridge(change: impl FnOnce(&mut BridgeSettings)) -> TestBench {
     TestBench::with(|settings| {
         let mut bridge = bridge(&[("t", Direction::Out, Q2, "", "")]);
@@ -42,6 +49,7 @@ fn time_between_dials_stays_in_its_range() {
         fail_next_dial(&mut bench);
         let waited = bench.now.saturating_sub(last);
         last = bench.now;
+        // The first dial comes at once. The default `restart_timeout` is 5 to 30 seconds.
         assert!(round == 0 || (secs(5)..=secs(30)).contains(&waited), "{waited:?}");
     }
 }
@@ -61,13 +69,13 @@ fn bridge_tries_every_address_before_it_waits() {
 fn bridge_returns_to_its_first_address() {
     let mut bench = bench_with_bridge(|settings| settings.addresses.push(address("second")));
     fail_next_dial(&mut bench);
-    let second = bench.connect_bridge(false);
+    let second = bench.connect_bridge(NO_SESSION);
     bench.take_sent(second);
     bench.wait(secs(61));
     assert_eq!(bench.dials.pop_front(), Some(address("first")));
     bench.input(Input::DialFailed { bridge: BRIDGE, reason: "refused".to_owned() });
     assert!(bench.is_open(second));
-    let first = bench.connect_bridge(false);
+    let first = bench.connect_bridge(NO_SESSION);
     bench.expect_closed(second, "the first address is back");
     assert!(matches!(link_state(&bench), BridgeState::Connected { .. }));
     bench.take_sent(first);
@@ -81,7 +89,7 @@ fn round_robin_continues_with_the_next_address() {
         settings.addresses.push(address("second"));
         settings.round_robin = true;
     });
-    let first = bench.connect_bridge(false);
+    let first = bench.connect_bridge(NO_SESSION);
     bench.cut(first);
     assert_eq!(fail_next_dial(&mut bench), "second");
 }
@@ -91,7 +99,7 @@ fn commands_start_stop_and_retry_a_bridge() {
     let mut bench = bench_with_bridge(|_| {});
     let command =
         |bench: &mut TestBench, command| bench.input(Input::Bridge { bridge: BRIDGE, command });
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     command(&mut bench, BridgeCommand::Stop);
     bench.expect(link, [disconnect()]);
     bench.expect_closed(link, "stopped");
@@ -118,7 +126,7 @@ fn repeated_commands_leave_nothing_behind() {
     let mut bench = bench_with_bridge(|_| {});
     for round in 0..20 {
         if round % 2 == 0 {
-            bench.connect_bridge(false);
+            bench.connect_bridge(NO_SESSION);
         } else {
             fail_next_dial(&mut bench);
         }
@@ -126,7 +134,7 @@ fn repeated_commands_leave_nothing_behind() {
             [BridgeCommand::Stop, BridgeCommand::Start, BridgeCommand::Kill, BridgeCommand::Start]
         {
             bench.input(Input::Bridge { bridge: BRIDGE, command });
-            counts::check(&bench.broker);
+            counts::assert_consistent(&bench.broker);
         }
         bench.dials.truncate(1);
     }
@@ -135,7 +143,7 @@ fn repeated_commands_leave_nothing_behind() {
 #[test]
 fn start_type_once_never_dials_again() {
     let mut bench = bench_with_bridge(|settings| settings.start = StartType::Once);
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     bench.cut(link);
     bench.wait(secs(1000));
     assert_eq!((link_state(&bench), bench.dials.len()), (BridgeState::Stopped, 0));
@@ -147,7 +155,7 @@ fn start_type_lazy_dials_when_enough_messages_wait() {
         settings.start = StartType::Lazy;
         settings.threshold = 2;
     });
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     let mut dials_after = |number| {
         bench.publish(a, publish("t", "x", Q1, number));
         bench.wait(secs(10));
@@ -162,7 +170,7 @@ fn bridge_connects_without_the_bridge_bit_after_a_refusal() {
     let mut bench = bench_with_bridge(|_| {});
     let (link, connect) = bench.dial();
     assert!(connect.bridge);
-    bench.send(link, connack(false, Reason::UnsupportedProtocolVersion));
+    bench.send(link, connack(NO_SESSION, Reason::UnsupportedProtocolVersion));
     assert!(!bench.is_open(link));
     let (_, connect) = bench.dial();
     assert!(!connect.bridge);
@@ -181,10 +189,13 @@ fn wrong_packet_from_the_remote_broker_closes_the_connection() {
         bench.dial();
     };
     check(Some(Packet::PingResp), "first packet is not CONNACK");
-    check(Some(connack(false, Reason::NotAuthorized)), "refused the connection: not authorized");
+    check(
+        Some(connack(NO_SESSION, Reason::NotAuthorized)),
+        "refused the connection: not authorized",
+    );
     check(None, "no CONNACK came");
     let mut bench = bench_with_bridge(|_| {});
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     bench.send(link, Packet::PingReq);
     bench.expect_closed(link, "only a client sends");
 }
@@ -193,7 +204,7 @@ fn wrong_packet_from_the_remote_broker_closes_the_connection() {
 #[test]
 fn bridge_sends_pingreq_and_closes_without_an_answer() {
     let mut bench = bench_with_bridge(|settings| settings.keepalive_interval = secs(20));
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     bench.take_sent(link);
     for _ in 0..3 {
         bench.wait(secs(20));
@@ -209,7 +220,7 @@ fn bridge_sends_pingreq_and_closes_without_an_answer() {
 #[test]
 fn keepalive_interval_0_disables_pingreq() {
     let mut bench = bench_with_bridge(|settings| settings.keepalive_interval = secs(0));
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     bench.take_sent(link);
     bench.wait(secs(1000));
     bench.expect(link, []);
@@ -231,7 +242,8 @@ fn a_refused_subscription_is_repeated_until_it_is_granted_and_reported_once() {
     let mut bench = bench_with_bridge(|settings| {
         settings.rules = bridge(&[("t", Direction::In, Q2, "", "")]).rules;
     });
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
+    // The remote broker refuses twice (`None`), and then grants the subscription.
     for answer in [None, None, Some(Q2)] {
         let [id] = take_subscribes(&mut bench, link)[..] else { panic!("one SUBSCRIBE is due") };
         bench.send(link, suback(id, &[answer]));

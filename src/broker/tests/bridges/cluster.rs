@@ -1,6 +1,10 @@
 //! Tests a cluster of brokers (its nodes), connected in memory: what clients get while all nodes
 //! are connected, during a partition and after it. `assets/manual/redundancy.md` has the same
 //! cases.
+//!
+//! `Nodes` plays the network, the clock, the disks and the clients. Nodes are known by their index,
+//! and clients by name. `nodes.expect(name, payloads)` checks what a client has received since the
+//! last check. `publish(topic, payload, qos, packet_id)` builds a packet.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -8,6 +12,10 @@ use std::time::Duration;
 use crate::broker::reasons::ConnectFailure;
 use crate::broker::settings::Cluster;
 use crate::broker::tests::test_bench::*;
+
+// Whether a node has `persistence`.
+const WITH_STORE: bool = true;
+const WITHOUT_STORE: bool = false;
 
 /// Some nodes, the connections between them, and their clients.
 #[derive(Default)]
@@ -22,6 +30,7 @@ struct Nodes {
     frozen: BTreeSet<usize>,
     /// The clients by name. They acknowledge what they get.
     clients: BTreeMap<String, Client>,
+    /// The inputs that are not handled yet, each with its node.
     waiting: VecDeque<(usize, Input)>,
     next_conn: u64,
     /// How many PUBLISH packets nodes have sent each other.
@@ -52,7 +61,7 @@ impl Nodes {
     fn of(count: usize) -> Self {
         let mut nodes = Self { now: secs(1000), ..Self::default() };
         for _ in 0..count {
-            nodes.add(true);
+            nodes.add(WITH_STORE);
         }
         nodes
     }
@@ -75,12 +84,12 @@ impl Nodes {
 
     /// Starts a node, and waits until it serves clients.
     fn start(&mut self, number: usize) {
-        self.begin(number);
+        self.start_without_waiting(number);
         self.wait(secs(4)); // Before it has joined the others, it serves no clients.
     }
 
     /// Starts a node, and lets it and the running nodes find each other. No time passes.
-    fn begin(&mut self, number: usize) {
+    fn start_without_waiting(&mut self, number: usize) {
         let node = &mut self.brokers[number];
         if !node.settings.persistence {
             node.stored = StoredState::default();
@@ -102,11 +111,11 @@ impl Nodes {
         self.brokers[number].broker = None;
         self.waiting.retain(|(node, _)| *node != number);
         let wires = std::mem::take(&mut self.wires);
-        for (one, other) in wires {
-            if one.0 == number {
-                self.waiting.push_back((other.0, closed(other.1)));
-            } else if other.0 != number {
-                self.wires.insert(one, other);
+        for ((node, conn), (far_node, far_conn)) in wires {
+            if node == number {
+                self.waiting.push_back((far_node, closed(far_conn)));
+            } else if far_node != number {
+                self.wires.insert((node, conn), (far_node, far_conn));
             }
         }
         let clients = self.clients.values_mut();
@@ -123,11 +132,11 @@ impl Nodes {
     fn cut(&mut self, one: usize, other: usize) {
         self.cut.insert((one.min(other), one.max(other)));
         let wires = std::mem::take(&mut self.wires);
-        for (from, to) in wires {
-            if [(one, other), (other, one)].contains(&(from.0, to.0)) {
-                self.waiting.push_back((from.0, closed(from.1)));
+        for ((node, conn), (far_node, far_conn)) in wires {
+            if [(one, other), (other, one)].contains(&(node, far_node)) {
+                self.waiting.push_back((node, closed(conn)));
             } else {
-                self.wires.insert(from, to);
+                self.wires.insert((node, conn), (far_node, far_conn));
             }
         }
         self.settle();
@@ -162,13 +171,13 @@ impl Nodes {
             self.waiting.push_front((number, Input::Committed { number: commit.number }));
         }
         for output in outputs {
-            self.take(number, output);
+            self.carry_out(number, output);
         }
         true
     }
 
     /// Carries out an output of a node, as the network would.
-    fn take(&mut self, node: usize, output: Output) {
+    fn carry_out(&mut self, node: usize, output: Output) {
         match output {
             Output::Send { conn, packet } => match self.wires.get(&(node, conn)) {
                 Some((other, conn)) => {
@@ -205,6 +214,7 @@ impl Nodes {
         }
     }
 
+    /// Lets a client record a packet and answer it.
     fn client_gets(&mut self, node: usize, conn: ConnId, packet: Packet) {
         let mut clients = self.clients.values_mut();
         let Some(client) = clients.find(|client| client.at == Some((node, conn))) else {
@@ -283,7 +293,7 @@ impl Nodes {
 
     /// A new client at a node, with a subscription.
     fn subscriber(&mut self, name: &str, node: usize, filter: &str) {
-        self.connect(name, node, false);
+        self.connect(name, node, KEEP_SESSION);
         self.send(name, subscribe(1, &[(filter, Q2)]));
     }
 
@@ -291,7 +301,7 @@ impl Nodes {
     fn publish(&mut self, node: usize, packet: Packet) {
         let name = format!("publisher at {node}");
         if self.clients.get(&name).is_none_or(|client| client.at.is_none()) {
-            self.connect(&name, node, true);
+            self.connect(&name, node, CLEAN);
         }
         self.send(&name, packet);
     }
@@ -358,7 +368,8 @@ fn nodes_send_each_other_only_what_clients_want() {
 #[test]
 fn with_many_filters_a_node_asks_for_everything() {
     let mut nodes = Nodes::of(2);
-    nodes.connect("a", 0, true);
+    nodes.connect("a", 0, CLEAN);
+    // How many subscriptions node 0 has at node 1.
     let asked = |nodes: &Nodes| {
         let status = nodes.brokers[1].broker.as_ref().expect("it runs").status();
         let session = status
@@ -401,7 +412,7 @@ fn a_node_that_joins_at_a_full_disk_misses_nothing() {
     let mut nodes = Nodes::of(1);
     nodes.publish(0, retain(publish("status/1", "on", Q1, 1)));
     nodes.input(0, Input::StoreFull { reason: Some("the disk is full".to_owned()) });
-    let new = nodes.add(false);
+    let new = nodes.add(WITHOUT_STORE);
     nodes.subscriber("a", new, "t");
     nodes.subscriber("b", new, "status/#");
     nodes.input(0, Input::StoreFull { reason: None });
@@ -418,7 +429,7 @@ fn retained_messages_are_at_all_nodes_also_at_one_that_joins_later() {
     nodes.publish(1, retain(publish("status/1", "on", Q1, 1)));
     nodes.publish(1, retain(publish("status/2", "deleted", Q1, 1)));
     nodes.publish(0, retain(publish("status/2", "", Q1, 1)));
-    let new = nodes.add(false);
+    let new = nodes.add(WITHOUT_STORE);
     for node in [0, 1, new] {
         let name = format!("new at {node}");
         nodes.subscriber(&name, node, "#");
@@ -435,7 +446,7 @@ fn clients_of_a_new_node_wait_until_it_has_joined_the_others() {
         nodes.brokers[2].settings.persistence = persistence;
         nodes.brokers[2].stored = StoredState::default();
         nodes.cut(1, 2); // It does not wait for nodes that do not answer.
-        nodes.begin(2);
+        nodes.start_without_waiting(2);
         nodes.subscriber("b", 2, "u");
         nodes.publish(2, publish("t", "x", Q1, 1));
         assert_eq!(nodes.clients["b"].subacks, usize::from(persistence));
@@ -466,11 +477,11 @@ fn a_node_with_an_old_store_gets_the_subscriptions_again() {
 #[test]
 fn a_client_that_connects_at_another_node_ends_its_older_connection() {
     let mut nodes = Nodes::of(2);
-    nodes.connect("a", 0, true);
+    nodes.connect("a", 0, CLEAN);
     let old = nodes.clients.remove("a").expect("a client");
     nodes.clients.insert("the old a".to_owned(), old);
     nodes.wait(secs(1));
-    nodes.connect("a", 1, true);
+    nodes.connect("a", 1, CLEAN);
     assert_eq!(nodes.clients["the old a"].at, None);
     assert!(nodes.clients["a"].at.is_some());
 }
@@ -483,8 +494,8 @@ fn a_client_that_connects_at_another_node_ends_its_older_session() {
     nodes.send("a", disconnect());
     nodes.publish(1, publish("t", "old", Q1, 1));
     nodes.wait(secs(1));
-    nodes.connect("a", 1, false);
-    nodes.connect("a", 0, false);
+    nodes.connect("a", 1, KEEP_SESSION);
+    nodes.connect("a", 0, KEEP_SESSION);
     nodes.expect("a", &[]);
 }
 
@@ -513,7 +524,7 @@ fn a_message_for_a_group_goes_to_one_member_and_first_to_a_local_one() {
 #[test]
 fn a_node_needs_the_secret() {
     let mut nodes = Nodes::of(1);
-    let other = nodes.add(true);
+    let other = nodes.add(WITH_STORE);
     nodes.kill(other);
     if let Some(cluster) = &mut nodes.brokers[other].settings.cluster {
         cluster.secret = "guessed".to_owned();
@@ -582,11 +593,11 @@ fn after_a_partition_the_newest_retained_message_is_everywhere() {
 fn after_a_partition_only_the_newer_connection_of_a_client_is_left() {
     let mut nodes = Nodes::of(2);
     nodes.cut(0, 1);
-    nodes.connect("a", 0, true);
+    nodes.connect("a", 0, CLEAN);
     let old = nodes.clients.remove("a").expect("a client");
     nodes.clients.insert("the old a".to_owned(), old);
     nodes.wait(secs(1));
-    nodes.connect("a", 1, true);
+    nodes.connect("a", 1, CLEAN);
     assert!(nodes.clients["the old a"].at.is_some());
     nodes.mend();
     assert_eq!(nodes.clients["the old a"].at, None);
@@ -604,7 +615,7 @@ fn a_node_that_was_killed_gets_what_it_missed_for_an_hour() {
         nodes.publish(1, publish("t", "x", Q1, 1));
         nodes.wait(away);
         nodes.start(0);
-        nodes.connect("a", 0, false);
+        nodes.connect("a", 0, KEEP_SESSION);
         nodes.wait(secs(10));
         nodes.expect("a", expected);
         nodes.publish(1, publish("t", "y", Q1, 1));
@@ -615,7 +626,7 @@ fn a_node_that_was_killed_gets_what_it_missed_for_an_hour() {
 #[test]
 fn another_member_gets_what_a_lost_node_did_not() {
     let mut nodes = Nodes::of(2);
-    let other = nodes.add(false);
+    let other = nodes.add(WITHOUT_STORE);
     nodes.subscriber("lost", other, "$share/g/t");
     nodes.subscriber("all", other, "t");
     nodes.kill(other);
@@ -664,7 +675,7 @@ fn qos_2_through_nodes_that_are_killed() {
         for victim in [0, 1] {
             let mut nodes = Nodes::of(2);
             nodes.subscriber("a", 0, "t");
-            nodes.connect("b", 1, false);
+            nodes.connect("b", 1, KEEP_SESSION);
             let (node, conn) = nodes.clients["b"].at.expect("it is connected");
             let packet = publish("t", "x", Q2, 1);
             nodes.waiting.push_back((node, Input::Packet { conn, packet: packet.clone() }));
@@ -675,9 +686,10 @@ fn qos_2_through_nodes_that_are_killed() {
             nodes.start(victim);
             nodes.wait(secs(10));
             if victim == 0 {
-                nodes.connect("a", 0, false);
+                nodes.connect("a", 0, KEEP_SESSION);
             } else {
-                nodes.connect("b", 1, false);
+                nodes.connect("b", 1, KEEP_SESSION);
+                // The publisher continues its handshake where the kill interrupted it.
                 match nodes.clients["b"] {
                     Client { pubcomps: 1, .. } => {}
                     Client { pubrecs: 1, .. } => nodes.send("b", pubrel(1)),

@@ -1,11 +1,19 @@
 //! Tests peers: brokers that share all messages by bridges. Each test drives one broker, and plays
 //! its peers. A retained message between peers has a version, `TIME QOS BROKER`, and the newest
 //! wins.
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
+//! `bench.publish` sends one and completes its handshake. `bench.stored` is what the disk has. A
+//! bridge rule is `(pattern, direction, QoS, local prefix, remote prefix)`. `take_bridge_sent`
+//! grants the bridge's subscriptions, and returns its other packets without its notification.
 
 use crate::broker::bridges::peer::{PEER_PROPERTY, Version};
 use crate::broker::tests::test_bench::*;
 
 const VERSION: &str = "twinboard-version";
+/// The CONNECT properties with which a peer's bridge connects.
 const TO_PEER: &[Property] = &[PEER_PROPERTY, Property::SessionExpiryInterval(NEVER)];
 
 /// A broker with a bridge to a peer.
@@ -22,21 +30,21 @@ fn with_peer() -> TestBench {
 /// A broker, the connection of its bridge to a peer, and the connection of another peer to it.
 fn between_peers() -> (TestBench, ConnId, ConnId) {
     let mut bench = with_peer();
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     bench.take_bridge_sent(link);
-    let other = bench.connect5("other", false, TO_PEER);
+    let other = bench.connect5("other", KEEP_SESSION, TO_PEER);
     bench.subscribe5(other, "#", Q2, &[]);
     (bench, link, other)
 }
 
-/// A retained message that was published at another broker, with a QoS of its own.
+/// Adds a version, which makes this a retained message between peers.
 fn versioned(packet: Packet, version: &str) -> Packet {
     with(packet, &[Property::UserProperty(VERSION, version)])
 }
 
 /// What a new client gets for `#`.
 fn retained(bench: &mut TestBench) -> Vec<String> {
-    let client = bench.connect5("new", true, &[]);
+    let client = bench.connect5("new", CLEAN, &[]);
     bench.subscribe(client, "#", Q0);
     let messages = bench.take_publishes(client);
     assert!(messages.iter().all(|message| message.properties.is_empty()), "{messages:?}");
@@ -61,14 +69,14 @@ fn a_peer_gets_only_what_did_not_come_from_a_peer() {
         let (mut bench, mut link, mut other) = between_peers();
         if restart {
             bench.power_cycle(|_| {});
-            link = bench.connect_bridge(true);
+            link = bench.connect_bridge(SESSION_PRESENT);
         }
-        let client = bench.connect("client", true);
+        let client = bench.connect("client", CLEAN);
         bench.subscribe(client, "#", Q2);
         bench.publish(link, publish("t", "from the peer", Q2, 1));
         bench.publish(client, publish("t", "from a client", Q2, 1));
         if restart {
-            other = bench.connect5("other", false, TO_PEER);
+            other = bench.connect5("other", KEEP_SESSION, TO_PEER);
         }
         assert_eq!(bench.take_payloads(client), ["from the peer", "from a client"]);
         assert_eq!(bench.take_payloads(other), ["from a client"], "restart {restart}");
@@ -79,14 +87,14 @@ fn a_peer_gets_only_what_did_not_come_from_a_peer() {
 fn a_peer_has_higher_limits_than_clients() {
     let (mut bench, _, other) = between_peers();
     bench.cut(other);
-    let away = bench.connect("away", false);
+    let away = bench.connect("away", KEEP_SESSION);
     bench.subscribe(away, "#", Q1);
     bench.cut(away);
-    let client = bench.connect("client", true);
+    let client = bench.connect("client", CLEAN);
     for number in 0..3000 {
         bench.publish(client, publish("t", &number.to_string(), Q1, 1));
     }
-    let other = bench.connect5("other", false, TO_PEER);
+    let other = bench.connect5("other", KEEP_SESSION, TO_PEER);
     assert_eq!(bench.take_publishes(other).len(), 1000);
     let queued = bench.broker.status().sessions.into_iter();
     let queued: Vec<_> =
@@ -101,8 +109,8 @@ fn a_peer_has_higher_limits_than_clients() {
 fn only_peers_see_the_version_of_a_retained_message() {
     let (mut bench, _, other) = between_peers();
     bench.now = secs(9);
-    let client = bench.connect("client", true);
-    let v5 = bench.connect5("v5", true, &[]);
+    let client = bench.connect("client", CLEAN);
+    let v5 = bench.connect5("v5", CLEAN, &[]);
     bench.subscribe(v5, "#", Q2);
     bench.publish(client, retain(publish("t", "x", Q0, 0)));
     bench.expect(v5, [publish("t", "x", Q0, 0)]);
@@ -129,7 +137,7 @@ fn a_broker_that_gets_its_own_retained_message_back_sends_it_to_all_peers() {
 fn the_newest_retained_message_wins() {
     let check = |version: &str, payload: &str, expected: &[&str], stays: &str| {
         let (mut bench, link, _) = between_peers();
-        let client = bench.connect("client", true);
+        let client = bench.connect("client", CLEAN);
         bench.subscribe(client, "#", Q2);
         bench.publish(link, versioned(publish("t", "m", Q2, 1), "50 2 b"));
         assert_eq!(bench.take_payloads(client), ["m"]);
@@ -139,6 +147,8 @@ fn the_newest_retained_message_wins() {
         let found = retained(&mut bench);
         assert_eq!(found.join(" "), stays, "{version} {payload}");
     };
+    // The broker retains `m` with the version `50 2 b`, and gets a second message. Columns: its
+    // version, its payload, what a subscriber then gets, and what stays retained.
     check("51 2 a", "n", &["n"], "t=n");
     check("50 2 c", "n", &["n"], "t=n");
     check("50 2 b", "n", &["n"], "t=n");
@@ -153,7 +163,7 @@ fn the_newest_retained_message_wins() {
 #[test]
 fn older_retained_messages_are_ignored_when_a_bridge_subscribes() {
     let (mut bench, link, _) = between_peers();
-    let client = bench.connect("client", true);
+    let client = bench.connect("client", CLEAN);
     bench.subscribe(client, "#", Q2);
     bench.publish(link, versioned(publish("t", "new", Q2, 1), "50 2 b"));
     bench.publish(link, retain(versioned(publish("t", "old", Q2, 2), "49 2 b")));
@@ -161,7 +171,7 @@ fn older_retained_messages_are_ignored_when_a_bridge_subscribes() {
     assert_eq!(bench.take_payloads(client), ["new", "first"]);
     // What this broker publishes next is newer than all.
     let version = |bench: &mut TestBench| {
-        let other = bench.connect5("third", true, TO_PEER);
+        let other = bench.connect5("third", CLEAN, TO_PEER);
         bench.subscribe5(other, "t", Q2, &[]);
         bench.take_publishes(other).first().and_then(|sent| Version::of(&sent.properties))
     };
@@ -173,7 +183,7 @@ fn older_retained_messages_are_ignored_when_a_bridge_subscribes() {
 #[test]
 fn a_deletion_is_remembered_until_all_peers_have_it() {
     let (mut bench, mut link, other) = between_peers();
-    let client = bench.connect("client", true);
+    let client = bench.connect("client", CLEAN);
     bench.publish(client, retain(publish("t", "x", Q2, 1)));
     bench.publish(client, retain(publish("t", "", Q2, 2)));
     bench.publish(client, retain(publish("u", "y", Q2, 3)));
@@ -185,14 +195,14 @@ fn a_deletion_is_remembered_until_all_peers_have_it() {
         assert_eq!(retained(&mut bench), ["u=y"], "the deletion is newer");
         bench.wait(secs(2 * 3600));
         bench.power_cycle(|_| {});
-        link = bench.connect_bridge(true);
+        link = bench.connect_bridge(SESSION_PRESENT);
     }
     // A peer that subscribes for the first time gets deletions, too.
-    let third = bench.connect5("third", true, &[PEER_PROPERTY]);
+    let third = bench.connect5("third", CLEAN, &[PEER_PROPERTY]);
     bench.subscribe5(third, "#", Q2, &[]);
     assert_eq!(bench.take_payloads(third), ["y", ""]);
     bench.cut(third);
-    let other = bench.connect5("other", false, TO_PEER);
+    let other = bench.connect5("other", KEEP_SESSION, TO_PEER);
     for number in 1..=3 {
         bench.send(other, pubrec(number));
         bench.send(other, pubcomp(number));
@@ -209,7 +219,7 @@ fn a_deletion_is_remembered_until_all_peers_have_it() {
 #[test]
 fn a_session_belongs_either_to_a_client_or_to_a_peer() {
     let (mut bench, ..) = between_peers();
-    let client = bench.send_connect(connect5("other", false, &[session_expiry(NEVER)]));
+    let client = bench.send_connect(connect5("other", KEEP_SESSION, &[session_expiry(NEVER)]));
     assert!(!bench.expect_accepted(client), "the peer's session is no client's");
 }
 
@@ -221,8 +231,8 @@ fn a_message_of_a_peer_is_not_refused_for_ever() {
     bench.send(link, publish("t", "x", Q2, 1));
     bench.expect_closed(link, "the store does not take anything");
     bench.input(Input::StoreFull { reason: None });
-    let link = bench.connect_bridge(true);
-    let client = bench.connect("client", true);
+    let link = bench.connect_bridge(SESSION_PRESENT);
+    let client = bench.connect("client", CLEAN);
     bench.subscribe(client, "#", Q2);
     bench.publish(link, dup(publish("t", "x", Q2, 1)));
     assert_eq!(bench.take_payloads(client), ["x"]);

@@ -1,5 +1,10 @@
 //! Reason codes in DISCONNECT and CONNACK, for clients that the broker disconnects or refuses.
 //! [MQTT 5.0, sections 3.2.2.2, 3.14.2.1 and 4.13]
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
+//! `has_session(id, expiry_s)` reconnects, and returns Session Present.
 
 use crate::broker::tests::test_bench::*;
 use crate::mqtt::codec::DecodeError;
@@ -7,13 +12,13 @@ use crate::mqtt::codec::DecodeError;
 /// What a client does, or what happens to it.
 type ClientAction = fn(&mut TestBench, ConnId);
 
-/// Each action with its reason code in MQTT 5, and whether it is possible in MQTT 3.1.1.
-/// [MQTT-3.1.0-2, MQTT-4.8.0-1]
+/// Why a client is disconnected. Columns: a name, the action, its reason code in MQTT 5, and
+/// whether it is possible in MQTT 3.1.1. [MQTT-3.1.0-2, MQTT-4.8.0-1]
 const CASES: &[(&str, ClientAction, Reason, bool)] = &[
     (
         "takeover in 3.1.1",
         |bench, _| {
-            bench.connect("a", true);
+            bench.connect("a", CLEAN);
         },
         Reason::SessionTakenOver,
         true,
@@ -21,7 +26,7 @@ const CASES: &[(&str, ClientAction, Reason, bool)] = &[
     (
         "takeover in 5",
         |bench, _| {
-            bench.connect5("a", false, &[session_expiry(NEVER)]);
+            bench.connect5("a", KEEP_SESSION, &[session_expiry(NEVER)]);
         },
         Reason::SessionTakenOver,
         true,
@@ -31,7 +36,7 @@ const CASES: &[(&str, ClientAction, Reason, bool)] = &[
     (
         "a second CONNECT",
         |bench, conn| {
-            let connect = connect5("a", true, &[]);
+            let connect = connect5("a", CLEAN, &[]);
             bench.send(conn, Packet::Connect(Box::new(connect)));
         },
         Reason::ProtocolError,
@@ -115,7 +120,7 @@ fn disconnected_client_gets_the_reason_code() {
             (vec![Property::MaximumPacketSize(100)], false),
         ] {
             let mut bench = strict_bench();
-            let connect = connect5("a", true, &properties);
+            let connect = connect5("a", CLEAN, &properties);
             let conn = bench.send_connect(Connect { keep_alive_s: 10, ..connect });
             bench.expect_accepted(conn);
             action(&mut bench, conn);
@@ -132,9 +137,9 @@ fn disconnected_client_gets_the_reason_code() {
 
 #[test]
 fn mqtt_3_1_1_client_gets_no_disconnect() {
-    for (name, action, _, _) in CASES.iter().filter(|(.., known)| *known) {
+    for (name, action, _, _) in CASES.iter().filter(|(.., is_in_v311)| *is_in_v311) {
         let mut bench = strict_bench();
-        let conn = bench.send_connect(Connect { keep_alive_s: 10, ..connect("a", true) });
+        let conn = bench.send_connect(Connect { keep_alive_s: 10, ..connect("a", CLEAN) });
         bench.expect_accepted(conn);
         action(&mut bench, conn);
         let sent = bench.take_sent(conn);
@@ -164,11 +169,11 @@ fn no_disconnect_is_sent_before_connack() {
 
 #[test]
 fn refused_client_gets_the_reason_code_in_connack() {
-    let will = |qos, flag| {
-        let will = Some(message("w", "x", qos, flag).into());
-        Connect { will, ..connect5("a", true, &[]) }
+    let will = |qos, is_retained| {
+        let will = Some(message("w", "x", qos, is_retained).into());
+        Connect { will, ..connect5("a", CLEAN, &[]) }
     };
-    let empty = || connect5("", true, &[]);
+    let empty = || connect5("", CLEAN, &[]);
     let check = |connect: Connect, change: fn(&mut Settings), reason: Reason| {
         let mut bench = TestBench::with(change);
         let conn = bench.send_connect(connect);
@@ -181,7 +186,7 @@ fn refused_client_gets_the_reason_code_in_connack() {
         assert!(bench.broker.status().sessions.is_empty());
     };
     let method = Property::AuthenticationMethod("SCRAM-SHA-1");
-    check(connect5("a", true, &[method]), |_| {}, Reason::BadAuthenticationMethod);
+    check(connect5("a", CLEAN, &[method]), |_| {}, Reason::BadAuthenticationMethod);
     check(will(Q2, false), |settings| settings.limits.max_qos = Q1, Reason::QosNotSupported);
     let no_retain = |settings: &mut Settings| settings.limits.retain_available = false;
     check(will(Q0, true), no_retain, Reason::RetainNotSupported);
@@ -190,7 +195,7 @@ fn refused_client_gets_the_reason_code_in_connack() {
     let bridged = |settings: &mut Settings| {
         settings.bridges = vec![bridge(&[("t", Direction::Out, Q1, "", "")])];
     };
-    check(connect5("local.host.link", true, &[]), bridged, Reason::ClientIdentifierNotValid);
+    check(connect5("local.host.link", CLEAN, &[]), bridged, Reason::ClientIdentifierNotValid);
 }
 
 /// [MQTT 5.0, section 3.2.2.3]
@@ -201,7 +206,7 @@ fn connack_contains_only_values_that_differ_from_the_standard() {
         let conn = bench.send_connect(connect);
         assert_eq!(bench.take_connack(conn).properties.iter().collect::<Vec<_>>(), expected);
     };
-    let plain = || connect5("a", true, &[]);
+    let plain = || connect5("a", CLEAN, &[]);
     let usual = [
         Property::TopicAliasMaximum(10),
         Property::ReceiveMaximum(20),
@@ -225,15 +230,15 @@ fn connack_contains_only_values_that_differ_from_the_standard() {
     let patient = Connect { keep_alive_s: 30, ..plain() };
     check(patient, strict, &[&usual[..], &told].concat());
     let mut bench = TestBench::new();
-    let conn = bench.send_connect(connect("a", true));
-    bench.expect(conn, [connack(false, Reason::Success)]);
+    let conn = bench.send_connect(connect("a", CLEAN));
+    bench.expect(conn, [connack(NO_SESSION, Reason::Success)]);
 }
 
 /// [MQTT-3.1.3-6, -7; MQTT-3.2.2-16]
 #[test]
 fn client_without_an_id_gets_one_that_it_can_use_again() {
     let mut bench = TestBench::new();
-    let conn = bench.send_connect(connect5("", false, &[session_expiry(NEVER)]));
+    let conn = bench.send_connect(connect5("", KEEP_SESSION, &[session_expiry(NEVER)]));
     let answer = bench.take_connack(conn);
     let name = answer.properties.assigned_client_id().expect("a name").to_owned();
     assert!(name.starts_with("auto-"));
@@ -245,7 +250,7 @@ fn client_without_an_id_gets_one_that_it_can_use_again() {
 #[test]
 fn broker_enforces_the_keep_alive_it_has_set() {
     let mut bench = TestBench::with(|settings| settings.limits.max_keepalive_s = 10);
-    let conn = bench.connect5("a", true, &[]);
+    let conn = bench.connect5("a", CLEAN, &[]);
     bench.wait(secs(14));
     assert!(bench.is_open(conn));
     bench.wait(secs(1));
@@ -257,7 +262,7 @@ fn broker_enforces_the_keep_alive_it_has_set() {
 fn no_disconnect_overtakes_a_connack_that_waits_for_the_disk() {
     let mut bench = TestBench::new();
     bench.hold_commits();
-    let conn = bench.send_connect(connect5("a", false, &[session_expiry(NEVER)]));
+    let conn = bench.send_connect(connect5("a", KEEP_SESSION, &[session_expiry(NEVER)]));
     bench.input(Input::Shutdown);
     assert_eq!((bench.take_sent(conn), bench.is_open(conn)), (Vec::new(), false));
 }

@@ -1,23 +1,31 @@
 //! Tests the MQTT clients that stand for HTTP requests. Such a client can publish to
 //! `$bridge/NAME/TOPIC`: the message goes to the remote broker of that bridge, whatever its rules
 //! say, and the client learns whether it has arrived.
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet. A bridge rule is
+//! `(pattern, direction, QoS, local prefix, remote prefix)`. `take_bridge_sent` grants the bridge's
+//! subscriptions, and returns its other packets without its notification.
 
-use crate::broker::connections::http::{PROPERTY, bridge_topic as topic};
+use crate::broker::connections::http::{PROPERTY, bridge_topic};
 use crate::broker::tests::test_bench::*;
 
-/// A broker with a bridge that has no rule for these topics, and a client that may name the bridge.
+/// A broker whose bridge has no rule for the tests' topics, and a client whose CONNECT has
+/// `PROPERTY`, the mark of an HTTP request.
 fn bench(change: impl FnOnce(&mut Settings)) -> (TestBench, ConnId) {
     let mut bench = TestBench::with(|settings| {
         settings.bridges = vec![bridge(&[("other", Direction::Out, Q0, "", "")])];
         settings.trace = true;
         change(settings);
     });
-    let client = bench.connect5("http", true, &[PROPERTY]);
+    let client = bench.connect5("http", CLEAN, &[PROPERTY]);
     (bench, client)
 }
 
+/// The topic by which a client sends to `name` at the remote broker of the test bridge.
 fn topic_via_bridge(name: &str) -> String {
-    topic(&bridge(&[]).name, name)
+    bridge_topic(&bridge(&[]).name, name)
 }
 
 #[test]
@@ -25,7 +33,7 @@ fn the_acknowledgement_waits_for_the_remote_broker() {
     let (mut bench, client) = bench(|_| {});
     bench.send(client, retain(publish(&topic_via_bridge("a/b"), "x", Q1, 1)));
     bench.expect(client, []);
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     assert_eq!(bench.take_bridge_sent(link), [retain(publish("a/b", "x", Q1, 1))]);
     bench.expect(client, []);
     bench.send(link, puback(1));
@@ -36,7 +44,7 @@ fn the_acknowledgement_waits_for_the_remote_broker() {
 #[test]
 fn with_qos_2_the_remote_broker_has_it_after_pubcomp() {
     let (mut bench, client) = bench(|_| {});
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     bench.take_bridge_sent(link);
     bench.send(client, publish(&topic_via_bridge("a"), "x", Q2, 1));
     bench.send(link, pubrec(1));
@@ -52,7 +60,7 @@ fn the_message_crosses_after_its_publisher_has_gone() {
     bench.send(client, publish(&topic_via_bridge("a"), "x", Q1, 1));
     bench.cut(client);
     bench.power_cycle(|_| {});
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     assert_eq!(bench.take_bridge_sent(link), [publish("a", "x", Q1, 1)]);
     bench.send(link, puback(1));
 }
@@ -61,21 +69,21 @@ fn the_message_crosses_after_its_publisher_has_gone() {
 fn a_message_that_the_bridge_cannot_take_is_refused() {
     let refused = |reason| Packet::PubAck(Ack::with_reason(id(1), reason));
     let (mut full, client) = bench(|settings| settings.limits.max_queued_for_bridge = 1);
-    let other = full.connect5("http2", true, &[PROPERTY]);
+    let other = full.connect5("http2", CLEAN, &[PROPERTY]);
     full.send(other, publish(&topic_via_bridge("a"), "1", Q1, 1));
     full.send(client, publish(&topic_via_bridge("a"), "2", Q1, 1));
     full.expect(client, [refused(Reason::QuotaExceeded)]);
     let (mut clean, client) = bench(|settings| settings.bridges[0].local_cleansession = true);
     clean.send(client, publish(&topic_via_bridge("a"), "1", Q1, 1));
     clean.expect(client, [refused(Reason::ImplementationSpecificError)]);
-    clean.send(client, publish(&topic("unknown", "a"), "1", Q1, 1));
+    clean.send(client, publish(&bridge_topic("unknown", "a"), "1", Q1, 1));
     clean.expect(client, [refused(Reason::NoMatchingSubscribers)]);
 }
 
 #[test]
 fn a_message_that_the_remote_broker_refuses_is_refused() {
     let (mut bench, client) = bench(|settings| settings.bridges[0].level = ProtocolLevel::V5);
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     bench.take_bridge_sent(link);
     bench.send(client, publish(&topic_via_bridge("a"), "x", Q1, 1));
     bench.send(link, Packet::PubAck(Ack::with_reason(id(1), Reason::NotAuthorized)));
@@ -86,9 +94,9 @@ fn a_message_that_the_remote_broker_refuses_is_refused() {
 #[test]
 fn only_some_clients_can_name_a_bridge() {
     let (mut bench, _) = bench(|_| {});
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     bench.take_bridge_sent(link);
-    let plain = bench.connect("plain", true);
+    let plain = bench.connect("plain", CLEAN);
     bench.send(plain, publish(&topic_via_bridge("a"), "x", Q1, 1));
     bench.expect(plain, [puback(1)]);
     assert_eq!(bench.take_bridge_sent(link), []);
@@ -124,7 +132,7 @@ fn the_longer_name_of_two_bridges_is_meant() {
         let second = BridgeSettings { local_clientid: other, ..named("a/b") };
         settings.bridges = vec![named("a"), second];
     });
-    bench.send(client, publish(&topic("a/b", "t"), "x", Q1, 1));
+    bench.send(client, publish(&bridge_topic("a/b", "t"), "x", Q1, 1));
     let queued =
         bench.broker.status().bridges.iter().map(|bridge| bridge.queued).collect::<Vec<_>>();
     assert_eq!(queued, [0, 1]);

@@ -1,4 +1,7 @@
 //! Keep-alive of clients. [MQTT-3.1.2-22; 3.1.1: MQTT-3.1.2-24]
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time.
+//! `publish(topic, payload, qos, packet_id)` builds a packet.
 
 use crate::broker::tests::test_bench::*;
 
@@ -6,7 +9,7 @@ use crate::broker::tests::test_bench::*;
 fn client_is_closed_after_one_and_a_half_keep_alive_times() {
     let check = |keep_alive_s: u16, silence: u64, open: bool| {
         let mut bench = TestBench::new();
-        let conn = bench.send_connect(Connect { keep_alive_s, ..connect("a", true) });
+        let conn = bench.send_connect(Connect { keep_alive_s, ..connect("a", CLEAN) });
         bench.wait(secs(20));
         bench.send(conn, Packet::PingReq);
         bench.wait(secs(silence));
@@ -22,7 +25,7 @@ fn client_is_closed_after_one_and_a_half_keep_alive_times() {
 #[test]
 fn any_packet_restarts_the_keep_alive_time() {
     let mut bench = TestBench::new();
-    let conn = bench.send_connect(Connect { keep_alive_s: 10, ..connect("a", true) });
+    let conn = bench.send_connect(Connect { keep_alive_s: 10, ..connect("a", CLEAN) });
     for _ in 0..10 {
         bench.wait(secs(14));
         bench.send(conn, publish("t", "x", Q0, 0));
@@ -35,8 +38,8 @@ fn any_packet_restarts_the_keep_alive_time() {
 #[test]
 fn keep_alive_time_stops_while_a_slow_store_blocks_reading() {
     let mut bench = TestBench::new();
-    let p = bench.connect("p", false);
-    let quiet = bench.send_connect(Connect { keep_alive_s: 10, ..connect("quiet", true) });
+    let p = bench.connect("p", KEEP_SESSION);
+    let quiet = bench.send_connect(Connect { keep_alive_s: 10, ..connect("quiet", CLEAN) });
     bench.hold_commits();
     let mut number = 0;
     while !bench.broker.is_store_overloaded() {
@@ -56,7 +59,7 @@ fn keep_alive_time_stops_while_a_slow_store_blocks_reading() {
 fn closed_connections_leave_no_timers() {
     let mut bench = TestBench::new();
     for _ in 0..100 {
-        let conn = bench.send_connect(Connect { keep_alive_s: u16::MAX, ..connect("a", true) });
+        let conn = bench.send_connect(Connect { keep_alive_s: u16::MAX, ..connect("a", CLEAN) });
         bench.wait(secs(11));
         bench.send(conn, Packet::PingReq);
         bench.send(conn, disconnect());

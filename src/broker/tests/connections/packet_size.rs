@@ -1,4 +1,9 @@
-//! Maximum Packet Size of clients. [MQTT 5.0, sections 3.1.2.11.4 and 3.2.2.3.6]
+//! Tests that the broker sends no packet above a client's Maximum Packet Size, and drops such a
+//! message for that client. [MQTT 5.0, sections 3.1.2.11.4 and 3.2.2.3.6]
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time.
+//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
+//! `bench.publish` sends one and completes its handshake. `bench.stored` is what the disk has.
 
 use crate::broker::event::DropReason;
 use crate::broker::tests::test_bench::*;
@@ -18,18 +23,22 @@ fn packet_that_is_one_byte_too_large_is_dropped() {
                 let whole = size(&packet, ProtocolLevel::V5);
                 for (limit, expected) in [(whole, 1), (whole - 1, 0)] {
                     let mut bench = TestBench::new();
-                    let b = bench.connect5("b", true, &[max_packet_size(limit)]);
-                    bench.subscribe(b, "topic", Q2);
-                    let a = bench.connect5("a", true, &[]);
-                    bench.publish(a, packet.clone());
-                    assert_eq!(bench.take_sent(b).len(), expected, "{packet:?} of {whole}");
+                    let subscriber = bench.connect5("b", CLEAN, &[max_packet_size(limit)]);
+                    bench.subscribe(subscriber, "topic", Q2);
+                    let publisher = bench.connect5("a", CLEAN, &[]);
+                    bench.publish(publisher, packet.clone());
+                    assert_eq!(
+                        bench.take_sent(subscriber).len(),
+                        expected,
+                        "{packet:?} of {whole}"
+                    );
                     assert_eq!(bench.dropped(DropReason::TooLarge), 1 - expected);
                     assert_eq!(bench.broker.status().refused, 1 - expected as u64);
                     if payload.is_empty() && properties.is_empty() {
                         continue; // There is no smaller packet.
                     }
-                    bench.publish(a, publish("topic", "", qos, u16::from(qos > Q0)));
-                    assert_eq!(bench.take_sent(b).len(), 1, "the next one goes on");
+                    bench.publish(publisher, publish("topic", "", qos, u16::from(qos > Q0)));
+                    assert_eq!(bench.take_sent(subscriber).len(), 1, "the next one goes on");
                 }
             }
         }
@@ -40,24 +49,29 @@ fn packet_that_is_one_byte_too_large_is_dropped() {
 fn waiting_message_is_dropped_if_the_new_connection_has_a_smaller_limit() {
     for (online, restart) in [(true, false), (true, true), (false, false), (false, true)] {
         let mut bench = TestBench::new();
-        let b = bench.connect5("b", true, &[session_expiry(NEVER)]);
-        bench.subscribe(b, "t", Q2);
+        let subscriber = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
+        bench.subscribe(subscriber, "t", Q2);
         if !online {
-            bench.cut(b);
+            bench.cut(subscriber);
         }
-        let a = bench.connect5("a", true, &[]);
+        let publisher = bench.connect5("a", CLEAN, &[]);
         let large = "large ".repeat(20);
         for (number, payload) in [(1, "1"), (2, &*large), (3, "3")] {
-            bench.publish(a, publish("t", payload, Q2, number));
+            bench.publish(publisher, publish("t", payload, Q2, number));
         }
         if online {
-            bench.cut(b);
+            bench.cut(subscriber);
         }
         if restart {
             bench.power_off_for(secs(1));
         }
-        let b = bench.connect5("b", false, &[session_expiry(NEVER), max_packet_size(50)]);
-        assert_eq!(bench.take_payloads(b), ["1", "3"], "online {online}, restart {restart}");
+        let subscriber =
+            bench.connect5("b", KEEP_SESSION, &[session_expiry(NEVER), max_packet_size(50)]);
+        assert_eq!(
+            bench.take_payloads(subscriber),
+            ["1", "3"],
+            "online {online}, restart {restart}"
+        );
         assert_eq!(bench.dropped(DropReason::TooLarge), 1);
         let kept: usize =
             bench.stored.sessions.values().map(|session| session.deliveries.len()).sum();
@@ -68,16 +82,17 @@ fn waiting_message_is_dropped_if_the_new_connection_has_a_smaller_limit() {
 #[test]
 fn retained_messages_and_subscription_identifiers_respect_the_limit() {
     let mut bench = TestBench::new();
-    let a = bench.connect5("a", true, &[]);
-    bench.publish(a, retain(publish("t", "12345", Q1, 1)));
+    let publisher = bench.connect5("a", CLEAN, &[]);
+    bench.publish(publisher, retain(publish("t", "12345", Q1, 1)));
     let plain = size(&publish("t", "12345", Q1, 1), ProtocolLevel::V5);
+    // The identifier 1 adds two bytes to the packet, and 200 adds three.
     for (limit, number, expected) in
         [(plain + 2, 1, 1), (plain + 1, 1, 0), (plain + 3, 200, 1), (plain + 2, 200, 0)]
     {
-        let b = bench.connect5("b", true, &[max_packet_size(limit)]);
+        let subscriber = bench.connect5("b", CLEAN, &[max_packet_size(limit)]);
         let identifier = Property::SubscriptionIdentifier(number);
-        bench.subscribe5(b, "t", Q1, &[identifier]);
-        assert_eq!(bench.take_sent(b).len(), expected, "{limit}, identifier {number}");
+        bench.subscribe5(subscriber, "t", Q1, &[identifier]);
+        assert_eq!(bench.take_sent(subscriber).len(), expected, "{limit}, identifier {number}");
     }
 }
 
@@ -86,14 +101,14 @@ fn alias_never_makes_a_packet_too_large() {
     let plain = size(&publish("some/topic", "x", Q1, 1), ProtocolLevel::V5);
     for limit in plain - 3..plain + 6 {
         let mut bench = TestBench::new();
-        let b =
-            bench.connect5("b", true, &[max_packet_size(limit), Property::TopicAliasMaximum(1)]);
-        bench.subscribe(b, "#", Q1);
-        let a = bench.connect5("a", true, &[]);
+        let subscriber =
+            bench.connect5("b", CLEAN, &[max_packet_size(limit), Property::TopicAliasMaximum(1)]);
+        bench.subscribe(subscriber, "#", Q1);
+        let publisher = bench.connect5("a", CLEAN, &[]);
         for number in 1..=3 {
-            bench.publish(a, publish("some/topic", "x", Q1, number));
+            bench.publish(publisher, publish("some/topic", "x", Q1, number));
         }
-        let sent = bench.take_sent(b);
+        let sent = bench.take_sent(subscriber);
         let largest = sent.iter().map(|packet| size(packet, ProtocolLevel::V5)).max().unwrap_or(0);
         assert!(largest <= limit, "{largest} bytes sent, the limit is {limit}: {sent:?}");
         assert!(limit < plain || sent.len() == 3, "{limit}: {sent:?}");
@@ -105,10 +120,10 @@ fn alias_never_makes_a_packet_too_large() {
 fn reason_string_is_left_out_if_it_does_not_fit() {
     for (limit, has_text) in [(20, false), (100_000, true)] {
         let mut bench = TestBench::new();
-        let a = bench.connect5("a", true, &[max_packet_size(limit)]);
+        let publisher = bench.connect5("a", CLEAN, &[max_packet_size(limit)]);
         bench.store_fails();
-        bench.send(a, publish("t", "x", Q1, 1));
-        let sent = bench.take_sent(a);
+        bench.send(publisher, publish("t", "x", Q1, 1));
+        let sent = bench.take_sent(publisher);
         let [Packet::PubAck(ack)] = sent.as_slice() else { panic!("{sent:?}") };
         assert_eq!(ack.reason, Reason::QuotaExceeded);
         assert_eq!(ack.properties.reason_string().is_some(), has_text);
@@ -123,9 +138,9 @@ fn packet_of_the_largest_size_is_passed_on() {
     let mut bench = TestBench::with(|settings| {
         settings.limits.max_packet_size = size(&packet, ProtocolLevel::V311);
     });
-    let b = bench.connect5("b", true, &[]);
-    bench.subscribe(b, "t", Q1);
-    let a = bench.connect("a", true);
-    bench.publish(a, packet);
-    assert_eq!(bench.take_payloads(b), ["some payload"]);
+    let subscriber = bench.connect5("b", CLEAN, &[]);
+    bench.subscribe(subscriber, "t", Q1);
+    let publisher = bench.connect("a", CLEAN);
+    bench.publish(publisher, packet);
+    assert_eq!(bench.take_payloads(subscriber), ["some payload"]);
 }

@@ -1,4 +1,8 @@
 //! Receive Maximum: how many messages may be in flight, in both directions. [MQTT 5.0, section 4.9]
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet.
 
 use crate::broker::tests::test_bench::*;
 
@@ -11,16 +15,16 @@ fn flooded(client_max: Option<u16>, broker_max: u16, qos: QoS, count: u16) -> (T
     let mut bench = TestBench::with(|settings| settings.limits.max_inflight_messages = broker_max);
     let properties: Vec<_> =
         client_max.map(receive_maximum).into_iter().chain([session_expiry(NEVER)]).collect();
-    let b = bench.connect5("b", true, &properties);
-    bench.subscribe(b, "t", Q2);
+    let subscriber = bench.connect5("b", CLEAN, &properties);
+    bench.subscribe(subscriber, "t", Q2);
     publish_numbers(&mut bench, qos, 1..=count);
-    (bench, b)
+    (bench, subscriber)
 }
 
 fn publish_numbers(bench: &mut TestBench, qos: QoS, numbers: impl IntoIterator<Item = u16>) {
-    let a = bench.connect("a", true);
+    let publisher = bench.connect("a", CLEAN);
     for number in numbers {
-        bench.publish(a, publish("t", &number.to_string(), qos, number));
+        bench.publish(publisher, publish("t", &number.to_string(), qos, number));
     }
 }
 
@@ -29,10 +33,15 @@ fn publish_numbers(bench: &mut TestBench, qos: QoS, numbers: impl IntoIterator<I
 fn broker_respects_the_receive_maximum_of_the_client() {
     let check = |client_max: Option<u16>, broker_max: u16, expected: usize| {
         for qos in [Q1, Q2] {
-            let (mut bench, b) = flooded(client_max, broker_max, qos, 50);
-            assert_eq!(bench.take_sent(b).len(), expected, "{client_max:?}, {broker_max}, {qos}");
+            let (mut bench, subscriber) = flooded(client_max, broker_max, qos, 50);
+            assert_eq!(
+                bench.take_sent(subscriber).len(),
+                expected,
+                "{client_max:?}, {broker_max}, {qos}"
+            );
         }
     };
+    // Columns: the client's maximum, the broker's (0 for none), and how many of 50 are sent.
     check(None, 20, 20);
     check(None, 0, 50);
     check(Some(1), 20, 1);
@@ -42,42 +51,43 @@ fn broker_respects_the_receive_maximum_of_the_client() {
     check(Some(u16::MAX), 20, 20);
 }
 
-/// PUBACK, PUBCOMP or a PUBREC with an error end it.
+/// A handshake ends with PUBACK, PUBCOMP, or a PUBREC with an error.
 #[test]
 fn end_of_a_handshake_allows_the_next_message() {
-    let (mut bench, b) = flooded(Some(1), 20, Q1, 2);
-    bench.expect(b, [publish("t", "1", Q1, 1)]);
-    bench.send(b, puback(1));
-    bench.expect(b, [publish("t", "2", Q1, 2)]);
-    let (mut bench, b) = flooded(Some(1), 20, Q2, 3);
-    bench.expect(b, [publish("t", "1", Q2, 1)]);
-    bench.send(b, pubrec(1));
-    bench.expect(b, [pubrel(1)]);
-    bench.send(b, pubcomp(1));
-    bench.expect(b, [publish("t", "2", Q2, 2)]);
-    bench.send(b, with_reason(pubrec(2), Reason::UnspecifiedError));
-    bench.expect(b, [publish("t", "3", Q2, 3)]);
+    let (mut bench, subscriber) = flooded(Some(1), 20, Q1, 2);
+    bench.expect(subscriber, [publish("t", "1", Q1, 1)]);
+    bench.send(subscriber, puback(1));
+    bench.expect(subscriber, [publish("t", "2", Q1, 2)]);
+    let (mut bench, subscriber) = flooded(Some(1), 20, Q2, 3);
+    bench.expect(subscriber, [publish("t", "1", Q2, 1)]);
+    bench.send(subscriber, pubrec(1));
+    bench.expect(subscriber, [pubrel(1)]);
+    bench.send(subscriber, pubcomp(1));
+    bench.expect(subscriber, [publish("t", "2", Q2, 2)]);
+    bench.send(subscriber, with_reason(pubrec(2), Reason::UnspecifiedError));
+    bench.expect(subscriber, [publish("t", "3", Q2, 3)]);
 }
 
 /// Messages that were in flight are sent again in order, before new ones.
 #[test]
 fn resumed_session_respects_the_receive_maximum_of_the_new_connection() {
     for restart in [false, true] {
-        let (mut bench, b) = flooded(None, 20, Q1, 3);
-        assert_eq!(bench.take_sent(b).len(), 3);
-        bench.cut(b);
+        let (mut bench, subscriber) = flooded(None, 20, Q1, 3);
+        assert_eq!(bench.take_sent(subscriber).len(), 3);
+        bench.cut(subscriber);
         publish_numbers(&mut bench, Q1, 4..=4);
         if restart {
             bench.power_off_for(secs(1));
         }
-        let b = bench.connect5("b", false, &[session_expiry(NEVER), receive_maximum(1)]);
+        let subscriber =
+            bench.connect5("b", KEEP_SESSION, &[session_expiry(NEVER), receive_maximum(1)]);
         publish_numbers(&mut bench, Q1, 5..=5);
         for number in 1..=5 {
             let packet = publish("t", &number.to_string(), Q1, number);
-            bench.expect(b, [if number <= 3 { dup(packet) } else { packet }]);
-            bench.send(b, puback(number));
+            bench.expect(subscriber, [if number <= 3 { dup(packet) } else { packet }]);
+            bench.send(subscriber, puback(number));
         }
-        bench.expect(b, []);
+        bench.expect(subscriber, []);
     }
 }
 
@@ -86,14 +96,15 @@ fn resumed_session_respects_the_receive_maximum_of_the_new_connection() {
 fn pubrel_does_not_wait_for_receive_maximum() {
     // Which of four messages have a PUBREC, and what is sent at once when the session resumes.
     let check = |received: &[u16], expected: &[Packet]| {
-        let (mut bench, b) = flooded(None, 20, Q2, 4);
+        let (mut bench, subscriber) = flooded(None, 20, Q2, 4);
         for number in received {
-            bench.send(b, pubrec(*number));
+            bench.send(subscriber, pubrec(*number));
         }
-        bench.take_sent(b);
-        bench.cut(b);
-        let b = bench.connect5("b", false, &[session_expiry(NEVER), receive_maximum(1)]);
-        assert_eq!(bench.take_sent(b), expected, "{received:?}");
+        bench.take_sent(subscriber);
+        bench.cut(subscriber);
+        let subscriber =
+            bench.connect5("b", KEEP_SESSION, &[session_expiry(NEVER), receive_maximum(1)]);
+        assert_eq!(bench.take_sent(subscriber), expected, "{received:?}");
         // All handshakes are completed, with at most one open PUBLISH at a time.
         let mut open = 0;
         let mut done = 0;
@@ -104,16 +115,20 @@ fn pubrel_does_not_wait_for_receive_maximum() {
                     Packet::Publish(publish) => {
                         open += 1;
                         assert_eq!(open, 1, "{received:?}");
-                        bench.send(b, Packet::PubRec(publish.packet_id.expect("QoS 2").into()));
+                        bench.send(
+                            subscriber,
+                            Packet::PubRec(publish.packet_id.expect("QoS 2").into()),
+                        );
                     }
                     Packet::PubRel(ack) => {
+                        // A message that had its PUBREC before the cut was never counted as open.
                         open -= i32::from(!received.contains(&ack.id.get()));
                         done += 1;
-                        bench.send(b, Packet::PubComp(ack.id.into()));
+                        bench.send(subscriber, Packet::PubComp(ack.id.into()));
                     }
                     other => panic!("{other:?}"),
                 }
-                packets.extend(bench.take_sent(b));
+                packets.extend(bench.take_sent(subscriber));
             }
         }
         assert_eq!(done, 4, "{received:?}");
@@ -132,35 +147,35 @@ fn pubrel_does_not_wait_for_receive_maximum() {
 #[test]
 fn client_that_exceeds_the_receive_maximum_is_disconnected() {
     let mut bench = TestBench::with(|settings| settings.limits.max_inflight_messages = 2);
-    let a = bench.send_connect(connect5("a", true, &[]));
-    assert_eq!(bench.take_connack(a).properties.receive_maximum(), Some(2));
-    bench.send(a, publish("t", "1", Q2, 1));
-    bench.send(a, publish("t", "2", Q2, 2));
-    bench.take_sent(a);
+    let publisher = bench.send_connect(connect5("a", CLEAN, &[]));
+    assert_eq!(bench.take_connack(publisher).properties.receive_maximum(), Some(2));
+    bench.send(publisher, publish("t", "1", Q2, 1));
+    bench.send(publisher, publish("t", "2", Q2, 2));
+    bench.take_sent(publisher);
     // A completed handshake does not count.
-    bench.send(a, pubrel(1));
-    bench.send(a, publish("t", "3", Q2, 3));
-    assert!(bench.is_open(a));
-    bench.send(a, publish("t", "4", Q2, 4));
-    bench.expect_disconnect(a, Reason::ReceiveMaximumExceeded);
+    bench.send(publisher, pubrel(1));
+    bench.send(publisher, publish("t", "3", Q2, 3));
+    assert!(bench.is_open(publisher));
+    bench.send(publisher, publish("t", "4", Q2, 4));
+    bench.expect_disconnect(publisher, Reason::ReceiveMaximumExceeded);
 }
 
 /// The PUBACK waits for the store.
 #[test]
 fn qos_1_messages_count_until_their_puback_is_sent() {
     let mut bench = TestBench::with(|settings| settings.limits.max_inflight_messages = 2);
-    let b = bench.connect5("b", true, &[session_expiry(NEVER)]);
-    bench.subscribe(b, "t", Q1);
+    let subscriber = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
+    bench.subscribe(subscriber, "t", Q1);
     for (level, expected) in [(ProtocolLevel::V5, false), (ProtocolLevel::V311, true)] {
-        let a = bench.send_connect(Connect { level, ..connect("a", true) });
-        bench.expect_accepted(a);
+        let publisher = bench.send_connect(Connect { level, ..connect("a", CLEAN) });
+        bench.expect_accepted(publisher);
         bench.hold_commits();
         for number in 1..=3 {
-            bench.send(a, publish("t", "x", Q1, number));
+            bench.send(publisher, publish("t", "x", Q1, number));
         }
-        assert_eq!(bench.is_open(a), expected);
+        assert_eq!(bench.is_open(publisher), expected);
         if !expected {
-            bench.expect_disconnect(a, Reason::ReceiveMaximumExceeded);
+            bench.expect_disconnect(publisher, Reason::ReceiveMaximumExceeded);
         }
         bench.commit();
         bench.commit();
@@ -170,12 +185,12 @@ fn qos_1_messages_count_until_their_puback_is_sent() {
 #[test]
 fn answered_and_refused_messages_do_not_count_for_receive_maximum() {
     let mut bench = TestBench::with(|settings| settings.limits.max_inflight_messages = 1);
-    let a = bench.connect5("a", true, &[]);
+    let publisher = bench.connect5("a", CLEAN, &[]);
     for number in 1..=5 {
-        bench.send(a, publish("$SYS/x", "x", Q2, number));
-        bench.expect(a, [with_reason(pubrec(number), Reason::NotAuthorized)]);
-        bench.send(a, publish("t", "x", Q1, number));
-        bench.expect(a, [with_reason(puback(number), Reason::NoMatchingSubscribers)]);
+        bench.send(publisher, publish("$SYS/x", "x", Q2, number));
+        bench.expect(publisher, [with_reason(pubrec(number), Reason::NotAuthorized)]);
+        bench.send(publisher, publish("t", "x", Q1, number));
+        bench.expect(publisher, [with_reason(puback(number), Reason::NoMatchingSubscribers)]);
     }
-    assert!(bench.is_open(a));
+    assert!(bench.is_open(publisher));
 }

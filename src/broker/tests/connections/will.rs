@@ -1,19 +1,24 @@
 //! Wills and the Will Delay Interval. [MQTT 5.0, sections 3.1.2.5, 3.1.3.2 and 3.14]
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look. `bench.stored` is what the disk has.
 
 use crate::broker::tests::test_bench::*;
 
+/// A retained will with the payload `gone`, on the topic `will`.
 fn will(delay_s: u32) -> Will {
     Will { delay_s, ..message("will", "gone", Q1, true).into() }
 }
 
 fn with_will(expiry_s: u32, will: Will) -> Connect {
-    Connect { will: Some(will), ..connect5("a", false, &[session_expiry(expiry_s)]) }
+    Connect { will: Some(will), ..connect5("a", KEEP_SESSION, &[session_expiry(expiry_s)]) }
 }
 
-/// The session of the watcher is kept.
+/// A broker, a watcher with a persistent session that subscribes to the will, and the client `a`,
+/// which has this Session Expiry Interval and this will.
 fn watcher_and_client_with_will(expiry_s: u32, will: Will) -> (TestBench, ConnId, ConnId) {
     let mut bench = TestBench::new();
-    let watcher = bench.connect5("watcher", true, &[session_expiry(NEVER)]);
+    let watcher = bench.connect5("watcher", CLEAN, &[session_expiry(NEVER)]);
     bench.subscribe(watcher, "will", Q1);
     let conn = bench.send_connect(with_will(expiry_s, will));
     bench.expect_accepted(conn);
@@ -22,13 +27,13 @@ fn watcher_and_client_with_will(expiry_s: u32, will: Will) -> (TestBench, ConnId
 
 /// The watcher received exactly this number of wills.
 #[track_caller]
-fn expect(bench: &mut TestBench, watcher: ConnId, count: usize, context: &str) {
+fn expect_wills(bench: &mut TestBench, watcher: ConnId, count: usize, context: &str) {
     let got = bench.take_payloads(watcher);
     assert_eq!(got, vec!["gone"; count], "{context}");
 }
 
 fn reconnect_watcher(bench: &mut TestBench) -> ConnId {
-    bench.connect5("watcher", false, &[session_expiry(NEVER)])
+    bench.connect5("watcher", KEEP_SESSION, &[session_expiry(NEVER)])
 }
 
 /// [MQTT-3.1.2-8, -17]
@@ -50,13 +55,13 @@ fn will_is_published_when_the_broker_closes_the_connection() {
 
 /// The will is published after this time, and not a second earlier.
 #[track_caller]
-fn expect_after(bench: &mut TestBench, watcher: ConnId, after_s: u64, context: &str) {
+fn expect_will_after(bench: &mut TestBench, watcher: ConnId, after_s: u64, context: &str) {
     if let Some(before) = after_s.checked_sub(1) {
         bench.wait(secs(before));
-        expect(bench, watcher, 0, context);
+        expect_wills(bench, watcher, 0, context);
         bench.wait(secs(1));
     }
-    expect(bench, watcher, 1, context);
+    expect_wills(bench, watcher, 1, context);
 }
 
 /// The earlier time counts. [MQTT-3.1.2-8]
@@ -67,11 +72,12 @@ fn will_is_published_after_its_delay_or_when_the_session_ends() {
         bench.wait(secs(100));
         bench.cut(conn);
         let context = format!("session {expiry_s} s, delay {delay_s} s");
-        expect_after(&mut bench, watcher, after_s, &context);
+        expect_will_after(&mut bench, watcher, after_s, &context);
         assert_eq!(bench.broker.status().retained, 1, "{context}");
         bench.wait(secs(1_000_000));
-        expect(&mut bench, watcher, 0, &context);
+        expect_wills(&mut bench, watcher, 0, &context);
     };
+    // Columns, in seconds: session expiry, will delay, and when the will is published.
     check(NEVER, 0, 0);
     check(NEVER, 10, 10);
     check(20, 10, 10);
@@ -91,7 +97,12 @@ fn reason_code_of_disconnect_decides_about_the_will() {
                 None => bench.cut(conn),
             }
             bench.wait(wait);
-            expect(&mut bench, watcher, expected, &format!("{disconnect:?}, delay {delay_s} s"));
+            expect_wills(
+                &mut bench,
+                watcher,
+                expected,
+                &format!("{disconnect:?}, delay {delay_s} s"),
+            );
         }
     };
     check(None, 1);
@@ -101,7 +112,7 @@ fn reason_code_of_disconnect_decides_about_the_will() {
     check(Some(Reason::ImplementationSpecificError), 1);
 }
 
-/// [MQTT-3.1.3-9]. A clean start does not: it ends the session.
+/// A clean start does not cancel the will, because it ends the session. [MQTT-3.1.3-9]
 #[test]
 fn reconnect_during_the_delay_cancels_the_will() {
     let check = |clean: bool, after_s: u64, expected: usize| {
@@ -117,16 +128,17 @@ fn reconnect_during_the_delay_cancels_the_will() {
             let back = bench.connect5("a", clean, &[session_expiry(NEVER)]);
             bench.wait(secs(1000));
             let context = format!("clean {clean}, after {after_s} s, restart {restart}");
-            expect(&mut bench, watcher, expected, &context);
+            expect_wills(&mut bench, watcher, expected, &context);
             // The new connection has no will.
             bench.cut(back);
             bench.wait(secs(1000));
-            expect(&mut bench, watcher, 0, &context);
+            expect_wills(&mut bench, watcher, 0, &context);
         }
     };
-    check(false, 9, 0);
-    check(false, 10, 1);
-    check(true, 9, 1);
+    // The delay is 10 s. Columns: how the client returns, after how many seconds, and wills.
+    check(KEEP_SESSION, 9, 0);
+    check(KEEP_SESSION, 10, 1);
+    check(CLEAN, 9, 1);
 }
 
 /// So the new connection cancels a delayed will.
@@ -136,7 +148,7 @@ fn takeover_starts_the_delay_like_any_end_of_a_connection() {
         let (mut bench, watcher, _) = watcher_and_client_with_will(NEVER, will(delay_s));
         bench.connect5("a", clean, &[session_expiry(NEVER)]);
         bench.wait(secs(1000));
-        expect(&mut bench, watcher, expected, &format!("delay {delay_s} s, clean {clean}"));
+        expect_wills(&mut bench, watcher, expected, &format!("delay {delay_s} s, clean {clean}"));
     }
 }
 
@@ -145,7 +157,7 @@ fn disconnect_with_expiry_interval_0_publishes_the_will_at_once() {
     let (mut bench, watcher, conn) = watcher_and_client_with_will(NEVER, will(10));
     let disconnect = Packet::Disconnect(Reason::DisconnectWithWill.into());
     bench.send(conn, with(disconnect, &[session_expiry(0)]));
-    expect(&mut bench, watcher, 1, "");
+    expect_wills(&mut bench, watcher, 1, "");
 }
 
 /// The expiry interval starts when the will is published.
@@ -189,12 +201,13 @@ fn will_is_published_after_a_power_failure() {
         bench.power_off_for(secs(1000));
         let mut watcher = reconnect_watcher(&mut bench);
         let context = format!("session {expiry_s} s, delay {delay_s} s");
-        expect_after(&mut bench, watcher, after_s, &context);
+        expect_will_after(&mut bench, watcher, after_s, &context);
         bench.send(watcher, puback(1));
         bench.power_off_for(secs(1000));
         watcher = reconnect_watcher(&mut bench);
-        expect(&mut bench, watcher, 0, &context);
+        expect_wills(&mut bench, watcher, 0, &context);
     };
+    // Columns, in seconds: session expiry, will delay, and when the will is published.
     check(NEVER, 0, 5);
     check(NEVER, 10, 10);
     check(2, 10, 5);
@@ -212,16 +225,17 @@ fn will_delay_continues_while_the_broker_is_off() {
         bench.power_off_for(secs(off_s));
         let watcher = reconnect_watcher(&mut bench);
         let context = format!("session {expiry_s} s, delay {delay_s} s, power off for {off_s} s");
-        expect(&mut bench, watcher, expected, &context);
+        expect_wills(&mut bench, watcher, expected, &context);
         if expected > 0 {
             bench.send(watcher, puback(1));
         }
         bench.power_off_for(secs(0));
         let watcher = reconnect_watcher(&mut bench);
-        expect(&mut bench, watcher, 0, &context);
+        expect_wills(&mut bench, watcher, 0, &context);
         bench.wait(secs(1000));
-        expect(&mut bench, watcher, 1 - expected, &context);
+        expect_wills(&mut bench, watcher, 1 - expected, &context);
     };
+    // Columns: session expiry, will delay, seconds without power, and wills at the restart.
     check(NEVER, 10, 9, 0);
     check(NEVER, 10, 10, 1);
     check(5, 10, 5, 1);
@@ -240,7 +254,7 @@ fn will_is_published_once_even_if_commits_are_lost() {
         }
         bench.power_off_for(secs(0));
         let watcher = reconnect_watcher(&mut bench);
-        expect(&mut bench, watcher, 1, &format!("{commits} commits"));
+        expect_wills(&mut bench, watcher, 1, &format!("{commits} commits"));
     }
 }
 
@@ -255,7 +269,7 @@ fn after_a_crash_the_wills_of_all_clients_wait_for_them() {
             bench.send_connect(connect);
         }
         bench.power_cycle(|_| {});
-        let watcher = bench.connect("watcher", true);
+        let watcher = bench.connect("watcher", CLEAN);
         bench.subscribe(watcher, "gone", Q0);
         let returned = bench.send_connect(connect("returns", clean));
         bench.expect(returned, [connack(!clean, Reason::Success)]);

@@ -1,20 +1,27 @@
-//! Message Expiry Interval. [MQTT 5.0, section 3.3.2.3.3]
+//! Tests the Message Expiry Interval: queued and retained messages are dropped when it has passed,
+//! and are otherwise sent with the time that is left. [MQTT 5.0, section 3.3.2.3.3]
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
+//! `bench.publish` sends one and completes its handshake. `bench.stored` is what the disk has.
 
 use crate::broker::event::DropReason;
 use crate::broker::tests::counts;
 use crate::broker::tests::test_bench::*;
 
+/// A broker at which the subscriber `b` of `t` is offline, and the connection of a publisher.
 fn offline_subscriber_and_publisher() -> (TestBench, ConnId) {
     let mut bench = TestBench::new();
-    let b = bench.connect5("b", true, &[session_expiry(NEVER)]);
-    bench.subscribe(b, "t", Q2);
-    bench.cut(b);
-    let a = bench.connect5("a", true, &[]);
-    (bench, a)
+    let subscriber = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
+    bench.subscribe(subscriber, "t", Q2);
+    bench.cut(subscriber);
+    let publisher = bench.connect5("a", CLEAN, &[]);
+    (bench, publisher)
 }
 
 fn reconnect(bench: &mut TestBench) -> ConnId {
-    bench.connect5("b", false, &[session_expiry(NEVER)])
+    bench.connect5("b", KEEP_SESSION, &[session_expiry(NEVER)])
 }
 
 /// Time passes while the broker is running, or while it is off (`restart`).
@@ -32,15 +39,18 @@ fn waiting_message_expires_or_is_sent_with_its_remaining_time() {
     let check = |expiry_s: u32, after_s: u64, left: Option<u32>| {
         for restart in [false, true] {
             for qos in [Q1, Q2] {
-                let (mut bench, a) = offline_subscriber_and_publisher();
-                bench.publish(a, with(publish("t", "x", qos, 1), &[message_expiry(expiry_s)]));
-                bench.publish(a, publish("t", "forever", qos, 1));
+                let (mut bench, publisher) = offline_subscriber_and_publisher();
+                bench.publish(
+                    publisher,
+                    with(publish("t", "x", qos, 1), &[message_expiry(expiry_s)]),
+                );
+                bench.publish(publisher, publish("t", "forever", qos, 1));
                 pass_time(&mut bench, restart, after_s);
-                let b = reconnect(&mut bench);
-                let sent = bench.take_sent(b);
+                let subscriber = reconnect(&mut bench);
+                let sent = bench.take_sent(subscriber);
                 let last = publish("t", "forever", qos, if left.is_some() { 2 } else { 1 });
-                let x = |left| with(publish("t", "x", qos, 1), &[message_expiry(left)]);
-                let expected: Vec<_> = left.map(x).into_iter().chain([last]).collect();
+                let expiring_in = |left| with(publish("t", "x", qos, 1), &[message_expiry(left)]);
+                let expected: Vec<_> = left.map(expiring_in).into_iter().chain([last]).collect();
                 assert_eq!(sent, expected, "{expiry_s} s after {after_s} s, restart {restart}");
                 let gone = usize::from(left.is_none());
                 assert_eq!(bench.dropped(DropReason::Expired), gone);
@@ -49,6 +59,7 @@ fn waiting_message_expires_or_is_sent_with_its_remaining_time() {
             }
         }
     };
+    // Columns, in seconds: the interval, the wait, and the time left (`None` if it has expired).
     check(10, 0, Some(10));
     check(10, 4, Some(6));
     check(10, 9, Some(1));
@@ -62,19 +73,20 @@ fn retained_message_expires_in_memory_and_on_disk() {
     let check = |after_s: u64, left: Option<u32>| {
         for restart in [false, true] {
             let mut bench = TestBench::new();
-            let a = bench.connect5("a", true, &[]);
-            bench.publish(a, retain(with(publish("t", "x", Q1, 1), &[message_expiry(10)])));
-            bench.publish(a, retain(publish("u", "forever", Q1, 1)));
+            let publisher = bench.connect5("a", CLEAN, &[]);
+            bench.publish(publisher, retain(with(publish("t", "x", Q1, 1), &[message_expiry(10)])));
+            bench.publish(publisher, retain(publish("u", "forever", Q1, 1)));
             pass_time(&mut bench, restart, after_s);
             let kept = 1 + usize::from(left.is_some());
             assert_eq!(bench.broker.status().retained, kept, "{after_s} s, restart {restart}");
             assert_eq!((bench.stored.retained.len(), bench.stored.messages.len()), (kept, kept));
-            let b = bench.connect5("b", true, &[]);
-            bench.subscribe(b, "#", Q0);
-            let x = |left| with(retain(publish("t", "x", Q0, 0)), &[message_expiry(left)]);
+            let subscriber = bench.connect5("b", CLEAN, &[]);
+            bench.subscribe(subscriber, "#", Q0);
+            let expiring_in =
+                |left| with(retain(publish("t", "x", Q0, 0)), &[message_expiry(left)]);
             let last = retain(publish("u", "forever", Q0, 0));
-            let expected: Vec<_> = left.map(x).into_iter().chain([last]).collect();
-            assert_eq!(bench.take_sent(b), expected, "{after_s} s, restart {restart}");
+            let expected: Vec<_> = left.map(expiring_in).into_iter().chain([last]).collect();
+            assert_eq!(bench.take_sent(subscriber), expected, "{after_s} s, restart {restart}");
         }
     };
     check(0, Some(10));
@@ -89,15 +101,15 @@ fn retained_message_expires_in_memory_and_on_disk() {
 fn each_retained_message_expires_at_its_own_time() {
     for restart in [false, true] {
         let mut bench = TestBench::new();
-        let a = bench.connect5("a", true, &[]);
+        let publisher = bench.connect5("a", CLEAN, &[]);
         for number in 1..=10_u16 {
             let left =
                 with(publish(&format!("t/{number}"), "x", Q0, 0), &[message_expiry(number.into())]);
-            bench.publish(a, retain(left));
+            bench.publish(publisher, retain(left));
             // Each of these is replaced before it expires.
             let later = with(publish("u", "x", Q0, 0), &[message_expiry(1000 + u32::from(number))]);
-            bench.publish(a, retain(later));
-            counts::check(&bench.broker);
+            bench.publish(publisher, retain(later));
+            counts::assert_consistent(&bench.broker);
         }
         if restart {
             bench.power_off_for(secs(0));
@@ -107,7 +119,7 @@ fn each_retained_message_expires_at_its_own_time() {
             assert_eq!(bench.stored.retained.len(), 1 + left, "restart {restart}");
             assert_eq!(bench.broker.status().retained, 1 + left, "restart {restart}");
         }
-        counts::check(&bench.broker);
+        counts::assert_consistent(&bench.broker);
     }
 }
 
@@ -115,14 +127,15 @@ fn each_retained_message_expires_at_its_own_time() {
 fn new_retained_message_replaces_the_expiry_time() {
     let check = |first: &[Property], second: &[Property], after_s: u64, expected: usize| {
         let mut bench = TestBench::new();
-        let a = bench.connect5("a", true, &[]);
-        bench.publish(a, retain(with(publish("t", "1", Q1, 1), first)));
-        bench.publish(a, retain(with(publish("t", "2", Q1, 1), second)));
+        let publisher = bench.connect5("a", CLEAN, &[]);
+        bench.publish(publisher, retain(with(publish("t", "1", Q1, 1), first)));
+        bench.publish(publisher, retain(with(publish("t", "2", Q1, 1), second)));
         bench.wait(secs(after_s));
         assert_eq!(bench.broker.status().retained, expected, "{first:?}, {second:?}");
         bench.power_off_for(secs(0));
         assert_eq!(bench.broker.status().retained, expected, "{first:?}, {second:?}");
     };
+    // Columns: the properties of both messages, the wait in seconds, and how many are retained.
     check(&[message_expiry(10)], &[], 1000, 1);
     check(&[message_expiry(10)], &[message_expiry(20)], 19, 1);
     check(&[message_expiry(10)], &[message_expiry(20)], 20, 0);
@@ -133,37 +146,37 @@ fn new_retained_message_replaces_the_expiry_time() {
 #[test]
 fn expired_messages_make_room_in_a_full_queue() {
     let mut bench = TestBench::with(|settings| settings.limits.max_queued_messages = 3);
-    let b = bench.connect5("b", true, &[session_expiry(NEVER)]);
-    bench.subscribe(b, "t", Q1);
-    bench.cut(b);
-    let a = bench.connect5("a", true, &[]);
-    bench.publish(a, with(publish("t", "1", Q1, 1), &[message_expiry(10)]));
-    bench.publish(a, publish("t", "2", Q1, 1));
-    bench.publish(a, with(publish("t", "3", Q1, 1), &[message_expiry(10)]));
-    bench.publish(a, publish("t", "refused", Q1, 1));
+    let subscriber = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
+    bench.subscribe(subscriber, "t", Q1);
+    bench.cut(subscriber);
+    let publisher = bench.connect5("a", CLEAN, &[]);
+    bench.publish(publisher, with(publish("t", "1", Q1, 1), &[message_expiry(10)]));
+    bench.publish(publisher, publish("t", "2", Q1, 1));
+    bench.publish(publisher, with(publish("t", "3", Q1, 1), &[message_expiry(10)]));
+    bench.publish(publisher, publish("t", "refused", Q1, 1));
     assert_eq!(bench.dropped(DropReason::QueueFull), 1);
     bench.wait(secs(10));
     for payload in ["4", "5", "refused"] {
-        bench.publish(a, publish("t", payload, Q1, 1));
+        bench.publish(publisher, publish("t", payload, Q1, 1));
     }
     assert_eq!(bench.dropped(DropReason::QueueFull), 2);
     assert_eq!(bench.stored.messages.len(), 3);
-    let b = reconnect(&mut bench);
-    assert_eq!(bench.take_payloads(b), ["2", "4", "5"]);
+    let subscriber = reconnect(&mut bench);
+    assert_eq!(bench.take_payloads(subscriber), ["2", "4", "5"]);
 }
 
 #[test]
 fn message_can_expire_while_the_window_is_full() {
     let mut bench = TestBench::new();
-    let b = bench.connect5("b", true, &[Property::ReceiveMaximum(1)]);
-    bench.subscribe(b, "t", Q1);
-    let a = bench.connect5("a", true, &[]);
-    bench.publish(a, publish("t", "1", Q1, 1));
-    bench.publish(a, with(publish("t", "2", Q1, 1), &[message_expiry(10)]));
-    bench.publish(a, publish("t", "3", Q1, 1));
+    let subscriber = bench.connect5("b", CLEAN, &[Property::ReceiveMaximum(1)]);
+    bench.subscribe(subscriber, "t", Q1);
+    let publisher = bench.connect5("a", CLEAN, &[]);
+    bench.publish(publisher, publish("t", "1", Q1, 1));
+    bench.publish(publisher, with(publish("t", "2", Q1, 1), &[message_expiry(10)]));
+    bench.publish(publisher, publish("t", "3", Q1, 1));
     bench.wait(secs(10));
-    bench.send(b, puback(1));
-    assert_eq!(bench.take_payloads(b), ["1", "3"]);
+    bench.send(subscriber, puback(1));
+    assert_eq!(bench.take_payloads(subscriber), ["1", "3"]);
     assert_eq!(bench.dropped(DropReason::Expired), 1);
 }
 
@@ -173,20 +186,20 @@ fn inflight_message_is_repeated_although_it_has_expired() {
     for restart in [false, true] {
         for qos in [Q1, Q2] {
             let mut bench = TestBench::new();
-            let b = bench.connect5("b", true, &[session_expiry(NEVER)]);
-            bench.subscribe(b, "t", Q2);
-            let a = bench.connect5("a", true, &[]);
+            let subscriber = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
+            bench.subscribe(subscriber, "t", Q2);
+            let publisher = bench.connect5("a", CLEAN, &[]);
             let packet = publish("t", "x", qos, 1);
-            bench.publish(a, with(packet.clone(), &[message_expiry(10)]));
-            bench.expect(b, [with(packet.clone(), &[message_expiry(10)])]);
-            bench.cut(b);
+            bench.publish(publisher, with(packet.clone(), &[message_expiry(10)]));
+            bench.expect(subscriber, [with(packet.clone(), &[message_expiry(10)])]);
+            bench.cut(subscriber);
             pass_time(&mut bench, restart, 1000);
-            let b = reconnect(&mut bench);
-            bench.expect(b, [dup(with(packet, &[message_expiry(0)]))]);
-            bench.send(b, if qos == Q1 { puback(1) } else { pubrec(1) });
+            let subscriber = reconnect(&mut bench);
+            bench.expect(subscriber, [dup(with(packet, &[message_expiry(0)]))]);
+            bench.send(subscriber, if qos == Q1 { puback(1) } else { pubrec(1) });
             if qos == Q2 {
-                bench.expect(b, [pubrel(1)]);
-                bench.send(b, pubcomp(1));
+                bench.expect(subscriber, [pubrel(1)]);
+                bench.send(subscriber, pubcomp(1));
             }
             assert!(bench.stored.messages.is_empty());
             assert_eq!(bench.dropped(DropReason::Expired), 0);

@@ -1,4 +1,9 @@
 //! Retained messages for a new subscription are sent as fast as the client reads.
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
+//! completes its handshake.
 
 use crate::broker::tests::test_bench::*;
 
@@ -14,7 +19,7 @@ fn payload_bytes(sent: &[Publish]) -> usize {
 fn retained_messages_are_sent_only_as_fast_as_the_client_reads() {
     // Otherwise publishers would wait too.
     let mut bench = TestBench::with(|settings| settings.limits.wait_for_subscribers = false);
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     let old = "x".repeat(PAYLOAD_BYTES);
     for number in 0..MESSAGES {
         bench.publish(a, retain(publish(&format!("a/b/c/{number}"), &old, Q0, 0)));
@@ -30,7 +35,7 @@ fn retained_messages_are_sent_only_as_fast_as_the_client_reads() {
         }
     }
     let wanted: Vec<_> = filters.iter().map(|filter| (filter.as_str(), Q1)).collect();
-    let b = bench.connect("b", true);
+    let b = bench.connect("b", CLEAN);
     bench.send(b, subscribe(1, &wanted));
     let max_bytes = (1 << 20) + PAYLOAD_BYTES;
     let sent = bench.take_publishes(b);
@@ -67,12 +72,12 @@ fn retained_messages_are_sent_only_as_fast_as_the_client_reads() {
 #[test]
 fn unsent_retained_messages_are_dropped_with_the_connection() {
     let mut bench = TestBench::new();
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     for number in 0..2 * MESSAGES {
         let payload = "x".repeat(PAYLOAD_BYTES);
         bench.publish(a, retain(publish(&format!("t/{number}"), &payload, Q0, 0)));
     }
-    let b = bench.connect("b", true);
+    let b = bench.connect("b", CLEAN);
     bench.subscribe(b, "#", Q0);
     bench.cut(b);
     assert!(bench.take_publishes(b).len() < 2 * MESSAGES);

@@ -1,5 +1,9 @@
 //! Properties that are forwarded with a message, and requests with their responses. [MQTT 5.0,
 //! sections 3.3.2.3 and 4.10]
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time.
+//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
+//! `bench.publish` sends one and completes its handshake.
 
 use crate::broker::tests::test_bench::*;
 use crate::mqtt::codec;
@@ -37,44 +41,46 @@ fn encode_and_decode(packets: &[Packet], level: ProtocolLevel) -> Vec<Packet> {
 fn properties_reach_only_mqtt_5_subscribers() {
     for qos in [Q0, Q1, Q2] {
         for level in [ProtocolLevel::V5, ProtocolLevel::V311] {
+            // The message is delivered at once, from a queue, from a queue after a restart, as a
+            // retained message (also after a restart), or a second time for lack of an answer.
             for path in ["live", "waits", "restart", "retained", "retained, restart", "again"] {
                 let mut bench =
                     TestBench::with(|settings| settings.limits.queue_qos0_messages = true);
                 let expiry: &[_] =
                     if level == ProtocolLevel::V5 { &[session_expiry(NEVER)] } else { &[] };
                 let connect_subscriber = |bench: &mut TestBench| {
-                    let conn =
-                        bench.send_connect(Connect { level, ..connect5("b", false, expiry) });
+                    let conn = bench
+                        .send_connect(Connect { level, ..connect5("b", KEEP_SESSION, expiry) });
                     bench.expect_accepted(conn);
                     conn
                 };
-                let mut b = connect_subscriber(&mut bench);
+                let mut subscriber = connect_subscriber(&mut bench);
                 let retained = path.starts_with("retained");
                 if !retained {
-                    bench.subscribe(b, "t", Q2);
+                    bench.subscribe(subscriber, "t", Q2);
                 }
                 let away = ["waits", "restart"].contains(&path);
                 if away {
-                    bench.cut(b);
+                    bench.cut(subscriber);
                 }
-                let a = bench.connect5("a", true, &[]);
-                let marks = [Property::TopicAlias(3)];
+                let publisher = bench.connect5("a", CLEAN, &[]);
+                let not_forwarded = [Property::TopicAlias(3)];
                 let plain = publish("t", "x", qos, u16::from(qos > Q0));
-                let sent = with(with(plain.clone(), &marks), FORWARDED);
-                bench.publish(a, if retained { retain(sent) } else { sent });
+                let sent = with(with(plain.clone(), &not_forwarded), FORWARDED);
+                bench.publish(publisher, if retained { retain(sent) } else { sent });
                 if path.ends_with("restart") {
                     bench.power_off_for(secs(1));
                 }
                 if path == "again" {
-                    bench.take_sent(b);
+                    bench.take_sent(subscriber);
                 }
                 if away || path.ends_with("restart") || path == "again" {
-                    b = connect_subscriber(&mut bench);
+                    subscriber = connect_subscriber(&mut bench);
                 }
                 if retained {
-                    bench.subscribe(b, "t", Q2);
+                    bench.subscribe(subscriber, "t", Q2);
                 }
-                let got = encode_and_decode(&bench.take_sent(b), level);
+                let got = encode_and_decode(&bench.take_sent(subscriber), level);
                 let whole = if level == ProtocolLevel::V5 { with(plain, FORWARDED) } else { plain };
                 let expected = match path {
                     "again" if qos == Q0 => vec![],
@@ -98,12 +104,12 @@ fn properties_count_for_max_queued_bytes() {
     };
     for (bytes, kept) in [(1000, 0), (1100, 1)] {
         let mut bench = TestBench::with(change(bytes));
-        let b = bench.connect5("b", true, &[session_expiry(NEVER)]);
-        bench.subscribe(b, "t", Q1);
-        bench.cut(b);
-        let a = bench.connect5("a", true, &[]);
+        let subscriber = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
+        bench.subscribe(subscriber, "t", Q1);
+        bench.cut(subscriber);
+        let publisher = bench.connect5("a", CLEAN, &[]);
         let packet = publish("t", "x", Q1, 1);
-        bench.publish(a, with(packet, &[Property::UserProperty("k", &long)]));
+        bench.publish(publisher, with(packet, &[Property::UserProperty("k", &long)]));
         assert_eq!(bench.stored.messages.len(), kept);
     }
 }
@@ -111,9 +117,9 @@ fn properties_count_for_max_queued_bytes() {
 #[test]
 fn response_reaches_the_requester_with_its_correlation_data() {
     let mut bench = TestBench::new();
-    let requester = bench.connect5("requester", true, &[Property::RequestResponseInformation(1)]);
+    let requester = bench.connect5("requester", CLEAN, &[Property::RequestResponseInformation(1)]);
     bench.subscribe(requester, "answers/requester", Q1);
-    let responder = bench.connect5("responder", true, &[]);
+    let responder = bench.connect5("responder", CLEAN, &[]);
     bench.subscribe(responder, "questions", Q1);
     let mut numbers = Vec::new();
     for number in [b"1", b"2"] {

@@ -1,4 +1,10 @@
 //! PUBLISH: which clients get a message, and with which QoS. [MQTT 3.1.1, section 3.3]
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
+//! completes its handshake. `take_bridge_sent` grants the bridge's subscriptions, and returns its
+//! other packets without its notification.
 
 use crate::broker::event::DropReason;
 use crate::broker::tests::test_bench::*;
@@ -9,8 +15,8 @@ fn delivery_has_the_lower_qos_of_publish_and_subscription() {
     for published in [Q0, Q1, Q2] {
         for subscribed in [Q0, Q1, Q2] {
             let mut bench = TestBench::new();
-            let a = bench.connect("a", true);
-            let b = bench.connect("b", true);
+            let a = bench.connect("a", CLEAN);
+            let b = bench.connect("b", CLEAN);
             bench.subscribe(b, "t/+", subscribed);
             bench.publish(a, publish("t/x", "1", published, u16::from(published > Q0)));
             let qos = published.min(subscribed);
@@ -22,8 +28,8 @@ fn delivery_has_the_lower_qos_of_publish_and_subscription() {
 #[test]
 fn upgrade_outgoing_qos_uses_the_qos_of_the_subscription() {
     let mut bench = TestBench::with(|settings| settings.limits.upgrade_outgoing_qos = true);
-    let a = bench.connect("a", true);
-    let b = bench.connect("b", true);
+    let a = bench.connect("a", CLEAN);
+    let b = bench.connect("b", CLEAN);
     bench.subscribe(b, "t", Q2);
     bench.publish(a, publish("t", "1", Q0, 0));
     bench.expect(b, [publish("t", "1", Q2, 1)]);
@@ -36,9 +42,9 @@ fn upgrade_outgoing_qos_holds_for_bridges() {
         settings.limits.upgrade_outgoing_qos = true;
         settings.bridges = vec![bridge(&[("#", Direction::Out, Q2, "", "")])];
     });
-    let link = bench.connect_bridge(false);
+    let link = bench.connect_bridge(NO_SESSION);
     bench.take_bridge_sent(link);
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     bench.publish(a, publish("t", "1", Q0, 0));
     assert_eq!(bench.take_bridge_sent(link), [publish("t", "1", Q2, 1)]);
 }
@@ -47,8 +53,8 @@ fn upgrade_outgoing_qos_holds_for_bridges() {
 #[test]
 fn clients_cannot_publish_sys_messages() {
     let mut bench = TestBench::new();
-    let a = bench.connect("a", true);
-    let b = bench.connect("b", true);
+    let a = bench.connect("a", CLEAN);
+    let b = bench.connect("b", CLEAN);
     bench.subscribe(b, "$SYS/#", Q0);
     for topic in ["$SYS", "$SYS/broker/uptime", "$SYS/broker/connection/x/y/state"] {
         bench.send(a, publish(topic, "1", Q1, 1));
@@ -60,7 +66,7 @@ fn clients_cannot_publish_sys_messages() {
     assert_eq!(bench.events.iter().filter(|event| is_refused(event)).count(), 3);
     let topic = Topic::parse("$SYS/broker/version").expect("a topic");
     let will = Some(Message::new(topic, "mine", Q0, true).into());
-    let c = bench.send_connect(Connect { will, ..connect("c", true) });
+    let c = bench.send_connect(Connect { will, ..connect("c", CLEAN) });
     bench.cut(c);
     bench.expect(b, []);
 }

@@ -1,17 +1,22 @@
 //! Retained messages. [MQTT 3.1.1, section 3.3.1.3]
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
+//! completes its handshake. `bench.stored` is what the disk has.
 
 use crate::broker::tests::test_bench::*;
 
 /// What a new subscriber to `#` gets after these packets and a restart.
 fn retained_after(published: &[Packet]) -> Vec<Packet> {
     let mut bench = TestBench::new();
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     for packet in published {
         bench.publish(a, packet.clone());
     }
     let stored: Vec<_> = bench.stored.retained.keys().map(ToString::to_string).collect();
     bench.power_cycle(|_| {});
-    let b = bench.connect("b", true);
+    let b = bench.connect("b", CLEAN);
     bench.subscribe(b, "#", Q0);
     let sent = bench.take_sent(b);
     assert_eq!(sent.len(), stored.len());
@@ -41,8 +46,8 @@ fn retained_message_can_be_set_replaced_and_cleared() {
 #[test]
 fn every_subscribe_is_answered_with_retained_messages() {
     let mut bench = TestBench::new();
-    let a = bench.connect("a", true);
-    let b = bench.connect("b", false);
+    let a = bench.connect("a", CLEAN);
+    let b = bench.connect("b", KEEP_SESSION);
     bench.publish(a, retain(publish("t", "x", Q1, 1)));
     for number in 1..=2 {
         bench.subscribe(b, "t", Q1);
@@ -50,8 +55,8 @@ fn every_subscribe_is_answered_with_retained_messages() {
         bench.send(b, puback(number));
     }
     bench.cut(b);
-    let b = bench.send_connect(connect("b", false));
-    bench.expect(b, [connack(true, Reason::Success)]);
+    let b = bench.send_connect(connect("b", KEEP_SESSION));
+    bench.expect(b, [connack(SESSION_PRESENT, Reason::Success)]);
     bench.subscribe(b, "t", Q2);
     bench.expect(b, [retain(publish("t", "x", Q1, 3))]);
 }
@@ -60,7 +65,7 @@ fn every_subscribe_is_answered_with_retained_messages() {
 #[test]
 fn sys_messages_are_not_stored() {
     let mut bench = TestBench::new();
-    let a = bench.connect("a", true);
+    let a = bench.connect("a", CLEAN);
     let state = "$SYS/broker/connection/far/state";
     bench.publish(a, retain(publish(state, "1", Q1, 1)));
     bench.subscribe(a, "$SYS/#", Q0);
@@ -74,8 +79,8 @@ fn sys_messages_are_not_stored() {
 #[test]
 fn remote_bridge_does_not_get_its_own_messages() {
     let mut bench = TestBench::new();
-    let far = bench.send_connect(Connect { bridge: true, ..connect("far", false) });
-    let a = bench.connect("a", true);
+    let far = bench.send_connect(Connect { bridge: true, ..connect("far", KEEP_SESSION) });
+    let a = bench.connect("a", CLEAN);
     bench.publish(far, retain(publish("t/far", "1", Q1, 1)));
     bench.publish(a, retain(publish("t/a", "2", Q1, 1)));
     bench.take_sent(far);

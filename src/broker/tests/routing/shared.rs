@@ -1,4 +1,10 @@
 //! Shared subscriptions: each message goes to one member of the group. [MQTT 5.0, section 4.8.2]
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
+//! `bench.publish` sends one and completes its handshake. A connection takes no bytes from
+//! `Stalled` until `Drained`.
 
 use crate::broker::event::DropReason;
 use crate::broker::settings::Limits;
@@ -12,6 +18,7 @@ struct Group {
 }
 
 impl Group {
+    /// A group with one member for each entry of `qoses`, which subscribes with that QoS.
     fn of(qoses: &[QoS], change: impl FnOnce(&mut Limits)) -> Self {
         let bench = TestBench::with(|settings| {
             settings.limits.wait_for_subscribers = false;
@@ -30,9 +37,9 @@ impl Group {
     fn connect_member(&mut self, at: usize) -> ConnId {
         let name = format!("member {at}");
         if at.is_multiple_of(2) {
-            self.bench.connect5(&name, false, &[session_expiry(NEVER)])
+            self.bench.connect5(&name, KEEP_SESSION, &[session_expiry(NEVER)])
         } else {
-            self.bench.connect(&name, false)
+            self.bench.connect(&name, KEEP_SESSION)
         }
     }
 
@@ -46,7 +53,7 @@ impl Group {
     }
 
     fn publish(&mut self, qos: QoS, payloads: impl IntoIterator<Item = u32>) {
-        let a = self.bench.connect("a", true);
+        let a = self.bench.connect("a", CLEAN);
         for number in payloads {
             let packet = publish("t", &number.to_string(), qos, u16::from(qos > Q0));
             self.bench.publish(a, packet);
@@ -80,10 +87,11 @@ fn other_groups_and_subscriptions_get_their_own_copies() {
     group.bench.subscribe(member, "$share/h/t", Q1);
     group.bench.subscribe(member, "$share/g/+", Q1);
     group.bench.subscribe(member, "t", Q1);
-    let alone = group.bench.connect5("alone", true, &[]);
+    let alone = group.bench.connect5("alone", CLEAN, &[]);
     group.bench.subscribe(alone, "t", Q1);
     group.publish(Q1, 0..2);
     let got = group.take_received();
+    // Both messages come once for each of `$share/g/t`, `$share/h/t`, `$share/g/+` and `t`.
     assert_eq!(got[0].len() + got[1].len(), 2 + 2 + 2 + 2);
     assert_eq!(group.bench.take_payloads(alone), ["0", "1"]);
 }
@@ -154,6 +162,7 @@ fn message_is_dropped_only_if_all_members_are_full() {
             limits.max_queued_messages = 4;
             limits.max_inflight_messages = 1;
         });
+        // Three queues hold four messages each. A connected member has one more in flight.
         let mut room = 12;
         if online {
             room += 1;
@@ -237,7 +246,7 @@ fn member_gets_nothing_after_it_has_left_the_group() {
     group.publish(Q1, 0..2);
     assert_eq!(group.take_received(), [vec![], vec![0, 1]]);
     group.bench.send(second, unsubscribe(1, &["$share/g/t"]));
-    let a = group.bench.connect5("a", true, &[]);
+    let a = group.bench.connect5("a", CLEAN, &[]);
     group.bench.send(a, publish("t", "x", Q1, 1));
     group.bench.expect(a, [with_reason(puback(1), Reason::NoMatchingSubscribers)]);
     let mut group = Group::of(&[Q1, Q1], |_| {});
@@ -251,7 +260,7 @@ fn member_gets_nothing_after_it_has_left_the_group() {
 #[test]
 fn group_gets_no_retained_messages() {
     let mut bench = TestBench::new();
-    let a = bench.connect5("a", true, &[]);
+    let a = bench.connect5("a", CLEAN, &[]);
     bench.send(a, retain(publish("t", "x", Q1, 1)));
     bench.take_sent(a);
     bench.subscribe5(a, "$share/g/t", Q1, &[]);
@@ -275,14 +284,14 @@ fn message_refused_by_one_member_goes_to_no_other() {
 fn unacknowledged_messages_of_an_ended_session_go_to_another_member() {
     let check = |qos: QoS, expected: &[&str]| {
         let mut bench = TestBench::with(|settings| settings.limits.max_inflight_messages = 2);
-        let worker = bench.connect("worker", true);
+        let worker = bench.connect("worker", CLEAN);
         bench.subscribe(worker, "$share/g/t", qos);
-        let a = bench.connect("a", true);
+        let a = bench.connect("a", CLEAN);
         for number in 1..=4_u16 {
             bench.publish(a, publish("t", &number.to_string(), qos, number));
         }
         assert_eq!(bench.take_payloads(worker), ["1", "2"]);
-        let other = bench.connect("other", false);
+        let other = bench.connect("other", KEEP_SESSION);
         bench.subscribe(other, "$share/g/t", qos);
         bench.cut(worker);
         assert_eq!(bench.take_payloads(other), expected, "{qos}");

@@ -1,4 +1,9 @@
 //! SUBSCRIBE with its options, and UNSUBSCRIBE. [MQTT 5.0, sections 3.8 to 3.11]
+//!
+//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
+//! the broker has sent on a connection since the last look.
+//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
+//! `bench.publish` sends one and completes its handshake.
 
 use crate::broker::tests::test_bench::*;
 
@@ -12,13 +17,13 @@ fn no_local_subscriber_does_not_get_its_own_messages() {
     for no_local in [false, true] {
         for restart in [false, true] {
             let mut bench = TestBench::new();
-            let mut b = bench.connect5("b", true, &[session_expiry(NEVER)]);
+            let mut b = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
             bench.subscribe5(b, "t", options(no_local, false), &[]);
             if restart {
                 bench.power_off_for(secs(1));
-                b = bench.connect5("b", false, &[session_expiry(NEVER)]);
+                b = bench.connect5("b", KEEP_SESSION, &[session_expiry(NEVER)]);
             }
-            let a = bench.connect5("a", true, &[]);
+            let a = bench.connect5("a", CLEAN, &[]);
             bench.publish(b, publish("t", "own", Q1, 1));
             bench.publish(a, publish("t", "other", Q1, 1));
             let expected: &[_] = if no_local { &["other"] } else { &["own", "other"] };
@@ -30,8 +35,8 @@ fn no_local_subscriber_does_not_get_its_own_messages() {
 #[test]
 fn no_local_subscriber_does_not_get_its_own_retained_messages() {
     let mut bench = TestBench::new();
-    let b = bench.connect5("b", true, &[]);
-    let a = bench.connect5("a", true, &[]);
+    let b = bench.connect5("b", CLEAN, &[]);
+    let a = bench.connect5("a", CLEAN, &[]);
     bench.publish(b, retain(publish("t/own", "own", Q1, 1)));
     bench.publish(a, retain(publish("t/other", "other", Q1, 1)));
     bench.take_sent(b);
@@ -46,7 +51,7 @@ fn no_local_applies_to_one_subscription_only() {
         for no_local_qos in [Q0, Q1, Q2] {
             let mut bench =
                 TestBench::with(|settings| settings.limits.allow_duplicate_messages = duplicates);
-            let b = bench.connect5("b", true, &[]);
+            let b = bench.connect5("b", CLEAN, &[]);
             let no_local = SubscribeOptions { no_local: true, ..no_local_qos.into() };
             bench.subscribe5(b, "#", no_local, &[Property::SubscriptionIdentifier(1)]);
             bench.subscribe5(b, "t", Q1, &[Property::SubscriptionIdentifier(2)]);
@@ -65,13 +70,13 @@ fn retain_as_published_keeps_the_retain_flag() {
     for as_published in [false, true] {
         for restart in [false, true] {
             let mut bench = TestBench::new();
-            let mut b = bench.connect5("b", true, &[session_expiry(NEVER)]);
+            let mut b = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
             bench.subscribe5(b, "t", options(false, as_published), &[]);
             if restart {
                 bench.power_off_for(secs(1));
-                b = bench.connect5("b", false, &[session_expiry(NEVER)]);
+                b = bench.connect5("b", KEEP_SESSION, &[session_expiry(NEVER)]);
             }
-            let a = bench.connect5("a", true, &[]);
+            let a = bench.connect5("a", CLEAN, &[]);
             bench.publish(a, retain(publish("t", "kept", Q1, 1)));
             bench.publish(a, publish("t", "not", Q1, 1));
             let kept = publish("t", "kept", Q1, 1);
@@ -86,6 +91,7 @@ fn retain_as_published_keeps_the_retain_flag() {
 /// [MQTT-3.3.1-9 to -11]
 #[test]
 fn retain_handling_decides_when_retained_messages_are_sent() {
+    // How many retained messages come at the first SUBSCRIBE, and at the second.
     let cases = [
         (RetainHandling::Send, [1, 1]),
         (RetainHandling::SendIfNew, [1, 0]),
@@ -94,14 +100,14 @@ fn retain_handling_decides_when_retained_messages_are_sent() {
     for (retain_handling, expected) in cases {
         for restart in [false, true] {
             let mut bench = TestBench::new();
-            let a = bench.connect5("a", true, &[]);
+            let a = bench.connect5("a", CLEAN, &[]);
             bench.publish(a, retain(publish("t", "x", Q0, 0)));
-            let mut b = bench.connect5("b", true, &[session_expiry(NEVER)]);
+            let mut b = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
             let options = SubscribeOptions { retain_handling, ..Q0.into() };
             for (round, expected) in expected.into_iter().enumerate() {
                 if round == 1 && restart {
                     bench.power_off_for(secs(1));
-                    b = bench.connect5("b", false, &[session_expiry(NEVER)]);
+                    b = bench.connect5("b", KEEP_SESSION, &[session_expiry(NEVER)]);
                 }
                 bench.subscribe5(b, "t", options, &[]);
                 let got = bench.take_payloads(b).len();
@@ -123,8 +129,8 @@ fn retain_handling_decides_when_retained_messages_are_sent() {
 #[test]
 fn each_filter_of_a_subscribe_has_its_own_options() {
     let mut bench = TestBench::new();
-    let a = bench.connect5("a", true, &[]);
-    let b = bench.connect5("b", true, &[]);
+    let a = bench.connect5("a", CLEAN, &[]);
+    let b = bench.connect5("b", CLEAN, &[]);
     bench.publish(a, retain(publish("t", "x", Q1, 1)));
     bench.publish(a, retain(publish("u", "x", Q1, 1)));
     let never = SubscribeOptions {
@@ -143,7 +149,7 @@ fn each_filter_of_a_subscribe_has_its_own_options() {
 #[test]
 fn unsubscribe_removes_only_the_named_filters() {
     let mut bench = TestBench::new();
-    let a = bench.connect("a", false);
+    let a = bench.connect("a", KEEP_SESSION);
     bench.subscribe(a, "t/#", Q1);
     bench.subscribe(a, "t/x", Q1);
     bench.publish(a, publish("t/y", "before", Q1, 1));
