@@ -55,7 +55,7 @@ pub(crate) fn is_link(client: &ClientId) -> bool {
 /// state from now on. Returns what the store must commit first.
 pub fn take_over_by_hand(state: &mut StoredState) -> Option<Record> {
     let newest = pair::newest_message(state);
-    if state.role.is_standby { Some(pair::own_state(state, newest)) } else { None }
+    if state.role.is_standby { Some(pair::adopt_copy(state, newest)) } else { None }
 }
 
 /// A broker that may have a standby, or be one.

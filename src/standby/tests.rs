@@ -13,11 +13,12 @@ use crate::broker::durable::{
 use crate::broker::{MessageId, Record, StoredState};
 use crate::mqtt::{ClientId, Filter, Message, Packet, PacketId, QoS, Topic};
 
-/// A state that has something of everything.
+/// A stored state with every field filled. Its one message is the first of the broker's fifth
+/// start. A record is one change of such a state.
 fn state() -> StoredState {
     let client = || ClientId::new("c");
     let topic = || Topic::parse("a/b").expect("a topic");
-    let id = MessageId(5 << 40);
+    let id = MessageId::first(5);
     let message = Arc::new(Message::new(topic(), "hello", QoS::ExactlyOnce, true));
     let options =
         Subscription { qos: QoS::AtLeastOnce, identifier: Some(7), ..Subscription::default() };
@@ -64,10 +65,11 @@ fn a_standby_can_be_started_alone() {
         ..state()
     };
     let role = take_over_by_hand(&mut copy).expect("a new role");
+    // A takeover rounds the start count up to a multiple of 4096, and notes the newest message.
     let expected = StoredRole {
         start_count: 4096,
         is_standby: false,
-        taken_over_after: Some(MessageId(5 << 40)),
+        taken_over_after: Some(MessageId::first(5)),
     };
     assert_eq!(role, Record::Role(expected));
     assert_eq!((copy.role.start_count, copy.role.is_standby), (4096, false));

@@ -61,7 +61,7 @@ impl Pair {
     }
 
     /// Handles a packet of any connection. Those of clients go to the broker.
-    pub(super) fn packet(&mut self, conn: ConnId, packet: Packet) {
+    pub(super) fn handle_packet(&mut self, conn: ConnId, packet: Packet) {
         if self.is_link(conn) {
             return self.link_packet(conn, packet);
         }
@@ -80,9 +80,10 @@ impl Pair {
     /// the number, so a copy from an earlier run has a lower one than the primary, if the primary has its store.
     fn other_connects(&mut self, conn: ConnId, other: Introduction) {
         self.waiting.remove(&conn);
+        // The broker took this connection for a client's, and must forget it.
         self.forward(Input::Closed { conn, reason: "it is the other machine".to_owned() });
         let own_starts = self.state.role.start_count;
-        let is_primary = other.claim != Claim::Standby;
+        let other_is_primary = other.claim != Claim::Standby;
         if matches!(self.phase, Phase::Standby { .. }) {
             return self.other_connects_to_standby(conn, other);
         }
@@ -90,19 +91,20 @@ impl Pair {
             self.close(conn, "the other machine is the primary");
             return self.give_way();
         }
-        if is_primary && other.start_count > own_starts && self.serves_alone() {
+        if other_is_primary && other.start_count > own_starts && self.serves_alone() {
             // If the other machine serves clients too, it does not give way. Then this one follows when it dials.
             self.outputs.push(Output::Send { conn, packet: self.introduction().to_connack() });
             return self.close(conn, "this machine has started alone");
         }
-        if is_primary && other.start_count > own_starts {
+        if other_is_primary && other.start_count > own_starts {
             self.close(conn, "the other machine is the primary");
             return self.step_down();
         }
-        if is_primary && other.start_count == own_starts {
+        if other_is_primary && other.start_count == own_starts {
             self.say("has no standby: the other machine is a primary and needs `standby_of`");
             return self.close(conn, "both machines are primaries");
         }
+        // A standby has a copy that this machine cannot have sent, so this store is an old one.
         if other.start_count > own_starts || other.start_count == own_starts && !self.has_sent_state
         {
             self.say("has an older state than its standby, which takes over");
@@ -160,14 +162,14 @@ impl Pair {
             Packet::Publish(publish) => match link.receiver.receive(publish.payload) {
                 Ok(messages) => {
                     for (at, message) in messages {
-                        self.message(at, message);
+                        self.handle_message(at, message);
                     }
                 }
                 Err(_) => self.close_link("a packet was lost or damaged"),
             },
             // The primary goes on without this standby.
             Packet::Disconnect(_) if matches!(self.phase, Phase::Standby { .. }) => {
-                self.miss_something("the primary has given it up");
+                self.mark_copy_incomplete("the primary has given it up");
             }
             _ => {}
         }
@@ -235,11 +237,12 @@ impl Pair {
                 if let Some(outstanding) = &mut self.outstanding {
                     outstanding.awaits = Some(NEVER_CONFIRMED);
                 }
+                // The time for which the standby was already silent counts towards the wait.
                 let silent = Duration::from_secs(self.silent_checks.into());
                 let takeover_after = Duration::from_secs(self.options.takeover_after_s.into());
                 self.alone_from = Some(self.now + takeover_after.saturating_sub(silent));
             }
-            // The other machine has refused the connection, or there is none behind a cable.
+            // The connection ended before CONNACK: the other machine refused it, or is not there.
             _ if !link.is_open => self.not_reached(),
             _ if self.alone_from.is_none() => self.go_on_alone(),
             _ => {}
@@ -284,6 +287,7 @@ impl Pair {
 
     /// Sends what waits for the other machine, as far as it reads.
     pub(super) fn send_pieces(&mut self) {
+        // The pair goes by the later of its two clocks, so that time never goes back.
         let now = self.now + self.ahead;
         let Some(link) = self.link.as_mut().filter(|link| link.can_send()) else { return };
         for _ in 0..MAX_PACKETS_PER_INPUT {

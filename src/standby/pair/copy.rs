@@ -4,6 +4,10 @@
 //! batch of records, each one change). The standby confirms what it has stored. Once it has caught
 //! up, the broker learns that a commit is durable only when both machines have it, so that a
 //! takeover loses nothing that was acknowledged. This file has both sides.
+//!
+//! One commit at a time is `outstanding`. At the primary it `awaits` the standby's confirmation of
+//! a numbered message on the link, and at the standby it `confirms` one. `alone_from` is when a
+//! primary stops waiting for a standby that it has lost.
 
 use std::time::Duration;
 
@@ -21,7 +25,7 @@ const MAX_NAMED: usize = 10;
 
 impl Pair {
     /// Handles a message that the other machine has sent at `at`, by its own clock.
-    pub(super) fn message(&mut self, at: Duration, message: LinkMessage) {
+    pub(super) fn handle_message(&mut self, at: Duration, message: LinkMessage) {
         let Some(link) = &mut self.link else { return };
         link.received += 1;
         // Times must not go back when this machine takes over.
@@ -30,9 +34,9 @@ impl Pair {
             LinkMessage::Part(records) => link.parts.extend(records),
             LinkMessage::State(role) => {
                 let parts = std::mem::take(&mut link.parts);
-                self.take_state(role, parts);
+                self.replace_state(role, parts);
             }
-            LinkMessage::Commit(records) => self.take_records(records),
+            LinkMessage::Commit(records) => self.apply_records(records),
             LinkMessage::MayTakeOver => {
                 self.phase = Phase::Standby { can_take_over: true };
                 self.say("has the whole state of the primary, and can take over");
@@ -54,31 +58,31 @@ impl Pair {
     }
 
     /// Replaces this machine's state by that of the primary.
-    fn take_state(&mut self, role: StoredRole, parts: Vec<Record>) {
-        let only_here = self.only_here(&role);
+    fn replace_state(&mut self, role: StoredRole, parts: Vec<Record>) {
+        let topics_only_here = self.topics_only_here(&role);
         let is_old =
             self.gives_way.take() == Some(GivesWay::OldStore) && !self.state.messages.is_empty();
-        if is_old && only_here.is_empty() {
+        if is_old && topics_only_here.is_empty() {
             self.say("had an older state than the primary, and keeps a copy of its store");
         }
-        if !only_here.is_empty() {
+        if !topics_only_here.is_empty() {
             let text = format!(
                 "sets aside {} messages that only it had, in a copy of its store: {}",
-                only_here.len(),
-                listed(&only_here, MAX_NAMED)
+                topics_only_here.len(),
+                listed(&topics_only_here, MAX_NAMED)
             );
             self.say(&text);
         }
-        self.records.push(Record::Clear { keep_copy: is_old || !only_here.is_empty() });
+        self.records.push(Record::Clear { keep_copy: is_old || !topics_only_here.is_empty() });
         self.records.push(Record::Role(role));
         self.state = StoredState::default();
         self.state.apply(&Record::Role(role));
         self.newest = MessageId(0);
-        self.take_records(parts);
+        self.apply_records(parts);
     }
 
     /// Applies records of the primary to the copy, and keeps them for this machine's next commit.
-    fn take_records(&mut self, records: Vec<Record>) {
+    fn apply_records(&mut self, records: Vec<Record>) {
         for record in &records {
             self.state.apply(record);
             if let Record::Message { id, .. } = record {
@@ -88,8 +92,9 @@ impl Pair {
         self.records.extend(records);
     }
 
-    /// The topics of the messages that the primary with this role never had.
-    fn only_here(&self, primary: &StoredRole) -> Vec<Topic> {
+    /// The topics of the messages that this machine has, and the new primary never had. Message
+    /// numbers only rise, so these are the messages after the last one that both machines shared.
+    fn topics_only_here(&self, primary: &StoredRole) -> Vec<Topic> {
         if self.gives_way == Some(GivesWay::OldStore) {
             // What an old disk has of earlier starts was on the other machine, too.
             let of_this_start =
@@ -99,9 +104,11 @@ impl Pair {
         // A takeover rounds the start count up to a multiple of `STARTS_PER_TAKEOVER`.
         let takeover = primary.start_count - primary.start_count % STARTS_PER_TAKEOVER;
         let newest_shared = match primary.taken_over_after {
+            // This machine had taken over, and the other one has since started without it.
             _ if self.gives_way == Some(GivesWay::Returned) => {
                 self.state.role.taken_over_after.unwrap_or(MessageId(0))
             }
+            // The other machine has taken over from this one.
             Some(newest_shared) if self.state.role.start_count < takeover => newest_shared,
             // This machine was no standby before.
             None if !self.state.role.is_standby => MessageId(0),
@@ -125,6 +132,7 @@ impl Pair {
             self.go_on_alone();
         }
         if self.hands_back_until.take_if(|until| self.now < *until).is_some() {
+            // Both machines have just started, and the config files make the other one the primary.
             return self.hand_over();
         }
         if self.broker.is_none() {
@@ -184,7 +192,7 @@ impl Pair {
     }
 
     /// This machine's store has finished a commit.
-    pub(super) fn stored(&mut self, number: u64) {
+    pub(super) fn commit_stored(&mut self, number: u64) {
         self.store_fails = false;
         if let Some(outstanding) = self.outstanding.as_mut()
             && outstanding.number == number

@@ -67,8 +67,8 @@ pub struct Pair {
     /// Why the disk takes no new messages.
     disk_full: Option<String>,
     store_fails: bool,
-    /// Until when this machine gives its role back: it took over before it was started, and is the standby in its
-    /// conf file.
+    /// Set if the config file makes this machine the standby, but it took over in an earlier run.
+    /// If the other machine catches up before this time, that one becomes the primary again.
     hands_back_until: Option<Duration>,
     /// Whether a broker has used the present number of starts.
     has_served: bool,
@@ -282,7 +282,7 @@ impl Pair {
         match input {
             Input::Accepted { conn } if !self.listens() => self.close(conn, "it is a standby"),
             Input::Accepted { conn } if self.broker.is_none() => drop(self.waiting.insert(conn)),
-            Input::Packet { conn, packet } => self.packet(conn, packet),
+            Input::Packet { conn, packet } => self.handle_packet(conn, packet),
             Input::Malformed { conn, error } if self.is_link(conn) => {
                 self.close(conn, &error.to_string());
                 self.lose_link(&error.to_string());
@@ -308,7 +308,7 @@ impl Pair {
             Input::Dialled { conn, .. } if self.broker.is_none() => {
                 self.close(conn, "its broker has ended");
             }
-            Input::Committed { number } => self.stored(number),
+            Input::Committed { number } => self.commit_stored(number),
             Input::StoreFails { reason } if self.broker.is_none() => {
                 // The primary must not wait for this store.
                 self.store_fails = true;
@@ -366,8 +366,9 @@ pub(super) fn newest_message(state: &StoredState) -> MessageId {
     state.messages.last_key_value().map_or(MessageId(0), |(id, _)| *id)
 }
 
-/// Makes the copy of a standby its own state: its messages get numbers that the primary does not use.
-pub(super) fn own_state(state: &mut StoredState, newest: MessageId) -> Record {
+/// Makes the copy of a standby its own state. The start count jumps to the next multiple of
+/// `STARTS_PER_TAKEOVER`, so that its messages get numbers that the primary does not use.
+pub(super) fn adopt_copy(state: &mut StoredState, newest: MessageId) -> Record {
     let next = (state.role.start_count / STARTS_PER_TAKEOVER + 1) * STARTS_PER_TAKEOVER;
     let start_count = if next <= MAX_STARTS { next } else { state.role.start_count + 1 };
     let role = StoredRole { start_count, is_standby: false, taken_over_after: Some(newest) };

@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use super::{GivesWay, MAX_STARTS, Pair, Phase, own_state};
+use super::{GivesWay, MAX_STARTS, Pair, Phase, adopt_copy};
 use crate::broker::durable::StoredRole;
 use crate::broker::{Broker, Input, Record};
 use crate::defect;
@@ -24,19 +24,20 @@ const CANNOT_TAKE_OVER: &str = "does not take over: the other machine may have n
     To start this one alone, remove `standby` and `standby_of` from its conf file";
 
 impl Pair {
-    /// A standby that did nothing for so long that the primary has given it up does not take over: it may have missed
-    /// something.
+    /// Detects that this standby's process was frozen, by how overdue its check is. After about
+    /// `takeover_after`, the primary may have gone on alone, so the copy is no longer complete.
     pub(super) fn note_pause(&mut self) {
+        // `check_at` is already one second after the last check.
         let tolerated_delay =
             Duration::from_secs(u64::from(self.options.takeover_after_s.saturating_sub(1)));
         let is_late = self.now.saturating_sub(self.check_at) > tolerated_delay.max(SHORTEST_PAUSE);
         if is_late && self.phase == (Phase::Standby { can_take_over: true }) {
-            self.miss_something("it was paused");
+            self.mark_copy_incomplete("it was paused");
         }
     }
 
     /// From now on, the standby needs the state of the primary before it can take over.
-    pub(super) fn miss_something(&mut self, reason: &str) {
+    pub(super) fn mark_copy_incomplete(&mut self, reason: &str) {
         self.phase = Phase::Standby { can_take_over: false };
         self.say(&format!("may have missed messages: {reason}"));
         self.close_link(reason);
@@ -53,6 +54,7 @@ impl Pair {
 
     /// The other machine accepts no connection, or does not answer.
     pub(super) fn not_reached(&mut self) {
+        // This is a deliberate bug that only tests switch on.
         let skips_state_check = defect::is_planted(Defect::TakesOverWithoutState);
         match self.phase {
             Phase::Starting if self.is_silent() && self.silent_checks >= STARTING_CHECKS => {
@@ -96,7 +98,7 @@ impl Pair {
 
     /// Makes this standby the primary, which serves clients from its copy.
     pub(super) fn take_over(&mut self, reason: &str) {
-        self.records.push(own_state(&mut self.state, self.newest));
+        self.records.push(adopt_copy(&mut self.state, self.newest));
         self.phase = Phase::Primary { may_be_alone: true };
         self.has_served = false;
         self.has_started_alone = false;
@@ -147,7 +149,7 @@ impl Pair {
         self.hands_back_until = None;
     }
 
-    /// The other machine is the primary now.
+    /// Becomes the standby, because the other machine is the primary now.
     pub(super) fn step_down(&mut self) {
         self.say("follows the other machine, which has taken over");
         self.stop_serving();
