@@ -3,6 +3,10 @@
 //! A board is one computer of the system, and its nodes are the broker, the programs and the
 //! balancers that run on it. The card is built from a snapshot in each frame, measured by `layout`,
 //! and then painted. In a system of many boards it shrinks to a tile: a title and one line.
+//!
+//! A `Look` is the scale and the amount of detail of all cards. Outside clients, which the user
+//! connects to a broker's port, get the last cards of its board. Wires are the lines between boards
+//! on a map with more than two.
 
 use std::collections::BTreeSet;
 
@@ -172,7 +176,7 @@ impl BoardCard {
                 look.sizes.bold_font(),
                 colour,
             );
-            self.summary(canvas, take_top(&mut room, look.sizes.line()));
+            self.show_tile_line(canvas, take_top(&mut room, look.sizes.line()));
             return response;
         }
         let (power, beside) =
@@ -212,17 +216,17 @@ impl BoardCard {
     }
 
     /// The line of a tile: what is wrong, or else the first values.
-    fn summary(&self, canvas: &Canvas<'_>, room: Rect) {
-        let wrong = self.nodes.iter().find(|node| node.state.1 != Level::Good);
+    fn show_tile_line(&self, canvas: &Canvas<'_>, room: Rect) {
+        let troubled_node = self.nodes.iter().find(|node| node.state.1 != Level::Good);
         let sensors = self.nodes.iter().flat_map(|node| &node.sensors).take(2);
         let values: Vec<_> = sensors.map(|sensor| sensor.state.words()).collect();
         let mut all = self.nodes.iter().flat_map(|node| &node.sensors);
-        let has_wrong_tile = all.any(|sensor| matches!(sensor.accuracy, Accuracy::Wrong(_)));
+        let shows_wrong_state = all.any(|sensor| matches!(sensor.accuracy, Accuracy::Wrong(_)));
         let id = canvas.id(&Selection::Host(self.id.clone())).with("wrong");
-        let has_wrong_tile = truth::lasts(canvas.ui, id, has_wrong_tile, USUAL_DELAY);
-        let (words, level) = match wrong {
+        let shows_wrong_state = truth::lasts(canvas.ui, id, shows_wrong_state, USUAL_DELAY);
+        let (words, level) = match troubled_node {
             Some(node) => node.state.clone(),
-            None if has_wrong_tile => ("Shows a wrong state".to_owned(), Level::Warn),
+            None if shows_wrong_state => ("Shows a wrong state".to_owned(), Level::Warn),
             None if values.is_empty() => ("Running".to_owned(), Level::Good),
             None => (values.join(" · "), Level::Good),
         };
@@ -240,7 +244,11 @@ impl BoardCard {
 /// The boards on the map: all except spare ones without power.
 pub(crate) fn shown_hosts(snapshot: &Snapshot) -> Vec<&HostView> {
     let is_spare = |host: &HostView| {
-        snapshot.system.hosts.iter().any(|known| known.name == host.name && known.spare)
+        snapshot
+            .system
+            .hosts
+            .iter()
+            .any(|configured| configured.name == host.name && configured.spare)
     };
     snapshot.hosts.iter().filter(|host| host.power || !is_spare(host)).collect()
 }

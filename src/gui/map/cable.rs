@@ -4,6 +4,9 @@
 //! `cables` builds the cards from a snapshot. With up to two boards, a card is painted here in
 //! full, with the rules of its bridge. With more boards, `wires` and `label` show the same data as
 //! a line with a label. Two peers, which are brokers with a bridge in each direction, share a card.
+//!
+//! A `Look` is the scale and the amount of detail of all cards. Where a text is a list, it has
+//! wordings from the longest to the shortest, and the first that fits is painted.
 
 use std::collections::BTreeMap;
 
@@ -125,6 +128,7 @@ pub(super) fn possible_links(
                 Some((cable.from, Some(to)))
             }));
         }
+        // Any cable without such targets links its two present ends.
         if links.len() == count {
             links.push((cable.from, cable.to));
         }
@@ -143,7 +147,31 @@ fn opposite_of<'a>(
     Some((cable, opposite))
 }
 
+/// The state of a cable in a few words, and how serious it is.
+fn state_words(
+    snapshot: &Snapshot,
+    cable: &CableView,
+    bridge: Option<&BridgeView>,
+    condition: Condition,
+    is_remote: bool,
+) -> (&'static str, Level) {
+    match condition {
+        _ if is_remote && let Some(bridge) = bridge => parts::remote::bridge_state(bridge),
+        Condition::Cut if cable.state == CableState::Silent => {
+            (link::silent_cut(snapshot, cable, bridge), Level::Bad)
+        }
+        Condition::Cut => ("Cut", Level::Bad),
+        Condition::Down => ("Down", Level::Bad),
+        Condition::Frozen => ("No answer", Level::Warn),
+        Condition::NotConnected => ("Not connected", Level::Warn),
+        _ if !cable.faults.is_empty() => ("Has a fault", Level::Warn),
+        Condition::Idle | Condition::InUse => ("Connected", Level::Good),
+    }
+}
+
 impl CableCard {
+    /// Describes a cable, and the bridge that uses it, if any. `from` and `to` are indexes in
+    /// `hosts`.
     fn new(
         sources: &Sources<'_>,
         hosts: &[&HostView],
@@ -162,18 +190,7 @@ impl CableCard {
             condition.with(Condition::of(sources, cable, Some(bridge)))
         });
         let is_remote = cx.system.is_remote_bridge(cable.name.as_str());
-        let (words, level) = match condition {
-            _ if is_remote && let Some(bridge) = bridge => parts::remote::bridge_state(bridge),
-            Condition::Cut if cable.state == CableState::Silent => {
-                (link::silent_cut(cx, cable, bridge), Level::Bad)
-            }
-            Condition::Cut => ("Cut", Level::Bad),
-            Condition::Down => ("Down", Level::Bad),
-            Condition::Frozen => ("No answer", Level::Warn),
-            Condition::NotConnected => ("Not connected", Level::Warn),
-            _ if !cable.faults.is_empty() => ("Has a fault", Level::Warn),
-            Condition::Idle | Condition::InUse => ("Connected", Level::Good),
-        };
+        let (words, level) = state_words(cx, cable, bridge, condition, is_remote);
         let bridges: Vec<_> = bridge.into_iter().chain(opposite.map(|(_, other)| other)).collect();
         let queued = queued_text(bridges.iter().map(|bridge| cx.waiting_at(bridge)).sum());
         let words = text::capitalized(words);
@@ -198,7 +215,7 @@ impl CableCard {
         }
         let ends = [&*hosts[from].title, to.map_or("the remote broker", |to| &hosts[to].title)];
         let name = match &cable.dialer {
-            // Nobody has chosen the ids of these cables.
+            // The ids of a balancer's cables are generated, so their ends name them.
             Some(balancer @ Endpoint::Balancer(_)) => {
                 let ends = [balancer, &cable.target].map(|end| names::endpoint(&cx.system, end));
                 ends.join(" to ")
@@ -206,7 +223,7 @@ impl CableCard {
             _ if opposite.is_some() => ends.join(" and "),
             _ => cx.name_of(cable.name.as_str()).to_owned(),
         };
-        // Nobody has written the rules between peers.
+        // The rules between peers are generated, so the card does not show them.
         let settings = if opposite.is_some() { None } else { settings };
         let rules = settings.map(|settings| settings.rules.to_vec()).unwrap_or_default();
         let opposite_cable = opposite.map(|(cable, _)| cable);
@@ -367,6 +384,7 @@ impl CableCard {
             canvas.text(room, &[&self.name, kind], sizes.font(), canvas.palette.text);
             return;
         }
+        // The kind is shown only if it leaves room for the state, which is longer after a failure.
         if room.width() > sizes.text * 12.0 && *level == Level::Good
             || room.width() > sizes.text * 16.0
         {
@@ -398,7 +416,7 @@ impl CableCard {
             .of(&format!("cable {}", self.name))
             .hint("The key C does the same")
             .show_at(canvas.ui, id, place);
-        // Both have the same place, so the second click of a double click does nothing.
+        // *Mend* takes the place of *Cut*, so a double click must not count twice.
         if response.clicked() && !response.double_clicked() {
             cut_or_mend(canvas.cx, &self.id, canvas.outbox);
         }

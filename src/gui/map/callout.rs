@@ -184,6 +184,11 @@ fn pointer(rect: Rect, card: Rect, cards: &[Rect], colour: Color32) -> Shape {
         let line = [vec![start, end]].into_iter().chain(around).find(|line| is_clear(line));
         return line.map_or(Shape::Noop, |line| Shape::line(line, Stroke::new(1.5, colour)));
     }
+    triangle(rect, card, colour)
+}
+
+/// The tip of the speech bubble at `rect`, on the edge that faces `card`.
+fn triangle(rect: Rect, card: Rect, colour: Color32) -> Shape {
     let inner = rect.shrink(space::L.min(rect.height() / 2.0));
     let near = inner.clamp(card.center());
     let (base, outward) =
@@ -213,6 +218,7 @@ fn free_place(
 ) -> Option<Rect> {
     let cards = cards.filter(move |card| card.intersects(view)).map(|card| card.expand(space::S));
     let wanted = near - size / 2.0;
+    // The candidates are aligned with the edge of a card, or centred on `near`.
     let lefts = cards.clone().flat_map(|card| [card.left(), card.right(), card.left() - size.x]);
     let tops = cards.clone().flat_map(|card| [card.bottom(), card.top() - size.y]);
     let lefts = lefts.chain([wanted.x.min(view.right() - size.x).max(view.left())]);

@@ -36,6 +36,7 @@ pub(super) fn route_of(connection: &Connection) -> CableName {
 /// The cards of the clients that connect to the public ports of the board's broker.
 pub(super) fn outside_cards(snapshot: &Snapshot, host: &HostView) -> Vec<NodeCard> {
     let all = OutsideClient::all(snapshot, host);
+    // A card "1 more client" would save no room.
     let shown = if all.len() > MAX_CARDS + 1 { MAX_CARDS } else { all.len() };
     let mut cards: Vec<_> =
         all[..shown].iter().map(|client| outside_card(snapshot, host, client)).collect();
@@ -86,20 +87,22 @@ fn outside_card(snapshot: &Snapshot, host: &HostView, client: &OutsideClient<'_>
 impl NodeCard {
     /// Describes a program of the user, or a client of the console. Its session is known only from its packets.
     pub(super) fn describe_own(&mut self, snapshot: &Snapshot, program: &ProgramView) {
-        let words = program.setup.command().map(|setup| command::shown(&setup.words));
-        let typed = program.setup.line().map(|line| console::without_passwords(&line.text));
-        let typed = typed.map(|text| visible(text.split_once(' ').map_or("", |(_, flags)| flags)));
-        self.icon = if words.is_some() { Icon::FileCode } else { Icon::SquareTerminal };
-        self.remarks = vec![if words.is_some() { "your program" } else { "console" }.to_owned()];
+        let command_line = program.setup.command().map(|setup| command::shown(&setup.words));
+        let console_flags = program.setup.line().map(|line| console::without_passwords(&line.text));
+        let console_flags =
+            console_flags.map(|text| visible(text.split_once(' ').map_or("", |(_, flags)| flags)));
+        self.icon = if command_line.is_some() { Icon::FileCode } else { Icon::SquareTerminal };
+        self.remarks =
+            vec![if command_line.is_some() { "your program" } else { "console" }.to_owned()];
         let session = match snapshot.lab.client_of(&program.name) {
             Some(client) => clients::texts_of(client),
-            None if words.is_some() && snapshot.lab.live.is_none() => {
+            None if command_line.is_some() && snapshot.lab.live.is_none() => {
                 vec!["Left out in simulated time".to_owned(), "Left out".to_owned()]
             }
             None => vec!["Has not connected yet".to_owned()],
         };
         self.lines.retain(|line| matches!(line, Line::Received(_)));
-        self.lines.splice(..0, words.or(typed).map(Line::Command));
+        self.lines.splice(..0, command_line.or(console_flags).map(Line::Command));
         self.lines.push(Line::Session(session));
         self.mark_mistakes(snapshot, |client| client.belongs_to(&program.name));
     }

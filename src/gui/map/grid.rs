@@ -148,7 +148,7 @@ impl Grid {
 struct Search<'a> {
     structure: &'a Structure,
     /// How far two boards may be apart.
-    reach: Cell,
+    max_distance: Cell,
     neighbours: Vec<BTreeSet<usize>>,
     /// The boards in the order in which they are placed: each one after a neighbour.
     order: Vec<usize>,
@@ -190,10 +190,10 @@ impl<'a> Search<'a> {
         let depths =
             if root.is_some() { Some(depths.into_iter().flatten().collect()) } else { None };
         let less_one = |number: usize| i16::try_from(number.min(count).max(1) - 1).unwrap_or(0);
-        let reach = Cell { row: less_one(rows), column: 2 * less_one(per_row) };
+        let max_distance = Cell { row: less_one(rows), column: 2 * less_one(per_row) };
         Self {
             structure,
-            reach,
+            max_distance,
             neighbours,
             order,
             depths,
@@ -226,8 +226,11 @@ impl<'a> Search<'a> {
         };
         let (top, bottom) = span(|cell| cell.row);
         let (left, right) = span(|cell| cell.column);
-        let rows = (bottom - self.reach.row).max(top - 1)..=(top + self.reach.row).min(bottom + 1);
-        let columns = right - self.reach.column..=left + self.reach.column;
+        // The board may begin a new row next to the others, but must stay within `max_distance` of
+        // all.
+        let rows = (bottom - self.max_distance.row).max(top - 1)
+            ..=(top + self.max_distance.row).min(bottom + 1);
+        let columns = right - self.max_distance.column..=left + self.max_distance.column;
         let cells = rows.flat_map(|row| columns.clone().map(move |column| Cell { row, column }));
         let free = cells.filter(|cell| !self.placed.iter().any(|other| other.overlaps(*cell)));
         let with_cost = |cell: Cell| {
@@ -258,6 +261,7 @@ impl<'a> Search<'a> {
                 continue;
             }
             let columns = u32::from(cell.column.abs_diff(there.column));
+            // The cost of the wire (the line) between the two, by how many rows they are apart.
             cost += match u32::from(cell.row.abs_diff(there.row)) {
                 // A detour below the first row would cross the wires to the second one.
                 0 if columns >= 4 => DETOUR + LEAN * (columns + u32::from(cell.row <= 0)),
@@ -283,6 +287,7 @@ fn root(Structure { boards, links }: &Structure, neighbours: &[BTreeSet<usize>])
     let inside = || links.iter().filter_map(|(from, to)| Some((*from, (*to)?)));
     let connects = |board| inside().any(|(from, _)| from == board);
     let is_connected_to = |board| inside().any(|(_, to)| to == board);
+    // In a tree, the children of the root are not all linked with each other.
     let has_unlinked_neighbours = |board: &usize| {
         let around = &neighbours[*board];
         around

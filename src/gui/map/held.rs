@@ -104,6 +104,7 @@ impl Held {
         let (now, step) = canvas.ui.input(|input| (input.time, input.unstable_dt.min(MAX_STEP)));
         let holding = snapshot.cables.iter().filter(|cable| cable.is_holding());
         let holding: BTreeSet<_> = holding.map(|cable| &cable.name).collect();
+        // A cable that was just put into slow motion may not hold packets in this snapshot yet.
         self.slow.retain(|cable, asked| holding.contains(cable) || now <= *asked + ANSWER_TIME);
         let packets: Vec<_> = snapshot
             .lab
@@ -112,8 +113,8 @@ impl Held {
             .filter(|packet| holding.contains(&packet.connection.cable))
             .collect();
         // An equal packet may follow the one that was released.
-        self.progress.retain(|known, (_, released)| {
-            packets.iter().any(|packet| key(packet) == *known)
+        self.progress.retain(|held_key, (_, released)| {
+            packets.iter().any(|packet| key(packet) == *held_key)
                 && released.is_none_or(|at| now < at + ANSWER_TIME)
         });
         self.chosen.take_if(|chosen| !self.progress.contains_key(chosen));
@@ -122,26 +123,29 @@ impl Held {
             let cable = &packet.connection.cable;
             let kind = packet.packet().map(Packet::kind);
             let is_slow = self.slow.contains_key(cable);
-            let (done, released) = self
+            let (progress, released) = self
                 .progress
                 .entry(key(packet))
                 .or_insert((if is_slow { 0.0 } else { WAITING_PLACE }, None));
             // A ping that waited would end the connection.
             let goes_on = self.is_playing || kind.is_some_and(PacketKind::is_ping);
             let goal = if goes_on { 1.0 } else { WAITING_PLACE };
-            if is_slow && time_passes && (goes_on || *done < goal) {
+            if is_slow && time_passes && (goes_on || *progress < goal) {
                 let takes =
                     if packet.message().is_some() { MESSAGE_TIME } else { OTHER_PACKET_TIME };
-                *done = (*done + step / takes).min(goal);
-                if *done >= 1.0 && released.is_none() {
+                *progress = (*progress + step / takes).min(goal);
+                if *progress >= 1.0 && released.is_none() {
                     *released = Some(now);
                     release(packet, canvas.outbox);
                 }
                 canvas.ui.ctx().request_repaint_after(FRAME);
             }
             let Some(route) = routes.get(cable) else { continue };
-            let at =
-                route.along(if packet.direction == Direction::In { 1.0 - *done } else { *done });
+            let at = route.along(if packet.direction == Direction::In {
+                1.0 - *progress
+            } else {
+                *progress
+            });
             if canvas.packet(at, DOT, packet_colour(canvas.palette, kind), false) {
                 self.choose(packet);
             }

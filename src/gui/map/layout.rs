@@ -4,6 +4,11 @@
 //! `grid` proposes arrangements of the boards in cells, the plans. This file chooses a plan, and
 //! the largest `Look` (scale and amount of detail) with which the cards fit. The choice is kept
 //! until the system or the room changes, so that nothing moves while the user watches.
+//!
+//! The `Style` says how cables are shown: as cards (`Open`), as lines with labels (`Wires`), as the
+//! shared bar of a cluster (`Network`), or as marks in boards that have shrunk to `Tiles`. A board
+//! is two columns of the grid wide, so neighbours have the columns 0, 2, 4. `Layout::update` is the
+//! entry point.
 
 use egui::{Pos2, Rangef, Rect, Vec2, pos2, vec2};
 
@@ -121,7 +126,7 @@ struct State {
     conditions: Conditions,
     grid: Grid,
     style: Style,
-    /// The cards show more again only when one of them has gone.
+    /// The largest look for the next frame. It may grow again only when a card is removed.
     look: Look,
     /// The number of cards inside the boards, by which a removed card is noticed.
     nodes: usize,
@@ -151,7 +156,8 @@ impl Layout {
         self.state = None;
     }
 
-    /// The places of the cards.
+    /// The places of the cards in this frame. The last grid is kept if the structure and the
+    /// conditions are the same.
     pub(super) fn update(&mut self, cards: &Cards, conditions: Conditions) -> Places {
         let structure = &cards.structure;
         let per_row = conditions.per_row(cards.style);
@@ -196,6 +202,7 @@ impl Layout {
         });
         let grids = if custom.is_some() { custom.as_slice() } else { &self.plans };
         let all = grids.iter().map(|grid| (grid, Draft { grid, cards, conditions }.best(None)));
+        // All plans that fit count as equally high, so that the first of them wins.
         let height = |places: &Places| places.height.max(conditions.room.heights.max);
         let best = all.min_by(|(_, one), (_, other)| height(one).total_cmp(&height(other)));
         let (grid, places) = best.expect("there is always a plan");
@@ -210,6 +217,7 @@ impl Layout {
         let per_row = conditions.per_row(*style);
         let below = rows.last()?.max + space::S;
         let rows = rows.iter().copied().chain([Rangef::new(below, below + look.head())]);
+        // The cells on which the board can be dropped, each with its ranges of x and y.
         let places: Vec<_> = match style {
             Style::Network | Style::Tiles => return None,
             // The card of the cable is between the boards.
@@ -309,6 +317,7 @@ impl Draft<'_> {
         if self.cards.style != Style::Open {
             return (cells.collect(), None);
         }
+        // An open map has three slots: the first board, the cables, and the second board.
         let place = |index: i16| {
             if self.is_side_by_side() {
                 Cell { row: 0, column: 2 * index }

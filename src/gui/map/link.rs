@@ -44,7 +44,8 @@ impl Condition {
         let ends = cable.dialer.iter().chain([&cable.target]);
         let nodes = ends.filter_map(|end| snapshot.node(&NodeName::new(end.name())));
         let states: Vec<_> = nodes.map(|(_, node)| node.run()).collect();
-        let behind = match cable.dialer {
+        // The broker behind a balancer, if this is one of the balancer's cables.
+        let backend = match cable.dialer {
             Some(Endpoint::Balancer(_)) => balancer::behind(snapshot, &cable.name),
             _ => None,
         };
@@ -54,10 +55,10 @@ impl Condition {
             Self::Down
         } else if states.contains(&&RunState::Frozen) {
             Self::Frozen
-        } else if let Some(behind) = behind {
-            match behind.health {
+        } else if let Some(backend) = backend {
+            match backend.health {
                 balancer::Health::FailsChecks => Self::NotConnected,
-                _ if behind.clients.is_empty() => Self::Idle,
+                _ if backend.clients.is_empty() => Self::Idle,
                 _ => Self::InUse,
             }
         } else if !is_connected(snapshot, cable, bridge) {
@@ -127,8 +128,8 @@ pub(super) fn label(
     bridges: &[&BridgeView],
     rules: &[BridgeRule],
 ) -> Label {
-    let (mut label, has_own_state) = usual_label(sources, cable, bridges, rules);
-    let unless_told = |fault| if has_own_state { None } else { Some(fault) };
+    let (mut label, notes_tell_state) = usual_label(sources, cable, bridges, rules);
+    let unless_in_notes = |fault| if notes_tell_state { None } else { Some(fault) };
     let (fault, level) = match condition {
         Condition::NotConnected
             if sources.cx.system.is_remote_bridge(cable.name.as_str())
@@ -140,9 +141,9 @@ pub(super) fn label(
             (Some(silent_cut(sources.cx, cable, bridges.first().copied())), Level::Bad)
         }
         Condition::Cut => (Some("cut"), Level::Bad),
-        Condition::Down => (unless_told("down"), Level::Bad),
-        Condition::Frozen => (unless_told("no answer"), Level::Warn),
-        Condition::NotConnected => (unless_told("not connected"), Level::Warn),
+        Condition::Down => (unless_in_notes("down"), Level::Bad),
+        Condition::Frozen => (unless_in_notes("no answer"), Level::Warn),
+        Condition::NotConnected => (unless_in_notes("not connected"), Level::Warn),
         _ if cable.is_holding() => (Some("holds packets"), Level::Warn),
         _ if !cable.faults.is_empty() => (Some("has a fault"), Level::Warn),
         Condition::Idle => (None, Level::Normal),
@@ -186,17 +187,19 @@ fn usual_label(
         icon: Icon::Cable,
     };
 
-    if let Some(behind) = balancer::behind(cx, &cable.name) {
-        let notes = vec![behind.state_text(), behind.health.words().0.to_owned()];
-        (label(&behind.rank_text(), notes), true)
+    if let Some(backend) = balancer::behind(cx, &cable.name) {
+        let notes = vec![backend.state_text(), backend.health.words().0.to_owned()];
+        (label(&backend.rank_text(), notes), true)
     } else if bridges.is_empty()
         && let Some(replication) = Replication::of(cx, &cable.name)
     {
         let notes = replication.texts().iter().map(|text| (*text).to_owned()).collect();
         (label("replication", notes), true)
     } else if bridges.len() > 1 {
+        // Two peers: brokers with a bridge in each direction.
         (label("", Vec::new()), false)
     } else if bridges.is_empty() {
+        // The cable of a program.
         let is_http = parts::is_http_client(&cx.system, &NodeName::new(cable.name.as_str()));
         let notes = if is_http { vec!["HTTP".to_owned()] } else { Vec::new() };
         (label(cx.name_of(cable.name.as_str()), notes), false)

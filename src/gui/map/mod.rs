@@ -10,7 +10,8 @@
 //!          ---> packets on their way (traffic) ---> along the Routes
 //! ```
 //!
-//! The map owns the selection and the layout.
+//! The map owns the selection and the layout. A lesson (a guided exercise) plays scenes on it: each
+//! is one step of a message, with a caption.
 //!
 //! Many texts here are lists "in ever fewer words": the same statement from its longest form to its shortest. A card paints
 //! the first form that fits.
@@ -273,10 +274,11 @@ impl Map {
     pub(crate) fn arrange(&mut self, ui: &Ui, cx: &ViewContext, mut room: Room) -> Arranged {
         self.layout.custom.take_if(|grid| grid.system != cx.system.name);
         self.traffic.update(ui, cx, &self.held.slow_cables());
-        // A story stops the time while its messages are on their way.
+        // While a scene plays, messages are still on their way, so no sensor is marked as wrong.
         let is_playing = self.scenes.iter().any(|(_, done)| done.is_some());
         let accuracies = if is_playing { None } else { Some(cx.accuracies()) };
         let cards = Cards::new(cx, &self.traffic, accuracies, self.can_build);
+        // The room for the buttons that start and stop the nodes of a cluster.
         let buttons = cluster::room(ui, cx, room.width);
         room.width -= buttons.x;
         let reserved_height = buttons.y + if self.is_of_lesson { LABEL_ROOM } else { 0.0 };
@@ -486,6 +488,7 @@ impl Map {
         corner: Pos2,
     ) -> Option<Callout> {
         let cable_cards: &[Rect] = if wires.is_empty() { &places.cables } else { &[] };
+        // The indexes count the boards first, and then the cables.
         let mut order: Vec<_> = places.boards.iter().chain(cable_cards).enumerate().collect();
         order.sort_by(|(_, one), (_, other)| {
             let key = |rect: &Rect| (places.row_top(rect.top()), rect.left());

@@ -5,6 +5,10 @@
 //! scale and an amount of detail), and `show` paints it. The size depends on the system's files,
 //! and not on its state, so nothing moves while the system runs. A list of texts "in ever fewer
 //! words" has one statement from its longest form to its shortest: the first that fits is painted.
+//!
+//! From the top down, a card has its head (title, state, buttons), a broker's chips (small labels
+//! for retained and queued messages), a program's sensors, and lines of text. On a crowded map,
+//! sensors and counts are folded: a remark beside the title stands for them.
 
 use std::time::Duration;
 
@@ -321,7 +325,7 @@ impl NodeCard {
     }
 
     /// What the title has beside it in place of the lines and sensors that this look leaves out.
-    fn folded(&self, look: Look) -> Option<(Vec<String>, Level)> {
+    fn folded_remark(&self, look: Look) -> Option<(Vec<String>, Level)> {
         if look.detail == Detail::Least
             && let Some((texts, level)) = self.numbers()
         {
@@ -342,9 +346,11 @@ impl NodeCard {
                 Level::Warn,
             ));
         }
-        let with = |state| self.sensors.iter().filter(move |sensor| sensor.state.state == state);
-        let failed: Vec<_> = with(Some(false)).map(|sensor| sensor.state.name.title()).collect();
-        Some(match (&failed[..], with(Some(true)).count()) {
+        let with_state =
+            |state| self.sensors.iter().filter(move |sensor| sensor.state.state == state);
+        let failed: Vec<_> =
+            with_state(Some(false)).map(|sensor| sensor.state.name.title()).collect();
+        Some(match (&failed[..], with_state(Some(true)).count()) {
             ([], 0) => (vec!["no states yet".to_owned()], Level::Normal),
             ([], ok) => (vec![format!("{ok} OK")], Level::Normal),
             (_, _) => (
@@ -390,6 +396,8 @@ impl NodeCard {
         }
         let (own, others) =
             self.sensors.split_at(self.sensors.partition_point(|sensor| sensor.state.of.is_none()));
+        // The lines of text in each sensor: name and state share one, or have two, and the origin
+        // is a third.
         let (own_lines, other_lines) = match look.detail {
             Detail::Full if others.is_empty() => (3, 2),
             Detail::Full => (2, 2),
@@ -405,8 +413,10 @@ impl NodeCard {
         {
             let widths =
                 group.iter().map(|sensor| SensorFace::width(&sensor.state, look.sizes, lines));
-            let most = how_many(room.width() + space::XS, widths.fold(0.0, f32::max) + space::XS);
-            let rows = group.len().div_ceil(most).max(1);
+            let max_per_row =
+                how_many(room.width() + space::XS, widths.fold(0.0, f32::max) + space::XS);
+            // As few rows as possible, filled evenly.
+            let rows = group.len().div_ceil(max_per_row).max(1);
             let columns = group.len().div_ceil(rows).max(1);
             let step = (room.width() + space::XS) / times(columns);
             for row in group.chunks(columns) {
@@ -499,7 +509,7 @@ impl NodeCard {
     /// Shows the state beside the title, for a node with which not all is well.
     fn show_state(&self, canvas: &Canvas<'_>, room: Rect) {
         let (state, level) = &self.state;
-        let with_folded = match self.folded(canvas.look) {
+        let with_folded = match self.folded_remark(canvas.look) {
             Some((texts, _)) if self.runs => Some(format!("{state}, {}", texts[0])),
             _ => None,
         };
@@ -518,7 +528,7 @@ impl NodeCard {
         let holdings_without_chips =
             if self.shows_chips(look) { None } else { self.holdings.as_ref() };
         match holdings_without_chips {
-            None if let Some((texts, level)) = self.folded(look) => {
+            None if let Some((texts, level)) = self.folded_remark(look) => {
                 let colour = if level == Level::Normal {
                     palette.text
                 } else {

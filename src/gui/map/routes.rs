@@ -122,10 +122,12 @@ pub(super) fn routes(cards: &Cards, places: &Places, wires: &[Wire]) -> Routes {
 
 /// A line from one card to another: straight if nothing is between them, and otherwise through the gaps.
 fn leg(from: Rect, to: Rect, places: &Places, shift: f32) -> Vec<Pos2> {
+    // The overlap has a height if the cards are side by side, and a width if one is above the
+    // other.
     let shared = from.intersect(to);
-    let height = |rect: Rect| (rect.top() + 1.5 * places.look.head()).min(rect.center().y);
+    let attach_y = |rect: Rect| (rect.top() + 1.5 * places.look.head()).min(rect.center().y);
     let straight = if shared.height() >= space::L {
-        let y = height(shared);
+        let y = attach_y(shared);
         let goes_right = from.left() < to.left();
         let (start, end) =
             if goes_right { (from.right(), to.left()) } else { (from.left(), to.right()) };
@@ -159,15 +161,16 @@ fn leg(from: Rect, to: Rect, places: &Places, shift: f32) -> Vec<Pos2> {
             (card.left(), card.left() - half / 2.0 - 2.0)
         }
     };
-    let (start, first) = side(from, to);
-    let (end, second) = side(to, from);
-    let y_from = height(from) + shift;
-    let y_to = height(to) + shift;
-    let mut line = vec![pos2(start, y_from), pos2(first, y_from)];
-    if (first - second).abs() > 1.0 {
+    let (start, lane_from) = side(from, to);
+    let (end, lane_to) = side(to, from);
+    let y_from = attach_y(from) + shift;
+    let y_to = attach_y(to) + shift;
+    let mut line = vec![pos2(start, y_from), pos2(lane_from, y_from)];
+    // Two different vertical lanes are joined in the gap above the lower card.
+    if (lane_from - lane_to).abs() > 1.0 {
         let across = places.row_top(from.top().max(to.top())) - places.gap.y / 2.0 + shift;
-        line.extend([pos2(first, across), pos2(second, across)]);
+        line.extend([pos2(lane_from, across), pos2(lane_to, across)]);
     }
-    line.extend([pos2(second, y_to), pos2(end, y_to)]);
+    line.extend([pos2(lane_to, y_to), pos2(end, y_to)]);
     line
 }

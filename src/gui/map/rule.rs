@@ -3,6 +3,10 @@
 //!
 //! As far as there is room, the row has switches for the direction and the QoS, an arrow, and the
 //! meaning of the rule in words. `cable` calls this for each rule, and passes a clicked switch on.
+//!
+//! A `Look` is the scale and the amount of detail of all cards. `sizes.target` is the least size of
+//! something to click. Where a text is a list, it has wordings from the longest to the shortest,
+//! and the first that fits is painted.
 
 use egui::{Id, Rect, Vec2};
 use lucide_icons::Icon;
@@ -111,7 +115,9 @@ impl RuleRow {
             }
         });
         let whole = rule.to_string();
+        // The topic before and after the bridge. They differ if the rule has a prefix.
         let topic = part_text::topics(rule);
+        // Switches beside the text show the direction and the QoS, so the text leaves these out.
         let short = match (is_beside, rule.has_prefix()) {
             (false, _) => whole.trim_start_matches("topic ").to_owned(),
             (true, true) if !is_full => topic.join(" as "),

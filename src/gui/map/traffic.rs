@@ -5,6 +5,9 @@
 //! lights its line, because dots would keep the window busy. The `show_…` functions replay earlier
 //! packets slowly, such as the journey of one message: its hops from the publisher over the brokers
 //! to the subscribers. The cards also ask here what a program received last, and what a cable lost.
+//!
+//! There are two clocks. A `Duration` is a time of the running system (the world), as in the trace.
+//! An `f64` is in seconds of egui's time, without the pauses of replays, and moves the dots.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -188,9 +191,9 @@ impl Traffic {
         let last = cx.entries.last_number();
         // In simulated time, a changed system begins again.
         let start = cx.lab.history.start;
-        let is_same = self.start == start
+        let is_same_run = self.start == start
             && (cx.run_status.is_none() || Arc::ptr_eq(&self.system, &cx.system));
-        let before = self.seen.filter(|before| is_same && *before <= last);
+        let before = self.seen.filter(|before| is_same_run && *before <= last);
         if before.is_none() {
             // The first look, a fresh start, or a step back in simulated time.
             *self = Self { system: Arc::clone(&cx.system), start, ..Self::default() };
@@ -223,18 +226,12 @@ impl Traffic {
                     {
                         self.last_connection = Some(entry.at);
                     }
-                    let follows =
-                        |cause: Option<Duration>| cause.is_some_and(|at| entry.at <= at + EFFECT);
-                    // After a command, all packets get dots. Traffic that is not steady also gets
-                    // them after a new connection, and always in simulated time.
-                    let is_caused = follows(self.last_command)
-                        || !is_steady
-                            && (follows(self.last_connection) || !cx.clock.is_real_time());
+                    let is_caused = self.has_cause(entry.at, is_steady, cx);
                     if is_new
                         && (is_caused || !event.outcome.arrived())
                         && !slow.contains(&event.connection.cable)
                     {
-                        self.add(event, now);
+                        self.add_dot(event, now);
                     }
                 }
                 Event::Node { node, action: Action::Start | Action::Restart } => {
@@ -262,11 +259,21 @@ impl Traffic {
         }
     }
 
+    /// Whether a packet at this time counts as an effect that is worth a dot. After a command, all
+    /// packets do. Traffic that is not steady also does after a new connection, and always in
+    /// simulated time.
+    fn has_cause(&self, at: Duration, is_steady: bool, cx: &ViewContext) -> bool {
+        let follows = |cause: Option<Duration>| cause.is_some_and(|cause| at <= cause + EFFECT);
+        follows(self.last_command)
+            || !is_steady && (follows(self.last_connection) || !cx.clock.is_real_time())
+    }
+
     /// Notes a packet on its cable. Returns whether it is part of steady traffic.
     fn note_use(&mut self, at: Duration, event: &PacketEvent) -> bool {
         let Connection { cable, client, .. } = &*event.connection;
-        let is_copy = event.publish().is_some() && client.as_ref().is_some_and(standby::is_link);
-        if event.outcome.arrived() && (event.message().is_some() || is_copy) {
+        let is_for_standby =
+            event.publish().is_some() && client.as_ref().is_some_and(standby::is_link);
+        if event.outcome.arrived() && (event.message().is_some() || is_for_standby) {
             let (since, last) = self.busy.entry(cable.clone()).or_insert((at, at));
             if at > *last + IN_USE {
                 *since = at;
@@ -342,7 +349,7 @@ impl Traffic {
     }
 
     /// Adds a dot for a new packet, unless an equal one has just started.
-    fn add(&mut self, event: &PacketEvent, start: f64) {
+    fn add_dot(&mut self, event: &PacketEvent, start: f64) {
         let Some(mut dot) = Dot::new(event) else { return };
         let is_merged = self.dots.iter().rev().any(|other| {
             other.label.is_none()
@@ -390,7 +397,7 @@ impl Traffic {
                 events.push(event);
             }
         }
-        self.play(ui, snapshot, first, events.into_iter().map(|event| (event, "")), false);
+        self.start_replay(ui, snapshot, first, events.into_iter().map(|event| (event, "")), false);
     }
 
     /// Shows again the rounds of the message for which the loop protection has cut a bridge.
@@ -416,7 +423,7 @@ impl Traffic {
             packets.push((*packet, if is_back { ", once more" } else { "" }));
         }
         let Some((first, _)) = arrivals.first() else { return false };
-        self.play(ui, cx, first, packets.into_iter(), false);
+        self.start_replay(ui, cx, first, packets.into_iter(), false);
         true
     }
 
@@ -431,12 +438,12 @@ impl Traffic {
             };
             (event, how)
         });
-        self.play(ui, snapshot, start, events, true);
+        self.start_replay(ui, snapshot, start, events, true);
         !self.dots.is_empty()
     }
 
     /// Lets the packets after `first` move one after the other, each with a remark. `is_short` limits the time for all.
-    fn play<'a>(
+    fn start_replay<'a>(
         &mut self,
         ui: &Ui,
         snapshot: &Snapshot,
@@ -496,6 +503,7 @@ impl Traffic {
             }
             let mut entries_before =
                 snapshot.trace.iter().rev().filter(|entry| entry.number <= first.number);
+            // The sensor's last state and text. A start or a change of power leaves both unknown.
             let earlier = entries_before.find_map(|entry| match &entry.event {
                 Event::Program {
                     program,
