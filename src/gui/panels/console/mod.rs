@@ -149,11 +149,12 @@ impl Console {
         ];
         let place = rect.with_max_x(rect.right() - button::row_width(ui, &buttons) - space::S);
         let id = ui.scope_id().with("console");
-        let mut step = 0;
+        // -1 recalls an earlier line, and 1 a later one.
+        let mut history_step = 0;
         if ui.memory(|memory| memory.has_focus(id)) {
             let pressed =
                 |key| i8::from(ui.input_mut(|input| input.consume_key(Modifiers::NONE, key)));
-            step = pressed(Key::ArrowDown) - pressed(Key::ArrowUp);
+            history_step = pressed(Key::ArrowDown) - pressed(Key::ArrowUp);
             // Ctrl+C in the empty field stops the newest client, as in a terminal.
             if self.typed.is_empty()
                 && ui.input(|input| input.events.contains(&Event::Copy))
@@ -175,8 +176,8 @@ impl Console {
             self.run(text.trim(), snapshot, outbox);
             edit.request_focus();
         }
-        if recalls || step != 0 {
-            self.recall(step <= 0);
+        if recalls || history_step != 0 {
+            self.recall(history_step <= 0);
             let mut state = TextEdit::load_state(ui.ctx(), id).unwrap_or_default();
             state
                 .cursor

@@ -20,7 +20,8 @@ const MAX_ROWS: usize = 200;
 /// The most characters of a line that are shown.
 const MAX_LINE: usize = 500;
 
-/// The place of a row: the number of the last trace entry before it, and that of the last line.
+/// The sort key of a row: the number of the last trace entry before it, and the number of its run.
+/// A run is one typed line that has started a client.
 type Order = (u64, u64);
 
 /// What the console itself has answered, without a client.
@@ -49,24 +50,24 @@ enum Row<'a> {
 
 impl Notes {
     pub(super) fn add(&mut self, snapshot: &Snapshot, line: &str, answer: Result<String, String>) {
-        self.all.push((now(snapshot), line.to_owned(), answer));
+        self.all.push((current_order(snapshot), line.to_owned(), answer));
         self.all.drain(..self.all.len().saturating_sub(MAX_ROWS / 2));
     }
 
     pub(super) fn clear(&mut self, snapshot: &Snapshot) {
         self.all = Vec::new();
-        self.cleared = Some(now(snapshot));
+        self.cleared = Some(current_order(snapshot));
     }
 }
 
-fn now(snapshot: &Snapshot) -> Order {
+fn current_order(snapshot: &Snapshot) -> Order {
     (snapshot.entries.last_number(), snapshot.lab.console.last().map_or(0, |run| run.number))
 }
 
 pub(super) fn show(ui: &mut Ui, cx: &ViewContext, notes: &mut Notes) {
     // A simulated run may have gone back, or begun again.
-    notes.all.retain(|(order, ..)| *order <= now(cx));
-    notes.cleared.take_if(|order| *order > now(cx));
+    notes.all.retain(|(order, ..)| *order <= current_order(cx));
+    notes.cleared.take_if(|order| *order > current_order(cx));
     let scrolls = std::mem::take(&mut notes.scrolls);
     let rows = rows(cx, notes);
     let area =
@@ -76,11 +77,11 @@ pub(super) fn show(ui: &mut Ui, cx: &ViewContext, notes: &mut Notes) {
         if rows.is_empty() {
             controls::remark(ui, introduction(cx));
         }
-        let mut last = "";
+        let mut previous_client = "";
         for (client, row) in &rows {
-            let text = row_text(ui, row, *client != last);
+            let text = row_text(ui, row, *client != previous_client);
             ui.add(Label::new(text).wrap());
-            last = client;
+            previous_client = client;
         }
         if scrolls {
             ui.scroll_to_cursor(Some(Align::Max));

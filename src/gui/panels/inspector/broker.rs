@@ -180,6 +180,7 @@ fn session(ui: &mut Ui, snapshot: &Snapshot, session: &SessionView) {
         super::waiting_text(session)
     );
     controls::status(ui, level, &text);
+    // A fence is a marker that a built-in program publishes to itself. Its topic is internal.
     let subscriptions =
         session.subscriptions.iter().filter(|(filter, _)| !is_fence(filter.as_str()));
     let subscriptions: Vec<_> =
@@ -223,6 +224,8 @@ mod tests {
         let some = BrokerCounts { retained: 3, sessions: 2, queued: 4, refused: 0 };
         let live = "3 retained · 2 sessions · 4 queued";
         let on_disk = "On disk: 3 retained · 2 sessions · 4 queued";
+        // The board's power, the broker's state, its persistence, its counts, and the expected
+        // text.
         check(true, RunState::Running, true, some, Some(live));
         check(true, RunState::Running, false, some, Some(live));
         check(true, RunState::Frozen, false, some, Some(live));

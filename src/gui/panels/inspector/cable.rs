@@ -100,7 +100,7 @@ fn show_bridge(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox)
     let Some((host, bridge)) = cx.bridge_of(name) else { return };
     ui.spacing_mut().item_spacing.y = space::XS;
     let palette = theme::palette(ui);
-    state(ui, bridge, cx.clock, outbox);
+    show_bridge_state(ui, bridge, cx.clock, outbox);
     show_rules(ui, cx, host, bridge);
     show_end_states(ui, palette, cx, host, bridge);
     let (sent, received) = bridge.crossed;
@@ -146,13 +146,14 @@ pub(super) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &O
         CableState::Cut => (Level::Bad, "cut"),
         CableState::Silent => (Level::Bad, "cut silently"),
     };
+    // The dialer is the end that connects. The cable at a broker's public port has no fixed one.
     let is_public = cable.is_some_and(|cable| cable.dialer.is_none());
     let cable_text = if is_public { "Cable for clients from outside" } else { "Cable" };
     let faults = cable.map_or(&[][..], |cable| &cable.faults);
     let held = cable.map_or(&[][..], |cable| &cable.held);
     let is_held = cable.is_some_and(CableView::is_holding);
-    let is_open = state == Some(CableState::Whole);
-    let cut = if is_open && faults.is_empty() {
+    let is_whole = state == Some(CableState::Whole);
+    let cut = if is_whole && faults.is_empty() {
         (Button::new("Cut").icon(Icon::Scissors).hint("Both ends notice it"), CableCommand::cut())
     } else {
         (
@@ -178,21 +179,21 @@ pub(super) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &O
         ui.horizontal_wrapped(|ui| {
             ui.spacing_mut().item_spacing = vec2(space::XS, space::XS);
             let widths = [0.0, 8.0, 0.0];
-            for (button, width) in rare_faults(cable, is_open).into_iter().zip(widths) {
+            for (button, width) in rare_faults(cable, is_whole).into_iter().zip(widths) {
                 show(ui, button, width);
             }
         });
-        ui.add_enabled_ui(is_open, |ui| next_packet(ui, name, &what, outbox));
+        ui.add_enabled_ui(is_whole, |ui| show_next_packet_faults(ui, name, &what, outbox));
     }
     // Below the buttons, which stay in their places while faults and packets come and go.
     // The state above the buttons says that it is cut.
-    if is_open {
+    if is_whole {
         for fault in faults {
             ui.label(RichText::new(fault.to_string()).color(palette.warn));
         }
     }
     if state == Some(CableState::Silent) {
-        notice_times(ui, cx, name);
+        show_notice_times(ui, cx, name);
     }
     for packet in held {
         let text = format!("Held on the cable: {}", packet.description);
@@ -205,8 +206,8 @@ pub(super) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &O
     }
 }
 
-/// The buttons under *More faults*, each with its command. `is_open` tells that the cable is not cut.
-fn rare_faults(cable: Option<&CableView>, is_open: bool) -> [(Button<'static>, CableCommand); 3] {
+/// The buttons under *More faults*, each with its command. `is_whole` tells that the cable is not cut.
+fn rare_faults(cable: Option<&CableView>, is_whole: bool) -> [(Button<'static>, CableCommand); 3] {
     let silent =
         Button::new("Cut silently").hint("Neither end notices the cut until an answer is overdue");
     let hold = if let Some(cable) = cable
@@ -229,11 +230,11 @@ fn rare_faults(cable: Option<&CableView>, is_open: bool) -> [(Button<'static>, C
         CableCommand::Set(Fault::both(Delay { ms: DELAY_MS, ..Delay::default() })),
     );
     [(silent, CableCommand::cut_silently()), hold, delay]
-        .map(|(button, command)| (button.enabled(is_open), command))
+        .map(|(button, command)| (button.enabled(is_whole), command))
 }
 
 /// After a silent cut: how long it takes until each end notices it, at the latest.
-fn notice_times(ui: &mut Ui, cx: &ViewContext, name: &CableName) {
+fn show_notice_times(ui: &mut Ui, cx: &ViewContext, name: &CableName) {
     let packets = || {
         cx.entries.iter().rev().filter_map(|entry| match &entry.event {
             Event::Packet(event) if event.connection.cable == *name => Some((entry.at, event)),
@@ -273,7 +274,7 @@ fn notice_times(ui: &mut Ui, cx: &ViewContext, name: &CableName) {
 }
 
 /// Drops the next packet of a kind, or cuts before it.
-fn next_packet(ui: &mut Ui, name: &CableName, what: &str, outbox: &Outbox) {
+fn show_next_packet_faults(ui: &mut Ui, name: &CableName, what: &str, outbox: &Outbox) {
     let id = ui.scope_id().with(("next packet", name));
     let mut chosen = ui.data(|data| data.get_temp::<usize>(id)).unwrap_or_default();
     ui.horizontal_wrapped(|ui| {
@@ -295,7 +296,7 @@ fn next_packet(ui: &mut Ui, name: &CableName, what: &str, outbox: &Outbox) {
 }
 
 /// The bridge's state, with the countdown to the next attempt.
-fn state(ui: &mut Ui, bridge: &BridgeView, clock: Clock, outbox: &Outbox) {
+fn show_bridge_state(ui: &mut Ui, bridge: &BridgeView, clock: Clock, outbox: &Outbox) {
     match &bridge.state {
         BridgeState::Stopped => {
             controls::status(ui, Level::Normal, "Stopped");

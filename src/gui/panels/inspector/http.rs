@@ -125,6 +125,7 @@ fn curl_line(url: &str, call: &HttpCall) -> Result<String, String> {
     shlex::try_join(words).map_err(|error| error.to_string())
 }
 
+/// Shows the address, the form, the answer to the last request from it, and the list of requests.
 pub(super) fn show(ui: &mut Ui, cx: &ViewContext, board: &HostName, outbox: &Outbox) {
     let Some(listener) = Listener::of(cx, board) else { return };
     super::heading(ui, &format!("{}'s HTTP listener", names::board(&cx.system, board.as_str())));

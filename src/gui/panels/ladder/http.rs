@@ -3,6 +3,9 @@
 //! A request to a broker's HTTP listener is translated into MQTT, so the trace has it as MQTT
 //! packets. This file recognizes their connections, and picks one entry to stand for the request
 //! and one for the answer. The other packets get no rows.
+//!
+//! A connection `Carries` either one request, for which its CONNECT and its end stand, or many
+//! requests, each of which is a PUBLISH with its acknowledgement.
 
 use std::collections::BTreeMap;
 

@@ -56,6 +56,7 @@ impl MessagePackets {
             open: BTreeSet::new(),
             numbers: BTreeSet::new(),
             cables: BTreeSet::new(),
+            // The key of a journey is the number of its first entry.
             next: key.0,
         };
         message.update(cx);
@@ -68,13 +69,15 @@ impl MessagePackets {
 
     /// The numbers and names of the first packets of the handshake that `entry` is part of.
     pub(crate) fn handshake_of(&self, log: &EntryLog, entry: &Entry) -> Vec<(u64, &'static str)> {
-        let part = |entry: &Entry| match &entry.event {
+        let handshake_and_name = |entry: &Entry| match &entry.event {
             Event::Packet(event) => Some((handshake(event)?, event.packet()?.name())),
             _ => None,
         };
-        let Some((wanted, _)) = part(entry) else { return Vec::new() };
-        let all =
-            self.numbers.iter().filter_map(|number| Some((*number, part(log.get(*number)?)?)));
+        let Some((wanted, _)) = handshake_and_name(entry) else { return Vec::new() };
+        let all = self
+            .numbers
+            .iter()
+            .filter_map(|number| Some((*number, handshake_and_name(log.get(*number)?)?)));
         all.filter(|(_, (handshake, _))| *handshake == wanted)
             .map(|(number, (_, name))| (number, name))
             .take(MAX_HANDSHAKE_PACKETS)

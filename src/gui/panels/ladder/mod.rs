@@ -223,6 +223,7 @@ impl LadderView {
 
     /// Reads the new entries, and finds the place of the visible rows again.
     fn update(&mut self, cx: &ViewContext) {
+        // Rows may come and go above the view, so its place is remembered by the entry at its top.
         let top = self.rows.number(self.top);
         let below_top = self.offset - self.height_of(self.top);
         let went_back = self.rows.update(cx, &self.filter);
@@ -253,7 +254,8 @@ impl LadderView {
         }
     }
 
-    /// Changes the filter so that an entry has a row.
+    /// Changes the filter so that an entry has a row. If the entry is folded into the first row of
+    /// its message, the head, that message is unfolded.
     fn reveal(&mut self, number: u64, snapshot: &Snapshot) {
         if !self.rows.contains(number) && self.rows.folds.head_of(number).is_none() {
             self.words.clear();
@@ -266,6 +268,7 @@ impl LadderView {
         }
     }
 
+    /// Shows the scrolling diagram with the names of its columns, and handles a click on a row.
     fn show_rows(&mut self, ui: &mut Ui, cx: &ViewContext, palette: &Palette) {
         let (_, header) = ui.allocate_space(vec2(ui.available_width(), HEADER_HEIGHT));
         ui.spacing_mut().item_spacing.y = 0.0;

@@ -44,23 +44,24 @@ impl RowList {
     pub(crate) fn update(&mut self, snapshot: &Snapshot, filter: &RowFilter) -> bool {
         let log = &snapshot.entries;
         // The rows up to this entry stay valid.
-        let mut shared = log.last_shared(&self.log);
-        let went_back = shared < self.log.last_number();
-        // The groups cannot be taken back to an earlier entry.
+        let mut valid_until = log.last_shared(&self.log);
+        let went_back = valid_until < self.log.last_number();
+        // `folds` cannot be taken back to an earlier entry, so all rows are made again.
         if went_back || self.filter != *filter {
             self.filter = filter.clone();
             self.folds = Folds::default();
-            shared = 0;
+            valid_until = 0;
         }
         let first = log.first_number();
         self.folds.forget_before(first);
         for numbers in [&mut self.numbers, &mut self.commits] {
-            numbers.truncate(numbers.partition_point(|number| *number <= shared));
+            numbers.truncate(numbers.partition_point(|number| *number <= valid_until));
             numbers.drain(..numbers.partition_point(|number| *number < first));
         }
-        self.http.split_off(&(shared + 1));
+        // Keeps the requests from `first` to `valid_until`.
+        self.http.split_off(&(valid_until + 1));
         self.http = self.http.split_off(&first);
-        for entry in log.since(shared + 1) {
+        for entry in log.since(valid_until + 1) {
             #[cfg(test)]
             {
                 self.compared += 1;
@@ -77,6 +78,7 @@ impl RowList {
                     self.numbers.push_back(entry.number);
                 }
             } else if filter.matches(&entry.event) {
+                // The head is the message's first entry, into whose row this one is folded, if any.
                 let head = if filter.each_packet {
                     None
                 } else {

@@ -1,6 +1,10 @@
 //! Tests the ladder, the sequence diagram in the tab *Packets*: its rows and columns, its filter,
 //! scrolling, selection and folding. The tests show it small traces (logs of packets) without a
 //! display, and use it by accessible names, with pointer and keyboard.
+//!
+//! `TestTrace` makes a trace packet by packet: entry n is at n ms after 12:00, and `Out` leads away
+//! from the end that has connected. `SimLab` is a simulated system without a window, which comes to
+//! rest after each command.
 
 use std::time::Duration;
 
@@ -22,21 +26,22 @@ use Direction::{In, Out};
 
 /// A snapshot of the dual board whose log grows: `card1_monitor` is connected to board 1, and board
 /// 1 to board 2.
-struct World {
+struct TestTrace {
     snapshot: Snapshot,
     builder: TraceBuilder,
 }
 
+// The numbers of the two connections.
 const CARD: u64 = 1;
 const BRIDGE: u64 = 2;
 
-impl World {
+impl TestTrace {
     fn new() -> Self {
-        let mut world = Self { snapshot: fixtures::dual_board(), builder: TraceBuilder::default() };
+        let mut trace = Self { snapshot: fixtures::dual_board(), builder: TraceBuilder::default() };
         let board = |name| Endpoint::Board(HostName::new(name));
-        world.open(CARD, Some(Endpoint::Program(NodeName::new("card1_monitor"))), board("board1"));
-        world.open(BRIDGE, Some(board("board1")), board("board2"));
-        world
+        trace.open(CARD, Some(Endpoint::Program(NodeName::new("card1_monitor"))), board("board1"));
+        trace.open(BRIDGE, Some(board("board1")), board("board2"));
+        trace
     }
 
     fn open(&mut self, connection: u64, dialer: Option<Endpoint>, target: Endpoint) {
@@ -100,15 +105,19 @@ fn publish(topic: &str, id: u16, payload: &str) -> Packet {
     })
 }
 
-type State = (LadderView, Snapshot);
+struct State {
+    ladder: LadderView,
+    snapshot: Snapshot,
+}
 
+/// Shows the ladder with all messages unfolded. A `LadderView::default()` has them folded.
 fn harness(snapshot: Snapshot, size: Vec2) -> Harness<'static, State> {
-    let show = move |ui: &mut Ui, (ladder, snapshot): &mut State| {
+    let show = move |ui: &mut Ui, State { ladder, snapshot }: &mut State| {
         ladder.show(ui, &fixtures::context(snapshot));
     };
     let mut ladder = LadderView::default();
     ladder.show_each_packet();
-    let mut harness = fixtures::harness(size).build_ui_state(show, (ladder, snapshot));
+    let mut harness = fixtures::harness(size).build_ui_state(show, State { ladder, snapshot });
     harness.run();
     harness
 }
@@ -119,10 +128,10 @@ fn shows(harness: &Harness<'_, State>, text: &str) -> bool {
 
 #[test]
 fn each_packet_has_a_row_and_each_node_a_column() {
-    let mut world = World::new();
-    world.handshake(CARD, "a/b", 7, "hello");
-    world.packet_with(BRIDGE, Out, &publish("a/b", 1, "hello"), PacketOutcome::Dropped);
-    let harness = harness(world.snapshot, vec2(620.0, 300.0));
+    let mut trace = TestTrace::new();
+    trace.handshake(CARD, "a/b", 7, "hello");
+    trace.packet_with(BRIDGE, Out, &publish("a/b", 1, "hello"), PacketOutcome::Dropped);
+    let harness = harness(trace.snapshot, vec2(620.0, 300.0));
     for text in [
         "12:00:00.001 Card 1 monitor -> Board 1: PUBLISH 7 a/b QoS 2 hello",
         "12:00:00.002 Board 1 -> Card 1 monitor: PUBREC 7 a/b",
@@ -136,33 +145,34 @@ fn each_packet_has_a_row_and_each_node_a_column() {
 
 #[test]
 fn outside_clients_that_have_left_lose_their_columns() {
-    let mut world = World::new();
+    let mut trace = TestTrace::new();
     for number in 10..40 {
-        world.open(number, None, Endpoint::Board(HostName::new("board1")));
+        trace.open(number, None, Endpoint::Board(HostName::new("board1")));
         let client_id = ClientId::new(&format!("guest{number}"));
         let connect = Connect { client_id, ..Connect::unknown(ProtocolLevel::V311) };
-        world.packet(number, Out, &Packet::Connect(Box::new(connect)));
+        trace.packet(number, Out, &Packet::Connect(Box::new(connect)));
     }
-    let harness = harness(world.snapshot, vec2(620.0, 250.0));
-    let columns = &harness.state().0.columns;
+    let harness = harness(trace.snapshot, vec2(620.0, 250.0));
+    let columns = &harness.state().ladder.columns;
     let has = |name| columns.contains(&Endpoint::Client(ClientId::new(name)));
     assert!(has("guest39") && !has("guest10") && columns.len() < 15, "{columns:?}");
 }
 
 #[test]
 fn words_and_switches_filter_the_rows() {
-    let mut world = World::new();
-    world.handshake(CARD, "a/b", 7, "x");
-    world.handshake(BRIDGE, "c", 1, "y");
-    world.packet(CARD, Out, &Packet::PingReq);
-    world.add(Event::Cable { cable: CableName::new("up"), command: CableCommand::cut() });
+    let mut trace = TestTrace::new();
+    trace.handshake(CARD, "a/b", 7, "x");
+    trace.handshake(BRIDGE, "c", 1, "y");
+    trace.packet(CARD, Out, &Packet::PingReq);
+    trace.add(Event::Cable { cable: CableName::new("up"), command: CableCommand::cut() });
+    // The entries that get rows: 1 to 4 and 5 to 8 are the handshakes, 9 is the ping, 10 the cut.
     let rows = |words: &str, change: fn(&mut RowFilter)| {
         let mut filter = RowFilter::default();
         let mut rows = RowList::default();
         filter.each_packet = true;
         filter.set_words(words);
         change(&mut filter);
-        rows.update(&world.snapshot, &filter);
+        rows.update(&trace.snapshot, &filter);
         (0..rows.len()).filter_map(|row| rows.number(row)).collect::<Vec<_>>()
     };
     assert_eq!(rows("", |_| {}), [1, 2, 3, 4, 5, 6, 7, 8, 10]);
@@ -176,41 +186,41 @@ fn words_and_switches_filter_the_rows() {
 
 #[test]
 fn commits_are_marks_between_the_rows() {
-    let mut world = World::new();
+    let mut trace = TestTrace::new();
     let board = HostName::new("board1");
     let commit = |number| {
         let event = broker::Event::Committed { number, records: 1 };
         Event::Broker { board: board.clone(), event }
     };
-    world.packet(CARD, Out, &publish("a", 1, ""));
-    world.add(commit(1));
-    world.packet(CARD, In, &Packet::PubRec(packet_id(1).into()));
+    trace.packet(CARD, Out, &publish("a", 1, ""));
+    trace.add(commit(1));
+    trace.packet(CARD, In, &Packet::PubRec(packet_id(1).into()));
     let mut filter = RowFilter::default();
     let mut rows = RowList::default();
     filter.each_packet = true;
     filter.commits = true;
-    rows.update(&world.snapshot, &filter);
+    rows.update(&trace.snapshot, &filter);
     let marks = |rows: &RowList, row| rows.commits_after(row).collect::<Vec<_>>();
     assert_eq!((rows.len(), marks(&rows, 0), marks(&rows, 1)), (2, vec![2], vec![]));
-    (0..1_000).for_each(|number| _ = world.add(commit(number)));
-    rows.update(&world.snapshot, &filter);
+    (0..1_000).for_each(|number| _ = trace.add(commit(number)));
+    rows.update(&trace.snapshot, &filter);
     assert!(rows.len() == 2 && marks(&rows, 1).len() < 50, "the work for one row is limited");
     filter.commits = false;
-    rows.update(&world.snapshot, &filter);
+    rows.update(&trace.snapshot, &filter);
     assert!(marks(&rows, 0).is_empty());
 }
 
 #[test]
 fn the_newest_row_is_followed_until_the_rows_are_held() {
-    let mut world = World::new();
+    let mut trace = TestTrace::new();
     let size = vec2(620.0, 200.0);
     for id in 1..30 {
-        world.handshake(CARD, "a", id, &format!("number {id}"));
+        trace.handshake(CARD, "a", id, &format!("number {id}"));
     }
-    let mut harness = harness(world.snapshot.clone(), size);
+    let mut harness = harness(trace.snapshot.clone(), size);
     let mut add = |harness: &mut Harness<'_, State>, id| {
-        world.handshake(CARD, "a", id, "");
-        harness.state_mut().1 = world.snapshot.clone();
+        trace.handshake(CARD, "a", id, "");
+        harness.state_mut().snapshot = trace.snapshot.clone();
         harness.run();
     };
     add(&mut harness, 30);
@@ -227,7 +237,7 @@ fn the_newest_row_is_followed_until_the_rows_are_held() {
         modifiers: egui::Modifiers::NONE,
     });
     harness.run();
-    assert!(harness.state().0.is_held && !shows(&harness, "PUBCOMP 30"));
+    assert!(harness.state().ladder.is_held && !shows(&harness, "PUBCOMP 30"));
     let place = |harness: &Harness<'_, State>| harness.get_by_label_contains("PUBLISH 28").rect();
     let before = place(&harness);
     for id in 31..60 {
@@ -246,27 +256,27 @@ fn the_newest_row_is_followed_until_the_rows_are_held() {
 
 #[test]
 fn a_run_can_go_back_and_continue_differently() {
-    let mut world = World::new();
-    world.handshake(CARD, "a", 1, "x");
-    let early = world.snapshot.clone();
+    let mut trace = TestTrace::new();
+    trace.handshake(CARD, "a", 1, "x");
+    let early = trace.snapshot.clone();
     for id in 2..50 {
-        world.handshake(CARD, "early", id, "x");
+        trace.handshake(CARD, "early", id, "x");
     }
-    let mut harness = harness(world.snapshot.clone(), vec2(620.0, 250.0));
-    harness.state_mut().0.show_entry(60);
+    let mut harness = harness(trace.snapshot.clone(), vec2(620.0, 250.0));
+    harness.state_mut().ladder.show_entry(60);
     harness.run();
-    world.snapshot = early.clone();
-    harness.state_mut().1 = early;
+    trace.snapshot = early.clone();
+    harness.state_mut().snapshot = early;
     harness.run();
     assert!(shows(&harness, "PUBLISH 1 a") && !shows(&harness, "early"));
     // Between two frames, the run may also go back and then further than before.
     for id in 2..80 {
-        world.handshake(CARD, "late", id, "x");
+        trace.handshake(CARD, "late", id, "x");
     }
-    harness.state_mut().1 = world.snapshot;
-    harness.state_mut().0.is_held = false;
+    harness.state_mut().snapshot = trace.snapshot;
+    harness.state_mut().ladder.is_held = false;
     harness.run();
-    assert!(shows(&harness, "PUBCOMP 79 late") && harness.state().0.rows.len() == 79 * 4);
+    assert!(shows(&harness, "PUBCOMP 79 late") && harness.state().ladder.rows.len() == 79 * 4);
 }
 
 #[test]
@@ -285,62 +295,63 @@ fn a_click_selects_a_message_with_all_its_packets() {
     let mut harness = harness(snapshot, vec2(1200.0, 900.0));
     harness.get_by_label_contains("mosquitto_sub 3 -> Board 1: PUBREC").click();
     harness.run();
-    let ladder = &harness.state().0;
+    let ladder = &harness.state().ladder;
+    // Four packets to the broker, and then PUBLISH (index 4) and PUBREC (5) of the subscriber.
     assert_eq!((expected.len(), ladder.selected()), (8, Some(expected[5])));
     let message = ladder.message.as_ref().expect("a message");
     assert_eq!((1..=last).filter(|number| message.contains(*number)).collect::<Vec<_>>(), expected);
     harness.key_press(Key::ArrowUp);
     harness.run();
-    assert_eq!(harness.state().0.selected(), Some(expected[4]));
+    assert_eq!(harness.state().ladder.selected(), Some(expected[4]));
 }
 
 #[test]
 fn an_entry_is_shown_even_if_the_filter_hides_it() {
-    let mut world = World::new();
+    let mut trace = TestTrace::new();
     for id in 1..100 {
-        world.handshake(CARD, "a", id, "x");
+        trace.handshake(CARD, "a", id, "x");
     }
     let mut ladder = LadderView { words: "nothing".to_owned(), ..LadderView::default() };
     ladder.filter.set_words("nothing");
     ladder.show_entry(201);
-    let mut harness = harness(world.snapshot, vec2(620.0, 250.0));
-    harness.state_mut().0 = ladder;
+    let mut harness = harness(trace.snapshot, vec2(620.0, 250.0));
+    harness.state_mut().ladder = ladder;
     harness.run();
-    assert!(shows(&harness, "PUBLISH 51 a") && harness.state().0.selected() == Some(201));
+    assert!(shows(&harness, "PUBLISH 51 a") && harness.state().ladder.selected() == Some(201));
 }
 
 #[test]
 fn the_details_hide_no_row_in_a_low_window() {
-    let mut world = World::new();
-    let numbers: Vec<_> = (1..30).flat_map(|id| world.handshake(CARD, "a", id, "x")).collect();
-    let mut harness = harness(world.snapshot, vec2(620.0, 200.0));
-    harness.state_mut().0.show_entry(numbers[numbers.len() - 1]);
+    let mut trace = TestTrace::new();
+    let numbers: Vec<_> = (1..30).flat_map(|id| trace.handshake(CARD, "a", id, "x")).collect();
+    let mut harness = harness(trace.snapshot, vec2(620.0, 200.0));
+    harness.state_mut().ladder.show_entry(numbers[numbers.len() - 1]);
     harness.run();
     let row = harness.get_by_label_contains("00.116 Board 1").rect();
     let close = harness.get_by_label("Close details");
     assert!(row.bottom() <= close.rect().top() && close.rect().bottom() <= 200.0, "{row}");
     close.click();
     harness.run();
-    assert_eq!(harness.state().0.selected(), None);
+    assert_eq!(harness.state().ladder.selected(), None);
 }
 
 #[test]
 fn a_frame_reads_only_new_entries() {
-    let mut world = World::new();
+    let mut trace = TestTrace::new();
     let event = Event::Fresh;
     for _ in 0..100_000 {
-        world.add(event.clone());
+        trace.add(event.clone());
     }
-    let mut harness = harness(world.snapshot.clone(), vec2(620.0, 250.0));
-    let compared = harness.state().0.rows.compared;
+    let mut harness = harness(trace.snapshot.clone(), vec2(620.0, 250.0));
+    let compared = harness.state().ladder.rows.compared;
     harness.run_steps(5);
-    assert_eq!(harness.state().0.rows.compared, compared);
+    assert_eq!(harness.state().ladder.rows.compared, compared);
     for _ in 0..10 {
-        world.add(event.clone());
+        trace.add(event.clone());
     }
-    harness.state_mut().1 = world.snapshot;
+    harness.state_mut().snapshot = trace.snapshot;
     harness.run();
-    assert_eq!(harness.state().0.rows.compared, compared + 10);
+    assert_eq!(harness.state().ladder.rows.compared, compared + 10);
     assert!(harness.query_all_by_label_contains("everything begins again").count() < 15);
 }
 
@@ -350,10 +361,10 @@ fn a_message_has_one_row_until_it_is_unfolded() {
     let before = lab.snapshot().entries.last_number();
     let snapshot = lab.click("card1_monitor", 2).snapshot();
     let mut harness = harness(snapshot.clone(), vec2(1200.0, 900.0));
-    harness.state_mut().0 = LadderView::default();
+    harness.state_mut().ladder = LadderView::default();
     harness.run();
     let new_rows = |harness: &Harness<'_, State>| {
-        let rows = &harness.state().0.rows;
+        let rows = &harness.state().ladder.rows;
         (rows.index_of(before + 1)..rows.len())
             .filter_map(|row| rows.number(row))
             .collect::<Vec<_>>()
@@ -383,10 +394,10 @@ fn on_a_phone_a_message_unfolds_when_its_row_is_selected() {
     let before = lab.snapshot().entries.last_number();
     let snapshot = lab.click("card1_monitor", 2).snapshot();
     let mut harness = harness(snapshot, vec2(390.0, 844.0));
-    harness.state_mut().0 = LadderView::default();
+    harness.state_mut().ladder = LadderView::default();
     harness.run();
     let new_rows = |harness: &Harness<'_, State>| {
-        let rows = &harness.state().0.rows;
+        let rows = &harness.state().ladder.rows;
         rows.len() - rows.index_of(before + 1)
     };
     assert_eq!(new_rows(&harness), 2);
@@ -403,7 +414,7 @@ fn a_dropped_packet_and_a_late_delivery_have_rows_of_their_own() {
     lab.drop_next("bridge_to_broker1").click("card1_monitor", 2).wait(Duration::from_secs(2));
     lab.cut("bridge_to_broker1").mend("bridge_to_broker1").wait(Duration::from_secs(6));
     let mut harness = harness(lab.snapshot(), vec2(1200.0, 900.0));
-    harness.state_mut().0 = LadderView::default();
+    harness.state_mut().ladder = LadderView::default();
     harness.run();
     let over_bridge = harness.query_all_by_label_contains("Board 1 -> Board 2: PUBLISH");
     let over_bridge: Vec<_> = over_bridge.filter_map(|row| row.accesskit_node().label()).collect();

@@ -47,7 +47,8 @@ struct Condition {
     fault: Option<(SpanKind, String)>,
     /// None for a part that makes no connection.
     is_connected: Option<bool>,
-    /// The index of the board to which a program that can move is connected, and its words.
+    /// For a program that can change its broker: the index of the board to which it is connected,
+    /// and the words for that.
     place: Option<(usize, String)>,
     /// What a broker has last reported about its role as a primary or a standby.
     role: Option<String>,
@@ -109,7 +110,8 @@ impl Condition {
     fn look(&self) -> (SpanKind, &str) {
         match (self.down, &self.fault, self.is_connected) {
             (Some(look), ..) => look,
-            // The cable with the name of a broker is that of its other clients.
+            // A part that makes no connection, such as a broker, is not affected by the faults of
+            // the cable with its name: that is the cable of its outside clients.
             (None, _, None) => (SpanKind::Runs, self.role.as_deref().unwrap_or("running")),
             (None, Some((kind, words)), _) => (*kind, words),
             (None, None, Some(false)) => (SpanKind::Impaired, "not connected"),

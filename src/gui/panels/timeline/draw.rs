@@ -102,6 +102,7 @@ impl<'a> Canvas<'a> {
         let numbers: Vec<_> = numbers.collect();
         let is_strong = is_truth && numbers.is_empty();
         let bars: Vec<_> = shown().map(|span| (span, self.bar(span, is_strong))).collect();
+        // The differences come last in the list.
         let differences = || all.iter().rev().take_while(|span| span.kind == SpanKind::Wrong);
         for (index, (span, colour)) in bars.iter().enumerate() {
             let rect = self.rect(span);
@@ -190,8 +191,9 @@ impl<'a> Canvas<'a> {
         let values = numbers.iter().map(|(_, number)| *number);
         let low = values.clone().fold(f32::MAX, f32::min);
         let high = values.fold(f32::MIN, f32::max);
-        let y =
-            |number: f32| self.height(if high > low { (number - low) / (high - low) } else { 0.5 });
+        let y = |number: f32| {
+            self.chart_y(if high > low { (number - low) / (high - low) } else { 0.5 })
+        };
         let points = numbers
             .iter()
             .flat_map(|(range, number)| [range.min, range.max].map(|x| pos2(x, y(*number))));
@@ -201,7 +203,7 @@ impl<'a> Canvas<'a> {
     }
 
     /// The y of a value in a chart, where `part` is 0 for the lowest value and 1 for the highest.
-    fn height(&self, part: f32) -> f32 {
+    fn chart_y(&self, part: f32) -> f32 {
         self.bar.max - 2.0 - part * (self.bar.span() - 4.0)
     }
 

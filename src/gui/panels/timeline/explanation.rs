@@ -32,7 +32,7 @@ use crate::world::history::{Change, ChangeKind, Problem};
 const MAX_ENTRIES: u64 = 2_000;
 const MAX_SCENES: usize = 20;
 /// The packet that brings a state is reported at most so many entries before the state.
-const BEFORE: u64 = 12;
+const ENTRIES_BEFORE_STATE: u64 = 12;
 
 /// The open panel for one mark.
 #[derive(Debug)]
@@ -68,8 +68,11 @@ impl Explanation {
         let number = self.change.number;
         let commands = snapshot.lab.history.commands().into_iter();
         let next_command = commands.map(|entry| entry.number).find(|later| *later > number);
-        let first =
-            if self.change.command().is_some() { number } else { number.saturating_sub(BEFORE) };
+        let first = if self.change.command().is_some() {
+            number
+        } else {
+            number.saturating_sub(ENTRIES_BEFORE_STATE)
+        };
         let limit = (number + MAX_ENTRIES).min(snapshot.entries.last_number() + 1);
         first..next_command.unwrap_or(u64::MAX).min(limit)
     }
@@ -82,13 +85,14 @@ impl Explanation {
     ) -> Option<Choice> {
         let numbers = self.numbers(cx);
         let at = self.change.at;
-        let is_kept = cx.entries.get(self.change.number).is_some();
+        let is_in_trace = cx.entries.get(self.change.number).is_some();
+        // The packet that has caused the mark is a little older than the mark.
         let begin = at.saturating_sub(Duration::from_millis(5));
         // The scenes are made again only when the range has changed, and the trace still has it.
-        if self.read.replace(numbers.end) != Some(numbers.end) && is_kept {
+        if self.read.replace(numbers.end) != Some(numbers.end) && is_in_trace {
             self.scenes = tell_part(cx, numbers.clone(), begin, &Focus::default());
         }
-        let packet = if is_kept { first_packet(cx, numbers, begin) } else { None };
+        let packet = if is_in_trace { first_packet(cx, numbers, begin) } else { None };
         let mut choice = None;
         ui.horizontal_wrapped(|ui| {
             ui.spacing_mut().item_spacing.x = space::XS;
@@ -127,7 +131,7 @@ impl Explanation {
                 let (_, colour) = scene_text::tint(theme::palette(ui), scene.caption.tone);
                 ui.add(Label::new(RichText::new(scene_text::sentence(scene)).color(colour)).wrap());
             }
-            if !is_kept && self.scenes.is_empty() {
+            if !is_in_trace && self.scenes.is_empty() {
                 controls::remark(ui, "Its packets are too old: the Lab has discarded them.");
             }
         });

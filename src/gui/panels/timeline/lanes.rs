@@ -92,6 +92,7 @@ pub(super) fn sources<'a>(
     // The trace has no history of a remote broker and its bridges.
     let local_brokers = cx.brokers().filter(|(_, broker)| !parts::remote::is_remote(cx, broker));
     let bridges = local_brokers.flat_map(|(_, broker)| &broker.bridges);
+    // Peers are two brokers with a bridge in each direction.
     let (peers, bridges): (Vec<_>, Vec<_>) =
         bridges.partition(|bridge| cx.system.opposite_bridge(&bridge.name).is_some());
     let nodes = cx.hosts.iter().flat_map(|host| host.nodes.iter().map(move |node| (host, node)));
@@ -101,14 +102,17 @@ pub(super) fn sources<'a>(
     let (programs, mut brokers): (Vec<_>, Vec<_>) =
         nodes.partition(|(_, node)| matches!(node, NodeView::Program(_)));
     brokers.sort_by_key(|(_, node)| matches!(node, NodeView::Balancer(_)));
-    let (moving, programs): (Vec<_>, Vec<_>) =
+    let (with_several_brokers, programs): (Vec<_>, Vec<_>) =
         programs.into_iter().partition(|(_, node)| parts::can_move(&cx.system, node.name()));
     let lanes = |nodes: Vec<_>| nodes.into_iter().map(|(host, node)| Source::Node(host, node));
+
+    // The groups are now joined, from the top down.
     let mut sensors = sensor_lanes(cx, focus).into_iter();
     let has_click = matches!(focus, Some(Subject::Sensor(..)));
     let mut all = if has_click { sensors.next().unwrap_or_default() } else { Vec::new() };
     // The user has added these tiles, so they come before the system's own sensors.
     all.extend(device_lanes(cx, focus));
+    // A system without a balancer, a cluster, a standby or an HTTP listener is about its sensors.
     if all.is_empty() && !parts::has_any(&cx.system) {
         all.extend(sensors.next().unwrap_or_default());
     }
@@ -121,7 +125,7 @@ pub(super) fn sources<'a>(
     if numbers.len() <= FEW_TALLIES {
         all.append(&mut numbers);
     }
-    all.extend(lanes(moving));
+    all.extend(lanes(with_several_brokers));
     all.extend(bridges.iter().map(|bridge| Source::Bridge(bridge.name.as_str())));
     all.extend(lanes(brokers).chain(numbers).chain(sensors.flatten()).chain(lanes(programs)));
     all.extend(peers.iter().map(|bridge| Source::Bridge(bridge.name.as_str())));
@@ -302,6 +306,7 @@ fn states(snapshot: &Snapshot, owner: Owner<'_>, sensor: &SensorName, now: Durat
         let board = snapshot.program(&program.name).map(|(host, _)| &host.name);
         changes(snapshot, program.name.as_str(), board)
     });
+    // The times at which the program ended. A state lasts until the next value or the next end.
     let ends: Vec<_> =
         commands.into_iter().flatten().filter(is_end).map(|change| change.at).collect();
     let lane = owner.lane(snapshot, sensor);
@@ -313,6 +318,7 @@ fn states(snapshot: &Snapshot, owner: Owner<'_>, sensor: &SensorName, now: Durat
             .copied()
             .filter(|at| *at > change.at);
         let shown = SensorState { state: *state, text: text.clone(), ..SensorState::default() };
+        // A value such as "21.5 °C" is also drawn in a chart.
         let number = text
             .as_deref()
             .and_then(|text| text.split(' ').next()?.parse().ok())

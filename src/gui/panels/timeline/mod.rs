@@ -42,11 +42,11 @@ const LENGTHS: [(Option<Duration>, &str); 3] = [
     (None, "All"),
 ];
 /// The width of the lanes' titles, in points.
-const TITLES: f32 = 200.0;
+const TITLE_WIDTH: f32 = 200.0;
 /// The width of the room for the last value of a chart, in points.
-const LAST_VALUE: f32 = 56.0;
+const LAST_VALUE_WIDTH: f32 = 56.0;
 /// The width of an explanation, in points.
-const EXPLANATION: f32 = 420.0;
+const EXPLANATION_WIDTH: f32 = 420.0;
 /// How near to a mark a click must be, in points.
 const REACH: f32 = 14.0;
 
@@ -96,10 +96,10 @@ impl Timeline {
         let mut all = ui.available_rect_before_wrap();
         let mut packet = None;
         if let Some(explanation) = &mut self.explanation {
-            let place = all.with_min_x(if all.width() < 2.0 * EXPLANATION {
+            let place = all.with_min_x(if all.width() < 2.0 * EXPLANATION_WIDTH {
                 all.left()
             } else {
-                all.right() - EXPLANATION
+                all.right() - EXPLANATION_WIDTH
             });
             all.max.x = place.left() - space::L;
             match controls::show_in(ui, "mark", place, |ui| explanation.show(ui, cx, outbox)) {
@@ -143,19 +143,21 @@ impl Timeline {
     /// Chooses the times that are shown between the screen positions of `range`.
     fn axis(&mut self, snapshot: &Snapshot, now: Duration, range: Rangef) -> Axis {
         let start = snapshot.lab.history.start.map_or(now, |(_, at)| at);
-        let known = snapshot.run_status.as_ref().map_or(now, |run| run.known_until.max(now));
+        // Only a simulated run has a `run_status`. It may have got further than `now`, and gone
+        // back.
+        let known_until = snapshot.run_status.as_ref().map_or(now, |run| run.known_until.max(now));
         // The time so far fills the axis, until it is longer than the chosen length.
-        let all = known.saturating_sub(start);
+        let all = known_until.saturating_sub(start);
         let (chosen, _) = LENGTHS[self.length];
         let length = chosen.map_or(all, |chosen| chosen.min(all)).max(Duration::from_secs(1));
         let is_visible = (self.end.saturating_sub(length)..=self.end).contains(&now);
-        let end = if now >= known {
+        let end = if now >= known_until {
             now
         } else if is_visible {
             // The user has gone back in simulated time, and the axis stays where it is.
-            self.end.min(known)
+            self.end.min(known_until)
         } else {
-            (now + length / 2).min(known)
+            (now + length / 2).min(known_until)
         };
         self.end = end.max(start + length);
         Axis { from: self.end.saturating_sub(length), length, range }
@@ -172,20 +174,20 @@ impl Timeline {
         let sizes = theme::sizes(ui);
         let now = cx.clock.now();
         // On a phone, the title of a lane is above it.
-        let titles = if all.width() < 2.0 * TITLES { 0.0 } else { TITLES };
+        let title_width = if all.width() < 2.0 * TITLE_WIDTH { 0.0 } else { TITLE_WIDTH };
         let has_charts = cx
             .programs()
             .any(|(_, program)| program.state.sensors().any(|sensor| sensor.text.is_some()));
         let range = Rangef::new(
-            all.left() + titles,
-            all.right() - if has_charts { LAST_VALUE } else { space::M },
+            all.left() + title_width,
+            all.right() - if has_charts { LAST_VALUE_WIDTH } else { space::M },
         );
         ui.spacing_mut().item_spacing.y = 0.0;
         let lengths = LENGTHS.iter().enumerate().map(|(index, (_, words))| (index, *words));
         let choices =
             ui.horizontal(|ui| button::choices(ui, &mut self.length, lengths)).response.rect;
         let frame = Frame { snapshot: cx, outbox, axis: self.axis(cx, now, range), now };
-        let place = if titles > 0.0 {
+        let place = if title_width > 0.0 {
             choices
         } else {
             ui.allocate_space(vec2(all.width(), sizes.target)).1
@@ -195,8 +197,11 @@ impl Timeline {
             .id_salt(("lanes", &self.focus))
             .auto_shrink(false)
             .min_scrolled_height(0.0);
-        let height =
-            if titles > 0.0 { sizes.target } else { sizes.target.max(sizes.line() + space::XL) };
+        let height = if title_width > 0.0 {
+            sizes.target
+        } else {
+            sizes.target.max(sizes.line() + space::XL)
+        };
         area.show_rows(ui, height, sources.len(), |ui, rows| {
             for index in rows {
                 let (_, row) = ui.allocate_space(vec2(ui.available_width(), height));
@@ -263,14 +268,14 @@ impl Timeline {
                 format!("Timeline of {name}{}", state.as_deref().unwrap_or_default()),
             )
         });
-        let near = |x: f32| {
+        let mark_near = |x: f32| {
             let distance = |mark: &Change| (axis.x(mark.at) - x).abs();
             marks
                 .iter()
                 .filter(|mark| distance(mark) <= REACH)
                 .min_by(|one, other| distance(one).total_cmp(&distance(other)))
         };
-        if let Some(mark) = response.hover_pos().and_then(|at| near(at.x)) {
+        if let Some(mark) = response.hover_pos().and_then(|at| mark_near(at.x)) {
             ui.ctx().set_cursor_icon(CursorIcon::PointingHand);
             response.clone().on_hover_text_at_pointer(explanation::title(snapshot, &name, mark));
         }
@@ -283,8 +288,8 @@ impl Timeline {
             // The title was clicked, or a key was pressed.
             None => marks.last(),
             // In simulated time, a click beside the marks goes to that moment.
-            Some(x) if snapshot.run_status.is_some() => near(x),
-            Some(x) => near(x).or_else(|| marks.iter().rfind(|mark| axis.x(mark.at) <= x)),
+            Some(x) if snapshot.run_status.is_some() => mark_near(x),
+            Some(x) => mark_near(x).or_else(|| marks.iter().rfind(|mark| axis.x(mark.at) <= x)),
         };
         match clicked_mark {
             Some(mark) => self.explanation = Some(Explanation::new(name, Change::clone(mark))),

@@ -50,6 +50,7 @@ impl Cell {
     ) -> Self {
         let palette = theme::palette(ui);
         let sizes = theme::sizes(ui);
+        // The place across a bridge that should have the same value, and does not.
         let other = tree.differences.get(place);
         let mut job = LayoutJob::default();
         let mut add = |text: &str, points: f32, colour: Color32| {
@@ -71,13 +72,13 @@ impl Cell {
             add(&format!("{title}: "), sizes.text, palette.weak);
         }
         if let Some(here) = state(cx, place) {
-            let others = other
+            let other_value = other
                 .and_then(|other| state(cx, other))
                 .map(|other| value_text(&other.last.payload));
             for part in value_text(&here.last.payload).split_inclusive(", ") {
-                let differs = others
-                    .as_ref()
-                    .is_some_and(|others| !others.split_inclusive(", ").any(|other| other == part));
+                let differs = other_value.as_ref().is_some_and(|other_value| {
+                    !other_value.split_inclusive(", ").any(|other| other == part)
+                });
                 add(part, sizes.text, if differs { palette.bad } else { palette.text });
             }
             add(&format!("\n{}", origin_text(cx, place, here)), sizes.small, palette.weak);
@@ -85,10 +86,11 @@ impl Cell {
         } else if other.is_some() {
             add("missing here", sizes.text, palette.bad);
         }
-        for (client, queued, first) in queues(broker) {
-            let count = first.iter().filter(|message| message.topic == place.1).count();
+        for (client, queued, first_messages) in queues(broker) {
+            let count = first_messages.iter().filter(|message| message.topic == place.1).count();
             if count > 0 {
-                let more = if queued > first.len() { " or more" } else { "" };
+                // The snapshot has only the beginning of a long queue.
+                let more = if queued > first_messages.len() { " or more" } else { "" };
                 add(
                     &format!(
                         "\n{count}{more} queued in the session of {}",

@@ -73,6 +73,7 @@ pub(crate) struct Topics {
     working_bridges: Vec<bool>,
     /// When the next tree may be made, in egui's time.
     next_tree: f64,
+    /// The user's filter, and the branches that are open.
     choice: Choice,
     /// The rows, and the choice that they are for.
     rows: Option<(Choice, Vec<Row>)>,
@@ -149,7 +150,12 @@ impl Topics {
         let rows = rows.unwrap_or_else(|| (self.choice.clone(), self.tree.rows(&self.choice)));
         let place = self.show_table(ui, cx, &rows.1);
         self.rows = Some(rows);
-        let place = place?;
+        self.select(cx, place?)
+    }
+
+    /// Selects a place, with a sentence about the way of its last message. Returns the hops of that
+    /// way, or `None` if the broker does not have the topic.
+    fn select(&mut self, cx: &ViewContext, place: Place) -> Option<Vec<PacketEvent>> {
         let last = &cell::state(cx, &place)?.last;
         let hops = if last.at.is_some() { way(cx, &place) } else { Vec::new() };
         let way = match hops.first() {

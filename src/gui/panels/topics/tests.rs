@@ -1,5 +1,9 @@
 //! Tests the tab *Topics* with systems in simulated time: which topics differ between two brokers
 //! while their bridge is cut, what a cell says, and how very many topics are grouped and filtered.
+//!
+//! `SimLab` is a simulated system without a window, which comes to rest after each command. In
+//! `dual-board`, a click on a sensor publishes a retained message: `card1_monitor` on
+//! `sensors/card1` at `board1`, and `card2_monitor` on `sensors/all` at `board2`.
 
 use super::*;
 use crate::gui::app::test_app::TestApp;
@@ -8,6 +12,7 @@ use crate::system::{Action, NodeName};
 
 const BRIDGE: &str = "bridge_to_broker1";
 
+/// The cells that the tab marks as different, each as "board topic".
 fn differing(lab: &mut SimLab) -> Vec<String> {
     Tree::of(&context(&lab.snapshot()))
         .differences
