@@ -85,18 +85,19 @@ pub(crate) fn cut_or_mend(snapshot: &Snapshot, cable: &CableName, outbox: &Outbo
 /// The command for a number key: a click on the sensor that has this number as its name. Sensors with other names count
 /// from 1, in the program `preferred` if it has any, and otherwise through the whole system.
 fn click(snapshot: &Snapshot, preferred: Option<&NodeName>, number: u8) -> Option<Command> {
-    let all = snapshot.programs().flat_map(|(_, program)| {
+    let all_sensors = snapshot.programs().flat_map(|(_, program)| {
         program.state.own_sensors.iter().map(move |sensor| (program, &sensor.name))
     });
-    let all: Vec<_> = all.collect();
+    let all_sensors: Vec<_> = all_sensors.collect();
     let is_preferred = |program: &ProgramView| Some(&program.name) == preferred;
     let of_preferred: Vec<_> =
-        all.iter().copied().filter(|(program, _)| is_preferred(program)).collect();
+        all_sensors.iter().copied().filter(|(program, _)| is_preferred(program)).collect();
     let by_name =
-        of_preferred.iter().chain(&all).find(|(_, sensor)| sensor.number() == Some(number));
-    let counted = if of_preferred.is_empty() { &all } else { &of_preferred };
-    let by_position =
-        counted.get(usize::from(number) - 1).filter(|(_, sensor)| sensor.number().is_none());
+        of_preferred.iter().chain(&all_sensors).find(|(_, sensor)| sensor.number() == Some(number));
+    let numbered_by_position = if of_preferred.is_empty() { &all_sensors } else { &of_preferred };
+    let by_position = numbered_by_position
+        .get(usize::from(number) - 1)
+        .filter(|(_, sensor)| sensor.number().is_none());
     let (program, sensor) = match by_position {
         Some(found) if is_preferred(found.0) => found,
         _ => by_name.or(by_position)?,

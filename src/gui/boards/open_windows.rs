@@ -71,7 +71,8 @@ impl Windows {
             if !self.known.insert(program.name.clone()) {
                 continue;
             }
-            // A client that is added to a board is not worth moving all windows.
+            // Only the programs of a new board open windows, and only if the system asks for
+            // windows. A client that is added to a board is not worth moving all windows.
             if snapshot.system.windows
                 && program.setup.has_window_content()
                 && !self.boards.contains(&board.name)

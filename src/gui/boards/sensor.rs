@@ -4,6 +4,9 @@
 //! A program's own sensor is a raised button, which the user clicks to change the state. A sensor
 //! of another board, whose state the program has received over MQTT, is a flat, pale tile. With
 //! enough room, a third line gives the origin of the state, such as "retained" or "clicked".
+//!
+//! `SensorState::of` names the other board, and is `None` for an own sensor. A switch is a sensor
+//! with only OK and KO; any other has its value in `text`, such as a temperature.
 
 use std::time::Duration;
 
@@ -134,6 +137,7 @@ impl SensorFace<'_> {
                 format!("{} late", text::duration((*delay + Duration::from_millis(500)).as_secs()));
             return vec![format!("arrived {late}"), late, "late".to_owned()];
         }
+        // `kept` tells how a broker had stored the message: as a retained one, or in a queue.
         let (long, short) = match (sensor.origin.map(|(origin, _)| origin), &sensor.message) {
             (_, Some(StateMessage { topic, kept: Some(Kept::Retained) })) => {
                 (format!("from the retained message on {topic}"), "retained")
@@ -342,6 +346,7 @@ impl SensorFace<'_> {
         let layout = |font_size: f32, width| {
             text::fitting(painter, &[self.value()], &FontId::new(font_size, bold_family()), width)
         };
+        // The first of two font sizes with which the value fits beside the symbol.
         let with_symbol = [font_size, self.sizes.text]
             .into_iter()
             .find_map(|font_size| Some((font_size, layout(font_size, width - font_size)?)));
@@ -402,6 +407,8 @@ mod tests {
             };
             assert_eq!(face.label(), expected);
         };
+        // The arguments: the state, its origin, whether it is unsent, and since which second it is
+        // old.
         let ok = Some(true);
         let ko = Some(false);
         check(
