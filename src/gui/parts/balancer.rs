@@ -70,10 +70,11 @@ pub(crate) fn brokers(snapshot: &Snapshot, balancer: &BalancerView) -> Vec<Behin
     let role = snapshot.system.find(&balancer.name).map(|node| &node.role);
     let takes_turns = matches!(role, Some(Role::Balancer(settings)) if settings.round_robin);
     let all = (1..).zip(&balancer.targets).map(|(rank, target)| {
-        let runs = |(host, broker): (&HostView, &BrokerView)| {
-            host.name != target.host || broker.run == RunState::Running
+        let is_target_down = |(host, broker): (&HostView, &BrokerView)| {
+            host.name == target.host && broker.run != RunState::Running
         };
-        let is_reachable = target.state == CableState::Whole && snapshot.brokers().all(runs);
+        let is_reachable =
+            target.state == CableState::Whole && !snapshot.brokers().any(is_target_down);
         let forwarded = snapshot.lab.forwarded.iter();
         let clients = forwarded.filter(|connection| {
             connection.balancer.as_ref().is_some_and(|(_, cable)| *cable == target.cable)

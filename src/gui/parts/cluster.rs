@@ -61,6 +61,7 @@ pub(crate) fn members(snapshot: &Snapshot, host: &HostView) -> Vec<Member> {
     let bridges = broker.bridges.iter().filter(|bridge| bridge.state != BridgeState::Stopped);
     let members = bridges.filter_map(|bridge| {
         let board = bridge.remote.clone().filter(|remote| is_node(&snapshot.system, remote))?;
+        // The other node's bridge to this one is a client here, with that node's subscriptions.
         let opposite = snapshot.system.opposite_bridge(&bridge.name)?;
         let session = broker.sessions.iter().find(|session| session.client == opposite.as_str());
         let filters =
@@ -145,6 +146,7 @@ pub(crate) fn last_forwarding(snapshot: &Snapshot) -> Option<Forwarding> {
             later.push((sender, node, topic));
         } else if packet.outcome.arrived() && is_node(system, node) {
             let host = snapshot.hosts.iter().find(|host| host.name == *node)?;
+            // Only after the message has had its time to leave does "not sent" mean anything.
             let is_settled =
                 snapshot.verdict.counts.under_way == 0 || snapshot.now > entry.at + SEND_TIME;
             let outcomes = members(snapshot, host).into_iter().filter_map(|member| {

@@ -30,6 +30,8 @@ pub(crate) fn role(snapshot: &Snapshot, host: &HostView) -> Option<(Vec<String>,
             (&["Waits for an answer of its standby", "Waits for its standby"], Level::Warn)
         }
         Some(Role::Primary { is_copied }) => (
+            // `is_standby` is the configured role, and `is_copied` says that a standby has the
+            // state.
             match (options.is_standby, is_copied) {
                 (true, true) => &["Has taken over, and has a standby", "Has taken over"],
                 (true, false) => &["Has taken over, and has no standby", "Has taken over"],
