@@ -1,6 +1,14 @@
 //! Tests the buttons and the tabs of the Lab (the main window): each button sends its command and
 //! keeps its place, and the states of brokers and bridges are shown. `TestApp` runs the window
 //! without a display, and finds widgets by their accessible names.
+//!
+//! In the system `dual-board`, Board 1 runs Card 1 monitor (sensors 1 to 3), and Board 2 runs Card
+//! 2 monitor (sensors 4 to 6) and Global display. The bridge `bridge_to_broker1` joins their
+//! brokers. A click switches a sensor between OK and KO.
+//!
+//! `TestApp::new` shows a snapshot (the state of a system) that the test supplies, and only
+//! collects the window's commands. `SimLab` is a simulated system without a window, which comes to
+//! rest after each command. A name that ends with `*` matches by its beginning.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -24,6 +32,7 @@ fn buttons_of_the_lab_send_their_commands() {
     let on_bridge = |action| Command::Bridge { bridge: fixtures::bridge_name(), action };
     let on_cable = |command| Command::Cable { cable: CableName::new("bridge_to_broker1"), command };
     let off = Command::Power { board: HostName::new("board2"), on: false };
+    // The part to select, the button to click, and the command that it must send.
     for (part, name, expected) in [
         ("Board 2", "Power off Board 2", off.clone()),
         ("Board 2", "Power off the board Board 2", off),
@@ -90,7 +99,7 @@ fn a_waiting_bridge_has_a_countdown_and_a_retry_button() {
 
 #[test]
 fn an_idle_application_draws_no_frames_and_a_countdown_one_per_second() {
-    let wait = |app: &TestApp| {
+    let repaint_delay = |app: &TestApp| {
         app.harness
             .output()
             .viewport_output
@@ -103,13 +112,13 @@ fn an_idle_application_draws_no_frames_and_a_countdown_one_per_second() {
     let mut app = TestApp::new(&snapshot);
     app.select("bridge_to_broker1");
     app.frames(50);
-    assert_eq!(wait(&app), Duration::MAX);
+    assert_eq!(repaint_delay(&app), Duration::MAX);
     let until = snapshot.now + Duration::from_hours(1);
     bridge_mut(&mut snapshot).state = BridgeState::Waiting { until, reason: String::new() };
     app.update(&snapshot);
     app.frames(50);
-    assert!(wait(&app) <= Duration::from_millis(1005), "{:?}", wait(&app));
-    assert!(wait(&app) > Duration::ZERO, "a countdown must not keep it busy");
+    assert!(repaint_delay(&app) <= Duration::from_millis(1005), "{:?}", repaint_delay(&app));
+    assert!(repaint_delay(&app) > Duration::ZERO, "a countdown must not keep it busy");
 }
 
 #[test]
@@ -256,13 +265,13 @@ fn a_click_on_the_verdict_opens_the_missing_message_field_by_field() {
     for text in folder.files.values_mut() {
         *text = text.replace("topic count out 2", "topic count out 0");
     }
-    let one = || Command::Publish { program: program("counter"), count: 1 };
+    let publish_one = || Command::Publish { program: program("counter"), count: 1 };
     let mut lab = SimLab::of(&folder);
-    lab.execute(one())
+    lab.execute(publish_one())
         .cut("bridge_to_broker2")
-        .execute(one())
+        .execute(publish_one())
         .mend("bridge_to_broker2")
-        .execute(one());
+        .execute(publish_one());
     let mut app = TestApp::new(&lab.snapshot());
     let verdict = app.names().into_iter().find(|name| name.contains("1 missing, as MQTT allows"));
     app.click(&verdict.expect("a verdict"));
@@ -299,7 +308,7 @@ fn the_tab_key_follows_the_reading_order() {
         let focused = app.harness.query_all_by(|_| true).rfind(Node::is_focused);
         reached.extend(focused.and_then(|node| node.accesskit_node().label()));
     }
-    let mut left = reached.iter();
+    let mut remaining = reached.iter();
     for start in [
         "Reset",
         "Menu",
@@ -319,7 +328,7 @@ fn the_tab_key_follows_the_reading_order() {
         "Pause the run",
         "Close the hints",
     ] {
-        assert!(left.any(|name| name.starts_with(start)), "{start} in {reached:#?}");
+        assert!(remaining.any(|name| name.starts_with(start)), "{start} in {reached:#?}");
     }
 }
 

@@ -2,6 +2,11 @@
 //!
 //! A tile shows one value on a display program, and is marked when that value may be out of date.
 //! `mosquitto_pub` lines in the Lab's console stand for the device.
+//!
+//! `TestApp::playing` runs the window with a simulated system, in which each frame takes 100 ms. A
+//! name that ends with `*` matches by its beginning. `SimLab` is a simulated system without a
+//! window, which comes to rest after each command. In the system `greenhouse`, the bridge
+//! `to_greenhouse` brings the values to the display `panel` in the house.
 
 use super::*;
 use crate::files::edit::NewTile;
@@ -22,14 +27,16 @@ fn type_line(app: &mut TestApp, line: &str) {
     app.frames(30);
 }
 
-/// The payload is longer than what a broker's table of topics keeps.
+/// Publishes a temperature at Board 1. The payload is longer than what a broker's table of topics
+/// keeps.
 fn publish(app: &mut TestApp, celsius: f32) {
     let payload =
         format!(r#"{{"AM2301":{{"Temperature":{celsius}}},"Notes":"{}"}}"#, "x".repeat(600));
     type_line(app, &format!("mosquitto_pub -p 1883 -t {TOPIC} -r -q 1 -m '{payload}'"));
 }
 
-fn tile_of(app: &mut TestApp, value: &str, display: &str) {
+/// Puts a value from the message on `TOPIC` onto a display, by clicking in the tab *Topics*.
+fn add_tile(app: &mut TestApp, value: &str, display: &str) {
     app.click_all(&[
         "Topics",
         &format!("{TOPIC} at Board 1*"),
@@ -44,7 +51,7 @@ fn a_value_gets_a_tile_and_a_rule_and_is_marked_while_the_bridge_is_cut() {
     let mut app = TestApp::playing("dual-board", DESKTOP);
     app.frames(30);
     publish(&mut app, 22.5);
-    tile_of(&mut app, "Temperature", "Global display*");
+    add_tile(&mut app, "Temperature", "Global display*");
     app.expect(&["No bridge rule brings tele/plug/SENSOR from Board 1 to Board 2."]);
     app.click("Add the rule");
     app.frames(80);
@@ -83,7 +90,7 @@ fn a_board_without_a_display_gets_one() {
     let mut app = TestApp::playing("dual-board", DESKTOP);
     app.frames(30);
     type_line(&mut app, &format!("mosquitto_pub -p 1883 -t {TOPIC} -m '<b>on</b>'"));
-    tile_of(&mut app, "the payload", "A new display*");
+    add_tile(&mut app, "the payload", "A new display*");
     app.expect(&["Board 1 display shows SENSOR as <b>on</b>", "The displays show the truth"]);
 }
 
@@ -93,7 +100,8 @@ fn the_header_does_not_vouch_for_a_device_that_has_not_published() {
     app.expect(&["Plug waits for its device to publish"]);
 }
 
-/// The greenhouse with tiles on its panel. Each has a topic at the greenhouse's broker, and a key.
+/// The greenhouse with tiles on its panel. Each has a topic at the greenhouse's broker, and the
+/// JSON key that it shows, or `None` for the whole payload.
 fn greenhouse(tiles: &[(&str, Option<&str>)]) -> SimLab {
     let mut folder = Folder::builtin("greenhouse").expect("a built-in scenario");
     for (topic, key) in tiles {
@@ -126,12 +134,14 @@ fn tiles(lab: &mut SimLab) -> Vec<(String, Accuracy)> {
         .collect()
 }
 
-fn right<const N: usize>(values: [&str; N]) -> [(String, Accuracy); N] {
+/// What `tiles` returns if these values are up to date. "unknown" is a tile without a message yet.
+fn showing_correctly<const N: usize>(values: [&str; N]) -> [(String, Accuracy); N] {
     values.map(|value| {
         (value.to_owned(), if value == "unknown" { Accuracy::Waiting } else { Accuracy::Right })
     })
 }
 
+/// The flags with which the device `plug` connects to the greenhouse's broker.
 const AT_GREENHOUSE: &str = "-p 1883 -i plug";
 
 #[test]
@@ -144,7 +154,7 @@ fn a_message_changes_only_the_tiles_whose_keys_it_has() {
         (r#"{"linkquality": 80}"#.to_owned(), ["3", "ON"]),
     ] {
         lab.console(&format!("mosquitto_pub {AT_GREENHOUSE} -t greenhouse/plug -m '{payload}'"));
-        assert_eq!(tiles(&mut lab), right(expected), "{payload}");
+        assert_eq!(tiles(&mut lab), showing_correctly(expected), "{payload}");
     }
     let snapshot = lab.snapshot();
     assert_eq!(
@@ -177,7 +187,7 @@ fn the_tiles_of_a_device_are_offline_after_its_will_until_it_is_back() {
     let connect = format!(
         "mosquitto_sub {AT_GREENHOUSE} -t cmnd --will-topic greenhouse/alive --will-payload Offline"
     );
-    assert_eq!(tiles(lab.console(&connect)), right(["7", "Online"]));
+    assert_eq!(tiles(lab.console(&connect)), showing_correctly(["7", "Online"]));
     let snapshot = lab.snapshot();
     let (_, device) = snapshot
         .programs()
@@ -189,5 +199,5 @@ fn the_tiles_of_a_device_are_offline_after_its_will_until_it_is_back() {
     let mut replaced = lab.clone();
     replaced.console("mosquitto_pub -p 1883 -t greenhouse/plug -m 8");
     assert_eq!(tiles(&mut replaced)[0], ("8".to_owned(), Accuracy::Right));
-    assert_eq!(tiles(lab.console(&connect)), right(["7", "Offline"]));
+    assert_eq!(tiles(lab.console(&connect)), showing_correctly(["7", "Offline"]));
 }

@@ -3,6 +3,9 @@
 //! The journey of a message is its way through the system: a visit for each broker, and a hop for
 //! each transfer between two parties. The journeys must add up to the counts of the verdict (the
 //! run's summary of delivered and lost messages), and have the same packets in every view.
+//!
+//! Journeys and verdict both come from the ledger, which reads the trace (the log of all packets).
+//! A schedule is a random list of commands and faults for a simulated world.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,16 +27,16 @@ use crate::world::fixtures::doors;
 use crate::world::sim::World;
 
 const SEEDS: u64 = 3;
-/// Each run is looked at so often.
-const LOOKS: usize = 4;
+const SNAPSHOTS_PER_RUN: usize = 4;
 /// So many journeys of a snapshot are compared with the views, which read the trace.
-const VIEWED: usize = 15;
+const JOURNEYS_TO_VIEW: usize = 15;
 
 #[test]
 fn all_views_have_the_same_journeys_and_these_add_up() {
     let folders = builtin::NAMES.iter().map(|name| Folder::builtin(name).expect("built in"));
+    // How often each variant of `HopState` occurs, to prove that the schedules are varied.
     let mut seen = BTreeMap::new();
-    // All payloads of the doors are `true` or `false`.
+    // In the system `doors`, all payloads are `true` or `false`, so different messages look alike.
     for folder in folders.chain(["topic # out 1", "topic # out 0"].map(doors)) {
         let system = Arc::new(
             System::build(&folder.name, folder.open("host").expect("a scenario"))
@@ -42,7 +45,7 @@ fn all_views_have_the_same_journeys_and_these_add_up() {
         for seed in 1..=SEEDS {
             let mut world = World::new(Arc::clone(&system), seed).expect("a world");
             let steps = schedule(&system, seed);
-            for part in steps.chunks(steps.len().div_ceil(LOOKS)) {
+            for part in steps.chunks(steps.len().div_ceil(SNAPSHOTS_PER_RUN)) {
                 for step in part.iter().filter(|step| !step.action.is_wait()) {
                     world.run_until(step.at.unwrap_or_default());
                     world.execute(to_command(&step.action));
@@ -75,12 +78,14 @@ fn assert_counts(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
         .flat_map(|journey| journey.visits.iter().enumerate().map(move |visit| (journey, visit)))
     {
         let Some(message) = &visit.message else { continue };
+        // A message is bridged if the hop that brought it began at another broker.
         let is_bridged = visit.hop.is_some_and(|hop| journey.hops[hop].visit.is_some());
         *if is_bridged { &mut bridged } else { &mut published } += 1;
         if journey.hops_from(index).any(|hop| matches!(hop.state, HopState::Refused(_))) {
             continue;
         }
         for (delivery, hop) in message.deliveries.iter().zip(journey.hops_from(index)) {
+            // The broker must deliver it to this subscriber, and has acknowledged it to the sender.
             let is_promised = delivery.owed && message.promised;
             match &hop.state {
                 HopState::Delivered => delivered += 1,
@@ -116,6 +121,7 @@ fn assert_counts(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
 
 /// Each message that has passed a cable is in exactly one hop, and that is one of its own journey.
 fn assert_packets(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
+    // The journey of each PUBLISH, by the number of its entry in the trace.
     let mut owners = BTreeMap::new();
     for journey in journeys {
         for (entry, packet) in journey.hops.iter().flat_map(Hop::publishes) {
@@ -143,8 +149,9 @@ fn assert_packets(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
 
 /// The tab *Packets*, the printed path and the fate of a last message agree with the journeys.
 fn assert_views(snapshot: &Snapshot, ledger: &Ledger, journeys: &[Journey], context: &str) {
+    // The views get their journeys from the follower, which adds what no packet shows.
     let follower = snapshot.follower();
-    let numbers = |journey: &Journey| {
+    let publish_entries = |journey: &Journey| {
         journey
             .hops
             .iter()
@@ -153,13 +160,14 @@ fn assert_views(snapshot: &Snapshot, ledger: &Ledger, journeys: &[Journey], cont
             .collect::<Vec<_>>()
     };
     let cx = crate::gui::fixtures::context(snapshot);
-    for journey in journeys.iter().rev().step_by(1 + journeys.len() / VIEWED) {
-        let publishes = numbers(journey);
+    for journey in journeys.iter().rev().step_by(1 + journeys.len() / JOURNEYS_TO_VIEW) {
+        let publishes = publish_entries(journey);
         assert_eq!(
-            follower.journey(journey.key).as_ref().map(numbers).as_ref(),
+            follower.journey(journey.key).as_ref().map(publish_entries).as_ref(),
             Some(&publishes),
             "{context}"
         );
+        // Selecting the last PUBLISH in *Packets* must mark exactly those of the journey.
         let Some(selected) = publishes.last().and_then(|last| MessagePackets::find(&cx, *last))
         else {
             continue;
@@ -181,6 +189,7 @@ fn assert_views(snapshot: &Snapshot, ledger: &Ledger, journeys: &[Journey], cont
             assert_eq!(path.matches(": PUBLISH ").count(), publishes.len(), "{context}: {path}");
         }
     }
+    // The fate (the reported outcome) of a program's last message is the state of one of its hops.
     for (_, program) in snapshot.programs() {
         let Some(fate) = Fate::of(&follower, &[], &Subject::Message(program.name.clone())) else {
             continue;

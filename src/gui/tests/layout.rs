@@ -2,6 +2,10 @@
 //! for faults of the layout. Without `TWINBOARD_FULL`, it uses only the laptop.
 //!
 //! `layout_faults` finds the faults in each frame, such as overlapping texts or tiny buttons.
+//!
+//! Each test gives its steps to `Walk::on_all_screens`. `TestApp::playing` runs the window with a
+//! simulated system, in which each frame takes 100 ms. A name that ends with `*` matches by its
+//! beginning.
 
 use std::collections::BTreeMap;
 
@@ -30,6 +34,7 @@ struct Walk {
 }
 
 impl Walk {
+    /// Runs the steps at each screen size, and fails with all the faults that they have noted.
     fn on_all_screens(steps: impl Fn(&mut Self)) {
         let lines = crate::testing::sample::of([LAPTOP, PHONE, DESKTOP]).flat_map(|screen| {
             let mut walk = Self { screen, faults: BTreeMap::new() };
@@ -42,19 +47,20 @@ impl Walk {
         assert!(report.is_empty(), "{report}");
     }
 
-    fn look(&mut self, app: &TestApp, place: &str) {
-        self.look_at(&app.harness, place);
+    /// Notes the faults of the last frame. `place` names this point of the walk in the report.
+    fn check(&mut self, app: &TestApp, place: &str) {
+        self.check_harness(&app.harness, place);
     }
 
-    fn look_at<State>(&mut self, harness: &Harness<'_, State>, place: &str) {
+    fn check_harness<State>(&mut self, harness: &Harness<'_, State>, place: &str) {
         for fault in faults(harness, if self.screen == PHONE { FINGER } else { MOUSE }) {
             self.faults.entry(fault).or_insert_with(|| place.to_owned());
         }
     }
 
     /// Looks at the window, and at all that scrolling down shows in its lower right part.
-    fn look_down(&mut self, app: &mut TestApp, place: &str) {
-        self.look(app, place);
+    fn check_while_scrolling(&mut self, app: &mut TestApp, place: &str) {
+        self.check(app, place);
         app.harness.hover_at((self.screen * 0.8).to_pos2());
         for _ in 0..3 {
             let before = app.painted().concat();
@@ -69,7 +75,7 @@ impl Walk {
                 modifiers,
             });
             app.frames(2);
-            self.look(app, place);
+            self.check(app, place);
             if app.painted().concat() == before {
                 break;
             }
@@ -78,9 +84,9 @@ impl Walk {
     }
 
     /// The map, each tab, and the details of each kind of part.
-    fn tabs(&mut self, app: &mut TestApp, system: &str) {
+    fn visit_tabs(&mut self, app: &mut TestApp, system: &str) {
         app.frames(12);
-        self.look_down(app, system);
+        self.check_while_scrolling(app, system);
         let snapshot = app.snapshot();
         let host = snapshot.hosts.iter().rfind(|host| host.power).expect("a board");
         let nodes =
@@ -93,7 +99,7 @@ impl Walk {
         for part in parts {
             if app.find(&format!("Select {part}: *")).is_some() {
                 app.select(&part);
-                self.look_down(app, &format!("{system}, {part}"));
+                self.check_while_scrolling(app, &format!("{system}, {part}"));
                 app.show_map();
             }
         }
@@ -103,19 +109,20 @@ impl Walk {
         }
         for tab in ["Topics", "Timeline", "Packets", "Console", "Files"] {
             app.click(tab);
-            self.look(app, &format!("{system}, {tab}"));
+            self.check(app, &format!("{system}, {tab}"));
         }
     }
 
+    /// Goes through all pages of a built-in lesson, and answers their questions.
     fn lesson(&mut self, name: &str) {
         let mut app = TestApp::playing(name, self.screen);
         let lesson =
             lesson::read(&Folder::builtin_lesson(name).expect("built in")).expect("a lesson");
         for (index, part) in lesson.parts.iter().enumerate() {
             let place = format!("{name}, page {}", index + 1);
-            self.look(&app, &place);
+            self.check(&app, &place);
             app.click("Next");
-            self.look(&app, &place);
+            self.check(&app, &place);
             match part.task.as_ref().map(|task| &task.answer) {
                 None => continue,
                 Some(Answer::Choice(answers, right)) => {
@@ -131,21 +138,21 @@ impl Walk {
                 }
                 Some(Answer::Change(_)) => app.click("Try it"),
             }
-            self.look(&app, &place);
+            self.check(&app, &place);
             for button in ["Skip", "Show the answer"] {
                 if app.find(button).is_some() {
                     app.click(button);
-                    self.look(&app, &place);
+                    self.check(&app, &place);
                 }
             }
             if app.find("What if…?").is_some() {
                 app.click("What if…?");
-                self.look(&app, &format!("{place}, otherwise"));
+                self.check(&app, &format!("{place}, otherwise"));
                 app.click("Close");
             }
         }
         app.click("Next");
-        self.look(&app, &format!("{name}, the answers"));
+        self.check(&app, &format!("{name}, the answers"));
     }
 }
 
@@ -166,7 +173,7 @@ fn ring(boards: usize) -> Folder {
 fn all_tabs_of_the_built_in_systems() {
     Walk::on_all_screens(|walk| {
         for name in builtin::NAMES {
-            walk.tabs(&mut TestApp::playing(name, walk.screen), name);
+            walk.visit_tabs(&mut TestApp::playing(name, walk.screen), name);
         }
     });
 }
@@ -176,7 +183,7 @@ fn all_tabs_with_three_and_five_boards() {
     Walk::on_all_screens(|walk| {
         for boards in [3, 5] {
             let mut app = TestApp::playing_files(ring(boards), walk.screen, None);
-            walk.tabs(&mut app, &format!("{boards} boards"));
+            walk.visit_tabs(&mut app, &format!("{boards} boards"));
         }
     });
 }
@@ -193,13 +200,13 @@ fn the_console_with_clients_and_a_command() {
             if line.starts_with("mosquitto") {
                 app.click("Keep as a button");
             }
-            walk.look(&app, line);
+            walk.check(&app, line);
         }
         app.show_map();
         for part in ["Card 1 monitor", "mosquitto_sub 1"] {
             app.select("Board 1");
             app.click(part);
-            walk.look_down(&mut app, part);
+            walk.check_while_scrolling(&mut app, part);
             app.show_map();
         }
     });
@@ -207,7 +214,7 @@ fn the_console_with_clients_and_a_command() {
 
 #[test]
 fn all_dialogs_and_menus() {
-    let ways: [&[&str]; 13] = [
+    let click_paths: [&[&str]; 13] = [
         &["Menu"],
         &["Open"],
         &["Lessons"],
@@ -222,11 +229,11 @@ fn all_dialogs_and_menus() {
         &["What if"],
         &["Save run"],
     ];
-    let walk_through = |walk: &mut Walk, app: &mut TestApp, way: &[&str]| {
-        app.choose(way[0]);
-        app.click_all(&way[1..]);
-        walk.look_down(app, &way.join(", "));
-        for _ in way {
+    let walk_through = |walk: &mut Walk, app: &mut TestApp, clicks: &[&str]| {
+        app.choose(clicks[0]);
+        app.click_all(&clicks[1..]);
+        walk.check_while_scrolling(app, &clicks.join(", "));
+        for _ in clicks {
             app.press(Key::Escape);
         }
     };
@@ -234,8 +241,8 @@ fn all_dialogs_and_menus() {
         for folder in [Folder::builtin("dual-board").expect("a scenario"), ring(5)] {
             let mut app = TestApp::playing_files(folder, walk.screen, None);
             app.frames(20);
-            for way in ways {
-                walk_through(walk, &mut app, way);
+            for clicks in click_paths {
+                walk_through(walk, &mut app, clicks);
             }
         }
         let mut app = TestApp::sized(&fixtures::dual_board(), walk.screen);
@@ -274,7 +281,7 @@ fn callouts_and_marks_after_faults() {
                 app.target(name).click_accesskit();
                 app.frames(if name.starts_with("Click") { 4 } else { 40 });
             }
-            walk.look(&app, &clicks.join(", "));
+            walk.check(&app, &clicks.join(", "));
         }
     });
 }
@@ -293,14 +300,14 @@ fn the_findings_and_the_questions_about_files() {
             TestApp::playing_files(Folder::read(&place).expect("a folder"), walk.screen, None);
         let findings = app.names().into_iter().find(|name| name.contains(" in the config files"));
         app.click(&findings.expect("a finding"));
-        walk.look(&app, "findings");
+        walk.check(&app, "findings");
         app.press(Key::Escape);
         app.choose("Add board");
         app.click("Broker only");
         std::fs::write(place.join("scenario.toml"), "theirs").expect("a file");
         app.choose("Save");
         app.expect(&["Overwrite these changes?"]);
-        walk.look(&app, "conflict");
+        walk.check(&app, "conflict");
 
         let bridge = "connection link\naddress hub.example.org\ntopic a out\n";
         let files =
@@ -315,7 +322,7 @@ fn the_findings_and_the_questions_about_files() {
             dialog::show(ui, question.title(), dialog::SMALL, |ui| question.show(ui));
         });
         harness.run_steps(4);
-        walk.look_at(&harness, "question");
+        walk.check_harness(&harness, "question");
     });
 }
 
@@ -371,14 +378,14 @@ fn all_windows_of_the_built_in_systems_after_faults() {
             for (state, snapshot) in states(name) {
                 let place = format!("{name}, {state}");
                 if !arrangement::can_separate(&snapshot, screen) {
-                    walk.look(
+                    walk.check(
                         &TestApp::sized(&snapshot, arrangement::one_window(screen).size),
                         &place,
                     );
                     continue;
                 }
                 let arranged = arrangement::arrange(&snapshot, screen);
-                walk.look(&TestApp::sized(&snapshot, arranged.lab.size), &place);
+                walk.check(&TestApp::sized(&snapshot, arranged.lab.size), &place);
                 let mut windows = vec![arranged.lab.outer_rect()];
                 for (program, geometry) in &arranged.monitors {
                     let rect = geometry.outer_rect();
@@ -391,7 +398,10 @@ fn all_windows_of_the_built_in_systems_after_faults() {
                         "{place}"
                     );
                     windows.push(rect);
-                    walk.look(&TestApp::window(&snapshot, program.as_str(), geometry.size), &place);
+                    walk.check(
+                        &TestApp::window(&snapshot, program.as_str(), geometry.size),
+                        &place,
+                    );
                 }
             }
         }

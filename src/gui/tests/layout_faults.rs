@@ -69,6 +69,7 @@ impl<'a> Painting<'a> {
         }
     }
 
+    /// Notes a fault for each earlier text that an opaque shape in `rect` hides.
     fn cover(&mut self, rect: Rect) {
         let covered = self.texts.iter().filter(|(text, _)| text.intersect(rect).is_positive());
         self.faults.extend(covered.map(|(_, words)| format!("{words:?} is covered")));
@@ -92,6 +93,7 @@ impl<'a> Painting<'a> {
             let is_code = sections
                 .iter()
                 .all(|section| section.format.font_id.family == FontFamily::Monospace);
+            // A text must stay inside the topmost box behind it, or else inside the window.
             let place =
                 self.boxes.iter().rev().find(|(_, shown)| shown.intersect(visible).is_positive());
             let place = place.map_or(self.window, |(place, _)| place.intersect(self.window));
@@ -136,7 +138,7 @@ fn target_faults<State>(harness: &Harness<'_, State>, limits: Limits) -> Vec<Str
         } else if !harness.ctx.content_rect().x_range().expand(0.5).contains(widget.rect.right()) {
             faults.push(format!("the target {name:?} is outside of the window"));
         }
-        // A card has buttons on it.
+        // The cards of the map have this role. Their buttons lie over them on purpose.
         if node.role() != Role::ListBoxOption {
             let covers = |other: &egui::WidgetRect| {
                 other.layer_id == widget.layer_id

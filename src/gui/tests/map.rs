@@ -1,6 +1,11 @@
 //! Tests the map in the Lab (the main window): where it places the boards (computers) at different
 //! window sizes, and what the cards of brokers and clients and the lines of the cables
 //! (connections) show. `TestApp` runs the window without a display.
+//!
+//! A card has the accessible name "Select NAME: STATE", and `place` gives its rectangle. A name
+//! that ends with `*` matches by its beginning. "A plus" in the name of a test is the button *A+*
+//! (or F5), which enlarges everything. `SimLab` is a simulated system without a window, which comes
+//! to rest after each command.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +18,8 @@ use crate::gui::fixtures::MemoryStorage;
 use crate::world::sim::World;
 use crate::world::snapshot::SessionView;
 
-/// The upper left corners of all boards and bridges, with their right edges.
-fn corners(app: &TestApp, parts: &[&str]) -> BTreeMap<String, Rect> {
+/// The upper edge of the card of each part, as a rectangle without height.
+fn top_edges(app: &TestApp, parts: &[&str]) -> BTreeMap<String, Rect> {
     let places =
         parts.iter().map(|part| ((*part).to_owned(), app.place(&format!("Select {part}: *"))));
     places.map(|(part, place)| (part, place.with_max_y(place.top()))).collect()
@@ -32,10 +37,10 @@ fn a_ring_that_is_built_with_the_mouse_looks_like_one() {
     add_board(&mut app, "Garden");
     let boards = ["Board 1", "Board 2", "Garden"];
     for other in &boards[..2] {
-        let to = corners(&app, &boards)[*other].left_top() + vec2(30.0, 10.0);
+        let to = top_edges(&app, &boards)[*other].left_top() + vec2(30.0, 10.0);
         app.drag(app.place("Bridge from Garden").center(), to);
     }
-    let all = corners(&app, &boards);
+    let all = top_edges(&app, &boards);
     let [one, two, garden] = boards.map(|board| all[board].left_top());
     assert!((one.y - two.y).abs() < 1.0 && garden.y > one.y, "{all:?}");
     assert!(one.x < garden.x && garden.x < two.x, "{all:?}");
@@ -49,7 +54,7 @@ fn on_a_phone_a_chain_is_a_column_with_its_bridges_between_the_boards() {
     folder.add_bridge("board1", "garden", None).expect("a bridge");
     let app = TestApp::playing_files(folder, PHONE, None);
     let parts = ["Board 2", "bridge_to_broker1", "Board 1", "board1_to_garden", "Garden"];
-    let all = corners(&app, &parts);
+    let all = top_edges(&app, &parts);
     assert!(parts.map(|part| all[part].top()).is_sorted(), "{all:?}");
 }
 
@@ -124,6 +129,7 @@ fn cause_and_effect_are_visible_together() {
         [vec2(970.0, 560.0), vec2(1280.0, 650.0), vec2(844.0, 720.0), PHONE, LAPTOP, DESKTOP]
     {
         let app = TestApp::sized(&fixtures::dual_board(), size);
+        // The map ends at the hints, or above the tabs unless it is a tab itself.
         let lowest = app
             .place("Close the hints")
             .top()

@@ -1,5 +1,14 @@
 //! Tests the line at the bottom of the Lab (the main window): when errors, hints and confirmations
 //! come and go. Also tests the demo, which plays a system's script, and the replay of packets.
+//!
+//! In the system `dual-board`, Board 1 runs Card 1 monitor (sensors 1 to 3), and Board 2 runs Card
+//! 2 monitor (sensors 4 to 6) and Global display. The bridge `bridge_to_broker1` joins their
+//! brokers. A click switches a sensor between OK and KO.
+//!
+//! `TestApp::new` shows a snapshot (the state of a system) that the test supplies, and only
+//! collects the window's commands. `TestApp::playing` runs the window with a simulated system, in
+//! which each frame takes 100 ms. `SimLab` is a simulated system without a window, which comes to
+//! rest after each command.
 
 use super::*;
 use crate::conf::scenario::{Step, StepAction};
@@ -35,6 +44,7 @@ fn errors_are_shown_until_they_are_dismissed() {
 #[test]
 fn what_was_not_possible_is_shown_until_the_next_action() {
     let mut app = TestApp::playing("dual-board", DESKTOP);
+    // The key R restarts the selected part, and nothing is selected.
     for _ in 0..2 {
         app.press(Key::R);
         app.frames(20);
@@ -98,6 +108,7 @@ fn the_demo_plays_the_script_and_can_be_paused_and_stepped() {
     app.click("Play demo");
     assert_eq!(app.take_commands(), [Command::FreshStart]);
     app.expect(&["The demo begins."]);
+    // The demo goes on when a snapshot reports that its last command is done.
     snapshot.commands_done = 1;
     app.update(&snapshot);
     assert_eq!(app.take_commands(), [command(1)]);
@@ -127,6 +138,7 @@ fn the_conclusion_of_a_simulated_script_stays_if_it_is_true() {
         .snapshot();
     let mut app = TestApp::new(&failed);
     for (end, is_shown) in [(failed, false), (expected, true)] {
+        // The script is at step 2 of 5, and then it is over.
         for script in [Some((2, 5)), None] {
             app.update(&Snapshot {
                 run_status: Some(RunStatus { script, ..fixtures::run_status() }),
@@ -202,6 +214,7 @@ fn a_hint_names_only_buttons_that_are_there() {
         };
         let hint = names.iter().find(is_hint);
         let hint = hint.unwrap_or_else(|| panic!("{name}: {names:?}"));
+        // A hint has the names of buttons in quotes.
         for button in hint.split('"').skip(1).step_by(2) {
             assert!(app.find(&format!("{button} *")).is_some(), "{name}: {hint}");
         }

@@ -1,5 +1,9 @@
 //! Tests how the Lab (the main window) opens other systems and lessons, how it offers unsaved work
 //! at the next start, and how *Reset* returns to the original system and is undone.
+//!
+//! A scenario is the set of files of a system. `app.offer(scenarios())` offers the built-in ones,
+//! and a missing folder called `gone`. It returns a cell, `next`, that gets the user's choice. A
+//! name that ends with `*` matches by its beginning.
 
 use egui::ThemePreference;
 
@@ -92,6 +96,15 @@ fn the_next_start_offers_unsaved_work_until_it_is_declined() {
     assert!(!start(&storage).0.shows_part("Continue your work?"));
 }
 
+/// One sample each of what *Reset* must restore: the files, the state and the layout.
+#[derive(Debug, PartialEq)]
+struct ShownState {
+    boards: usize,
+    /// Whether the display shows sensor 2 as failed.
+    is_ko: bool,
+    board_1: egui::Rect,
+}
+
 #[test]
 fn reset_returns_to_the_original_system_and_can_be_undone() {
     let mut app = TestApp::playing("dual-board", DESKTOP);
@@ -99,13 +112,20 @@ fn reset_returns_to_the_original_system_and_can_be_undone() {
     let state = |app: &mut TestApp| {
         app.frames(30);
         let is_ko = app.shows("Global display shows sensor 2 as KO");
-        (app.snapshot().hosts.len(), is_ko, app.place("Select Board 1: *"))
+        ShownState {
+            boards: app.snapshot().hosts.len(),
+            is_ko,
+            board_1: app.place("Select Board 1: *"),
+        }
     };
     let original = state(&mut app);
     app.click_all(&["Click sensor 2*", "Add board", "Sensor board", "Close the inspector"]);
     app.drag(app.place("Select Board 1: *").center(), app.place("Select Board 2: *").center());
     let changed = state(&mut app);
-    assert!(changed.0 == 3 && changed.1 && changed.2 != original.2, "{changed:?}");
+    assert!(
+        changed.boards == 3 && changed.is_ko && changed.board_1 != original.board_1,
+        "{changed:?}"
+    );
     app.click_all(&["Reset", "Reset"]);
     app.expect(&["Reset the system to its original files, state and layout."]);
     assert_eq!(state(&mut app), original);

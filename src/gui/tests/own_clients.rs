@@ -20,6 +20,7 @@ use crate::world::snapshot::RunState;
 /// It stands for this machine's address in a network, and is on the loopback.
 const NETWORK: [u8; 4] = [127, 0, 0, 2];
 
+/// The window, joined to a live world that has its data in a temporary folder.
 pub(super) struct LiveLab {
     pub app: TestApp,
     world: Option<RunningWorld>,
@@ -56,6 +57,7 @@ impl LiveLab {
         self.world.as_ref().expect("it runs")
     }
 
+    /// Passes requests to the world and snapshots to the window until the condition holds.
     #[track_caller]
     pub(super) fn wait_until(&mut self, holds: impl Fn(&Self) -> bool) {
         let until = Instant::now() + Duration::from_mins(1);
@@ -79,6 +81,7 @@ impl LiveLab {
         self.wait_until(|lab| lab.snapshot.lab.clients.len() == count);
     }
 
+    /// The port of the first board's broker, at this IP address.
     fn address(&self, ip: [u8; 4]) -> SocketAddr {
         (ip, self.snapshot.hosts[0].broker().expect("a broker").port).into()
     }
@@ -102,11 +105,13 @@ pub(super) fn dual_board() -> Folder {
 fn connect(address: SocketAddr, id: [u8; 3]) -> Option<TcpStream> {
     let mut stream = TcpStream::connect(address).ok()?;
     stream.set_read_timeout(Some(Duration::from_mins(1))).expect("a socket");
+    // A CONNECT of MQTT 3.1.1. Its lengths are fixed, so the client id has three bytes.
     let packet = [b"\x10\x18\0\x04MQTT\x04\x06\0\0\0\x03", &id[..], b"\0\x01w\0\x04gone"];
     stream.write_all(&packet.concat()).ok()?;
     stream.read_exact(&mut [0; 4]).ok().map(|()| stream)
 }
 
+/// Whether the connection is alive: a PINGREQ gets an answer.
 fn answers_ping(mut stream: &TcpStream) -> bool {
     stream.write_all(b"\xc0\0").and_then(|()| stream.read_exact(&mut [0; 2])).is_ok()
 }

@@ -3,6 +3,14 @@
 //!
 //! A monitor shows sensors as OK or KO, a counter publishes numbered messages, and a tally counts
 //! which of these arrive.
+//!
+//! In the system `dual-board`, Board 1 runs Card 1 monitor (sensors 1 to 3), and Board 2 runs Card
+//! 2 monitor (sensors 4 to 6) and Global display. The bridge `bridge_to_broker1` joins their
+//! brokers. A click switches a sensor between OK and KO.
+//!
+//! Most tests change a snapshot (the state of a system) from `fixtures`, show it in a `TestApp`,
+//! and look at the texts or at the commands that are sent. `SimLab` is a simulated system without a
+//! window, which comes to rest after each command.
 
 use super::*;
 use crate::gui::app::arrangement::{self, Screen};
@@ -129,6 +137,7 @@ fn publish_sends_the_present_states_again() {
         let state = &snapshot.program(&program("global_display")).expect("a program").1.state;
         (state.sensors().map(|sensor| sensor.state).collect::<Vec<_>>(), state.updated)
     });
+    // The states are the same, and the time of the update is later.
     assert!(after.0 == before.0 && after.1 > before.1, "{before:?} {after:?}");
     assert!(!window(&lab.snapshot(), "global_display").shows_part("Publish"));
 }
@@ -137,6 +146,7 @@ fn publish_sends_the_present_states_again() {
 fn the_display_shows_the_age_of_board_1_while_the_bridge_is_down() {
     let mut snapshot = fixtures::dual_board();
     assert!(!window(&snapshot, "global_display").shows_part("as of"));
+    // The bridge is down since 12:00:09.
     program_mut(&mut snapshot, "global_display").state.bridge =
         Some((false, Duration::from_secs(9)));
     let app = window(&snapshot, "global_display");
@@ -271,6 +281,7 @@ fn each_program_has_a_window_until_f9_closes_them() {
     assert_eq!(app.take_commands(), []);
 }
 
+/// The button *A+*, or F5, enlarges everything, so that the screen has fewer points.
 #[test]
 fn a_plus_closes_the_other_windows_only_while_they_have_no_room() {
     let title = "Board 2 - Global display";
@@ -325,7 +336,7 @@ fn quit_is_sent_once() {
     assert_eq!(app.take_commands(), [Command::Quit]);
 }
 
-/// The test of the dual board's document.
+/// The monitor is stopped, a sensor changes, and the monitor gets the change at its next start.
 #[test]
 fn three_clicks_let_a_monitor_miss_a_change_and_get_it() {
     let mut app = TestApp::playing("dual-board", LAPTOP);

@@ -1,6 +1,9 @@
 //! Tests that the Lab (the main window) stands still while the user works in it. A selection or a
 //! failure moves no board on the map, and no lane of the timeline moves under the pointer. Only a
 //! change of the system or of the window's size may rearrange the map.
+//!
+//! `TestApp::playing` runs the window with a simulated system, in which each frame takes 100 ms. A
+//! name that ends with `*` matches by its beginning.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +14,8 @@ use egui_kittest::kittest::Queryable;
 /// The Lab beside the three windows on a laptop, alone there, and below them on a large screen.
 const SIZES: [egui::Vec2; 3] = [vec2(1028.0, 724.0), vec2(1354.0, 724.0), vec2(1918.0, 546.0)];
 
-fn parts(app: &TestApp) -> Vec<String> {
+/// The parts on the map. Each has a card with the accessible name "Select NAME: STATE".
+fn selectable_parts(app: &TestApp) -> Vec<String> {
     let names = app.names();
     names
         .iter()
@@ -19,8 +23,9 @@ fn parts(app: &TestApp) -> Vec<String> {
         .collect()
 }
 
-/// The boards with the cards inside them, and some buttons of the header and the tabs. The label of a wire grows with its text.
-fn places(app: &mut TestApp) -> BTreeMap<String, egui::Rect> {
+/// The rectangles that must not move, by name: those of the boards and brokers, and of some buttons
+/// and tabs. The labels of connections are left out, because they grow with their texts.
+fn fixed_places(app: &mut TestApp) -> BTreeMap<String, egui::Rect> {
     let snapshot = app.snapshot();
     let hosts = crate::gui::map::shown_hosts(&snapshot);
     let boards = hosts.iter().map(|host| format!("Power off {}", host.title));
@@ -53,15 +58,16 @@ fn places(app: &mut TestApp) -> BTreeMap<String, egui::Rect> {
 #[test]
 fn neither_a_selection_nor_a_failure_moves_a_board() {
     for (name, size) in builtin::NAMES.iter().flat_map(|name| SIZES.map(|size| (name, size))) {
+        // All systems get the laptop. Only a full test run tries the other sizes, with one system.
         if size != SIZES[1] && !(*name == "dual-board" && crate::testing::sample::is_full()) {
             continue;
         }
         let mut app = TestApp::playing(name, size);
         app.frames(10);
-        let before = places(&mut app);
-        for part in parts(&app) {
+        let before = fixed_places(&mut app);
+        for part in selectable_parts(&app) {
             app.select(&part);
-            assert_eq!(places(&mut app), before, "{name} at {size}: {part} is selected");
+            assert_eq!(fixed_places(&mut app), before, "{name} at {size}: {part} is selected");
             let faults = [
                 format!("Kill {part}"),
                 "Cut the link to *".to_owned(),
@@ -70,7 +76,7 @@ fn neither_a_selection_nor_a_failure_moves_a_board() {
             for fault in faults.iter().rev() {
                 if app.find(fault).is_some() {
                     app.click(fault);
-                    assert_eq!(places(&mut app), before, "{name} at {size}: {fault}");
+                    assert_eq!(fixed_places(&mut app), before, "{name} at {size}: {fault}");
                 }
             }
         }
@@ -93,6 +99,7 @@ fn a_lane_with_an_event_comes_first_but_not_under_the_pointer() {
         app.names().into_iter().find(|name| name.starts_with("Timeline of")).expect("a lane")
     };
     app.harness.hover_at(app.place("Timeline of Sensor 1 at*").center());
+    // This key cuts the bridge, which is an event in its lane.
     app.press(Key::C);
     assert!(first(&app).starts_with("Timeline of Sensor 1"));
     app.harness.hover_at(egui::Pos2::ZERO);
@@ -104,7 +111,7 @@ fn a_lane_with_an_event_comes_first_but_not_under_the_pointer() {
 fn only_a_cut_link_of_a_cluster_has_a_wire() {
     let mut app = TestApp::playing("cluster", LAPTOP);
     let wires = |app: &TestApp| {
-        parts(app).into_iter().filter(|part| part.contains(" and ")).collect::<Vec<_>>()
+        selectable_parts(app).into_iter().filter(|part| part.contains(" and ")).collect::<Vec<_>>()
     };
     app.frames(20);
     assert_eq!(wires(&app), [""; 0]);

@@ -1,6 +1,10 @@
 //! Tests that the Lab (the main window) shows what is special about each built-in system: a load
 //! balancer, a cluster, a standby broker, an HTTP listener, and the bridge rules of the dual board,
 //! which is the default system of two bridged brokers.
+//!
+//! `TestApp::playing` runs the window with a simulated system, in which each frame takes 100 ms.
+//! `select` opens the details of a part, and `expect` asserts that texts are shown. A name that
+//! ends with `*` matches by its beginning.
 
 use super::*;
 use crate::conf::builtin;
@@ -10,6 +14,7 @@ use crate::run::timeline::{Controller, Timeline};
 /// A window on a screen of 1366x768.
 const WINDOW: egui::Vec2 = vec2(1366.0, 728.0);
 
+/// The Lab with a built-in system that has had three seconds to connect.
 fn running(name: &str) -> TestApp {
     let mut app = TestApp::playing(name, LAPTOP);
     app.frames(30);
@@ -22,9 +27,11 @@ fn each_built_in_system_fits_a_laptop_throughout_its_script() {
         let spec = RunSpec::new(Folder::builtin(name).expect("built in"), 0);
         let system = Arc::new(spec.to_system().expect("a system"));
         let mut run = Controller::new(Timeline::new(system, spec).expect("a run"));
+        // Without a `run_status`, the window looks as in real time: it has no control bar.
         let mut app = TestApp::sized(&Snapshot { run_status: None, ..run.snapshot() }, WINDOW);
         let mut last = None;
         while let Some(step) = run.snapshot().run_status.and_then(|status| status.script) {
+            // Once for each step of the script: all cards must end above the tabs.
             if last.replace(step) != Some(step) {
                 app.update(&Snapshot { run_status: None, ..run.snapshot() });
                 let tabs = app.place("Topics").top();
@@ -132,6 +139,7 @@ fn no_callout_blames_a_prefix_that_was_undone() {
 #[test]
 fn the_cluster_scales_as_its_readme_says_while_node_2_is_stopped() {
     let mut app = running("cluster");
+    // Whether the brokers of nodes 1 to 5 run.
     let up = |app: &mut TestApp| -> Vec<_> {
         app.snapshot().brokers().map(|(_, broker)| broker.run.is_alive()).collect()
     };

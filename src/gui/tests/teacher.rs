@@ -1,6 +1,14 @@
 //! Tests the suggestions that the Lab (the main window) makes during a demo, such as adding a
 //! second bridge or correcting a wrong state. Each suggested step must have a button, and the
 //! promised effect.
+//!
+//! In the system `dual-board`, Board 1 runs Card 1 monitor (sensors 1 to 3), and Board 2 runs Card
+//! 2 monitor (sensors 4 to 6) and Global display. The bridge `bridge_to_broker1` joins their
+//! brokers. A click switches a sensor between OK and KO.
+//!
+//! `TestApp::playing` runs the window with a simulated system, in which each frame takes 100 ms. A
+//! name that ends with `*` matches by its beginning. `SimLab` is a simulated system without a
+//! window, which comes to rest after each command.
 
 use super::*;
 
@@ -34,6 +42,7 @@ fn the_sensor_of_a_new_board_is_offered_to_the_display() {
     let shown = |app: &mut TestApp| {
         let snapshot = app.snapshot();
         let (_, display) = snapshot.program(&program("global_display")).expect("the display");
+        // The new sensor comes after the six of the dual board. `true` means OK.
         display.state.remote_sensors[6].state
     };
     assert_eq!(shown(&mut app), Some(true));
@@ -61,7 +70,7 @@ fn the_last_sentence_of_a_demo_ends_with_the_next_command() {
     assert!(!app.shows_part("All three brokers run again"));
 }
 
-/// The dual board with another rule for the sensors of card 1.
+/// The command that replaces the bridge's rule for `sensors/card1` in the running system.
 fn with_rule(rule: &str) -> Command {
     let mut folder = Folder::builtin("dual-board").expect("built in");
     for text in folder.files.values_mut() {

@@ -1,5 +1,9 @@
 //! Tests the control bar of a run in simulated time, where the user can pause the clock and move
 //! it. Also tests the dialogs that save such a run, and that show what a failure would lose.
+//!
+//! `TestApp::new` shows a snapshot (the state of a system) that the test supplies, and only
+//! collects the window's commands. A snapshot with a `run_status` is one of a simulated run; that
+//! of `fixtures` is paused at 30 of 60 seconds.
 
 use std::path::PathBuf;
 
@@ -63,6 +67,7 @@ fn a_run_is_saved_to_a_file_or_copied_as_a_link() {
     let mut snapshot = fixtures::dual_board();
     snapshot.run_status = Some(fixtures::run_status());
     let mut app = TestApp::new(&snapshot);
+    // Answers as the simulation would: with a link, a file name, and the result of saving, if any.
     let shared = |app: &mut TestApp, saved| {
         let link = Ok(String::from("tb1:abc"));
         let proposed = String::from("dual-board-7.toml");

@@ -3,6 +3,12 @@
 //!
 //! The tests follow a teacher's demo with the dual board, the default system. It has two boards
 //! (computers) with a broker and three sensors each, and a bridge that carries the sensors' states.
+//!
+//! A click switches a sensor between OK and KO. Card 1 monitor on Board 1 publishes sensors 1 to 3
+//! on `sensors/card1`. Card 2 monitor on Board 2 publishes all six on `sensors/all`, for Global
+//! display. A tile is a sensor as another program shows it. `TestApp::playing` runs the window with
+//! a simulated system, in which each frame takes 100 ms. A name that ends with `*` matches by its
+//! beginning.
 
 use std::time::Duration;
 
@@ -14,24 +20,28 @@ use crate::gui::widgets::job::Runner;
 use crate::system::Action;
 use crate::world::reading::truth;
 
-const RIGHT: &str = "The displays show the truth";
+const GREEN_HEADER: &str = "The displays show the truth";
 
+/// The Lab with the dual board, after everything has connected.
 pub(super) fn lab() -> TestApp {
     let mut app = TestApp::playing("dual-board", LAPTOP);
     wait(&mut app, 3);
-    app.expect(&[RIGHT]);
+    app.expect(&[GREEN_HEADER]);
     app
 }
 
 /// Lets so many seconds of simulated time pass. No tile may stay wrong under a green header meanwhile.
 pub(super) fn wait(app: &mut TestApp, seconds: usize) {
-    let mut frames = 0;
+    let mut wrong_frames = 0;
     for _ in 0..10 * seconds {
         app.frames(1);
         let is_wrong = truth::tiles(&app.snapshot()).iter().any(truth::Tile::is_wrong);
-        frames =
-            if is_wrong && app.harness.state().lab.verdict.text == RIGHT { frames + 1 } else { 0 };
-        assert!(frames < 3, "a wrong tile under a green header");
+        wrong_frames = if is_wrong && app.harness.state().lab.verdict.text == GREEN_HEADER {
+            wrong_frames + 1
+        } else {
+            0
+        };
+        assert!(wrong_frames < 3, "a wrong tile under a green header");
     }
 }
 
@@ -41,7 +51,8 @@ pub(super) fn click_sensor(app: &mut TestApp, number: u8) {
     wait(app, 1);
 }
 
-fn conf(app: &mut TestApp) -> String {
+/// The present text of the config file that defines the bridge.
+fn bridge_conf(app: &mut TestApp) -> String {
     app.harness.state().lab.rules.folder().expect("files").0.files["board2.conf"].clone()
 }
 
@@ -49,7 +60,10 @@ fn conf(app: &mut TestApp) -> String {
 fn a_click_is_delivered() {
     let mut app = lab();
     click_sensor(&mut app, 2);
-    app.expect(&[RIGHT, "Sensor 2 = KO: delivered to Card 2 monitor and Global display. It took"]);
+    app.expect(&[
+        GREEN_HEADER,
+        "Sensor 2 = KO: delivered to Card 2 monitor and Global display. It took",
+    ]);
     app.click("Close the explanation");
     assert!(!app.shows_part("delivered to"));
 }
@@ -58,7 +72,7 @@ fn a_click_is_delivered() {
 fn a_wrong_direction_is_named_and_undone() {
     let mut app = lab();
     app.click("Direction out for sensors/card1 on the map");
-    assert!(conf(&mut app).contains("\ntopic sensors/card1 out 2\n"));
+    assert!(bridge_conf(&mut app).contains("\ntopic sensors/card1 out 2\n"));
     click_sensor(&mut app, 2);
     app.expect(&[
         "The displays show wrong states",
@@ -69,8 +83,8 @@ fn a_wrong_direction_is_named_and_undone() {
     app.expect(&["Rules in Board 2's board2.conf"]);
     app.choose("Undo");
     wait(&mut app, 1);
-    assert!(conf(&mut app).contains("\ntopic sensors/card1 in 2\n"));
-    app.expect(&[RIGHT, "Sensor 2 = KO: delivered"]);
+    assert!(bridge_conf(&mut app).contains("\ntopic sensors/card1 in 2\n"));
+    app.expect(&[GREEN_HEADER, "Sensor 2 = KO: delivered"]);
 }
 
 #[test]
@@ -80,7 +94,7 @@ fn two_quick_clicks_change_one_rule() {
         app.target(name).click();
     }
     app.frames(8);
-    let rules: Vec<_> = conf(&mut app)
+    let rules: Vec<_> = bridge_conf(&mut app)
         .lines()
         .filter(|line| line.starts_with("topic "))
         .map(str::to_owned)
@@ -106,7 +120,7 @@ fn a_queued_state_says_how_long_it_took() {
     app.click("Mend cable bridge_to_broker1");
     wait(&mut app, 10);
     app.expect(&[
-        RIGHT,
+        GREEN_HEADER,
         "delivered to Card 2 monitor and Global display. It was queued at Board 1's broker for",
     ]);
     let names = TestApp::window(&app.snapshot(), "global_display", LAPTOP).names();
@@ -149,7 +163,7 @@ fn a_lower_qos_and_a_clean_session_queue_nothing() {
         app.expect(&["The displays are behind", expected]);
         app.click("Mend cable bridge_to_broker1");
         wait(&mut app, 10);
-        app.expect(&[RIGHT, "The retained message has brought the state after"]);
+        app.expect(&[GREEN_HEADER, "The retained message has brought the state after"]);
     }
 }
 
@@ -159,7 +173,7 @@ fn a_prefix_renames_the_message_so_that_nobody_subscribes() {
     app.click("Settings of bridge_to_broker1");
     app.write("Prefix at Board 2 for sensors/card1", "site");
     app.press(Key::Enter);
-    assert!(conf(&mut app).contains("\ntopic sensors/card1 in 2 site/ \"\"\n"));
+    assert!(bridge_conf(&mut app).contains("\ntopic sensors/card1 in 2 site/ \"\"\n"));
     click_sensor(&mut app, 2);
     app.expect(&[
         "changed sensors/card1 to site/sensors/card1, and no client subscribes to that topic.",
@@ -170,12 +184,15 @@ fn a_prefix_renames_the_message_so_that_nobody_subscribes() {
 fn rules_are_added_and_removed() {
     let mut app = lab();
     app.click_all(&["Settings of bridge_to_broker1", "Remove the rule for sensors/card1"]);
-    assert!(!conf(&mut app).contains("topic sensors/card1"));
+    assert!(!bridge_conf(&mut app).contains("topic sensors/card1"));
     app.click("Add the rule sensors/card1 in");
     app.write("Topic of a new rule", "a/#/b");
     app.press(Key::Enter);
     app.expect(&["is not a valid topic filter"]);
-    assert!(conf(&mut app).contains("topic sensors/card1 in 2") && !conf(&mut app).contains("a/#"));
+    assert!(
+        bridge_conf(&mut app).contains("topic sensors/card1 in 2")
+            && !bridge_conf(&mut app).contains("a/#")
+    );
 }
 
 #[test]
@@ -218,7 +235,7 @@ fn a_packet_in_slow_motion_is_read_dropped_and_sent_again() {
     app.expect(&["Sensor 2 = KO: dropped on the cable of the bridge."]);
     app.click("Reconnect");
     wait(&mut app, 10);
-    app.expect(&[RIGHT, "It was sent again, and arrived after"]);
+    app.expect(&[GREEN_HEADER, "It was sent again, and arrived after"]);
 }
 
 #[test]
@@ -236,7 +253,7 @@ fn slow_motion_steps_from_packet_to_packet() {
     // One handshake of QoS 2 for `sensors/card1`, and one for `sensors/all`.
     kinds.sort();
     assert_eq!(kinds, ["PUBCOMP", "PUBLISH", "PUBREC", "PUBREL"].map(|kind| [kind; 2]).concat());
-    app.expect(&[RIGHT]);
+    app.expect(&[GREEN_HEADER]);
 }
 
 #[test]
@@ -259,7 +276,7 @@ fn slow_motion_delivers_by_itself() {
     app.click_all(&["Click sensor 2 of *", "Play all packets slowly"]);
     app.expect(&["The displays are behind", "Hold this packet"]);
     wait(&mut app, 12);
-    app.expect(&[RIGHT, "Sensor 2 = KO: delivered"]);
+    app.expect(&[GREEN_HEADER, "Sensor 2 = KO: delivered"]);
 }
 
 #[test]
@@ -282,10 +299,10 @@ fn a_loop_is_explained_at_its_bridge_until_the_reset() {
     app.click("Direction both for sensors/card1 on the map");
     click_sensor(&mut app, 2);
     app.expect(&["Loop protection cuts", "Change a rule, and then mend the bridge."]);
-    assert!(!app.shows(RIGHT));
+    assert!(!app.shows(GREEN_HEADER));
     app.click("Reset");
     wait(&mut app, 3);
-    assert!(app.shows(RIGHT) && !app.shows_part("Loop protection"));
+    assert!(app.shows(GREEN_HEADER) && !app.shows_part("Loop protection"));
 }
 
 #[test]
@@ -319,7 +336,7 @@ fn stopped_parts_are_named() {
         app.click(&format!("Kill {part}"));
         click_sensor(&mut app, 2);
         app.expect(&[expected]);
-        assert!(!app.shows(RIGHT), "{part}");
+        assert!(!app.shows(GREEN_HEADER), "{part}");
     }
 }
 

@@ -3,6 +3,10 @@
 //!
 //! It also remembers what each sensor showed, to check that the Lab calls a state lost if a restart
 //! has changed it, and not if the restart has restored it.
+//!
+//! A `Statement` has the texts and numbers of one card. A pair is a primary broker with its
+//! standby: each is a replica, and they are apart while the standby lacks the primary's state.
+//! `ensure(condition, kind, details)` fails with `kind`, which describes the falsehood.
 
 use std::collections::BTreeMap;
 
@@ -42,6 +46,7 @@ fn says(card: &Statement, words: &str) -> bool {
     card.texts.iter().any(|text| text.contains(words))
 }
 
+/// Checks the role of a broker, and its numbers of retained and of queued messages.
 fn check_broker(card: &Statement, board: &HostName, world: &World) -> Result<(), Falsehood> {
     let replica = world.answering_replica(board);
     let serves = replica.is_some_and(|replica| replica.broker().is_some());
@@ -52,7 +57,7 @@ fn check_broker(card: &Statement, board: &HostName, world: &World) -> Result<(),
     ensure(!says(card, "has a standby") || !world.is_pair_apart(), "said to have a standby", card)?;
     ensure(card.works == replica.is_some(), "shown as running, or not", card)?;
 
-    let Some(said) = card.holdings else { return Ok(()) };
+    let Some(shown) = card.holdings else { return Ok(()) };
     if replica.is_none() {
         return Ok(());
     }
@@ -65,9 +70,10 @@ fn check_broker(card: &Statement, board: &HostName, world: &World) -> Result<(),
     };
     // A standby has a change in its memory before a slow or a full disk has it.
     let has_disk_fault = world.has_disk_fault(board) && broker.is_none();
-    ensure(said == real || has_disk_fault, "other counts than the broker has", (card, real))
+    ensure(shown == real || has_disk_fault, "other counts than the broker has", (card, real))
 }
 
+/// The card of a subscriber that has ended must show the real length of its session's queue.
 fn check_queue(
     cx: &ViewContext,
     card: &Statement,
@@ -87,6 +93,7 @@ fn check_queue(
     ensure(card.queued == real || !subscribes, "another queue than the broker has", (card, real))
 }
 
+/// A cable may be shown as working only if it is not cut, and the brokers at its ends answer.
 fn check_link(cx: &ViewContext, card: &Statement, world: &World) -> Result<(), Falsehood> {
     let Some(cable) = cx.cables.iter().find(|cable| cable.name.as_str() == card.part.name()) else {
         return Ok(());
@@ -106,7 +113,8 @@ fn check_link(cx: &ViewContext, card: &Statement, world: &World) -> Result<(), F
 pub(super) struct SeenStates(BTreeMap<(NodeName, SensorName), String>);
 
 impl SeenStates {
-    pub(super) fn before(&mut self, command: &Command) {
+    /// Forgets a sensor that the command is about to change on purpose.
+    pub(super) fn note_command(&mut self, command: &Command) {
         if let Command::Toggle { program, sensor } | Command::Set { program, sensor, .. } = command
         {
             self.0.remove(&(program.clone(), sensor.clone()));

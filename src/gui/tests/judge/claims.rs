@@ -3,9 +3,15 @@
 //! A snapshot has a journey for each message, made of hops: transfers to one receiver, each with a
 //! state such as queued, delivered or lost. This file compares each hop, the counts and the
 //! window's header with the `Truth`, which is read directly from the brokers and the packets.
+//!
+//! A message is identified by its payload, also called its content, and an `Item` is a client id
+//! with such a payload. A visit is the stay of a message at one broker. The verdict sums up a run,
+//! with counts and with breaches (violated guarantees). A pair is a primary with its standby.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+use bytes::Bytes;
 
 use super::truth::{Item, Truth};
 use crate::broker::event::DropReason;
@@ -31,6 +37,7 @@ pub(super) struct Falsehood {
     pub details: String,
 }
 
+/// Fails unless the condition `holds`. `kind` says what is wrong then.
 pub(super) fn ensure(
     holds: bool,
     kind: &'static str,
@@ -47,7 +54,7 @@ pub(super) struct Claims {
 }
 
 impl Claims {
-    /// Returns how many hops were compared with the truth.
+    /// Checks all claims of one snapshot. Returns how many hops were compared with the truth.
     pub(super) fn check(
         &mut self,
         snapshot: Arc<Snapshot>,
@@ -61,22 +68,74 @@ impl Claims {
         {
             return Ok(0);
         }
-        // The states that the journeys give to each message for each session.
-        let mut said = BTreeMap::<_, Vec<_>>::new();
-        // The contents that belong to only one message, which has reached its first broker.
-        let mut known = BTreeSet::new();
-        // What has travelled as a retained copy.
+        let claimed = ClaimedHops::read(&cx, truth)?;
+        self.check_received(&claimed, truth)?;
+        claimed.check_queued(truth)?;
+        check_counts(&cx, truth)?;
+        Ok(claimed.states_by_item.values().map(Vec::len).sum())
+    }
+
+    /// What has really arrived must be called delivered, and must never have been called lost,
+    /// unless it came as a retained copy.
+    fn check_received(&mut self, claimed: &ClaimedHops, truth: &Truth) -> Result<(), Falsehood> {
+        let ClaimedHops { states_by_item, traceable, copied, refused } = claimed;
+        for (item, states) in states_by_item.iter().filter(|(item, _)| traceable.contains(&item.1))
+        {
+            if states.iter().all(HopState::is_loss) {
+                self.called_lost.insert(item.clone(), states[0].clone());
+            }
+        }
+        for (item, retain_flags) in
+            truth.received.iter().filter(|(item, _)| traceable.contains(&item.1))
+        {
+            // A broker that was handed a message and refused it does not have it.
+            let is_lost =
+                states_by_item.get(item).is_some_and(|all| all.iter().any(HopState::is_loss));
+            if is_lost && refused.contains(&item.1) {
+                continue;
+            }
+            let is_claimed =
+                states_by_item.get(item).is_some_and(|all| all.contains(&HopState::Delivered));
+            ensure(
+                is_claimed,
+                "received, but not called delivered",
+                (item, states_by_item.get(item)),
+            )?;
+            let is_copy = copied.contains(item) || retain_flags.iter().all(|retain| *retain);
+            let loss = self.called_lost.get(item);
+            ensure(loss.is_none() || is_copy, "called lost, and then received", (item, loss))?;
+        }
+        Ok(())
+    }
+}
+
+/// What the journeys of one snapshot claim.
+struct ClaimedHops {
+    /// The states that the journeys give to each message for each session.
+    states_by_item: BTreeMap<Item, Vec<HopState>>,
+    /// The contents that belong to only one message, which has reached its first broker.
+    traceable: BTreeSet<Bytes>,
+    /// What has travelled as a retained copy.
+    copied: BTreeSet<Item>,
+    /// The contents that some broker has refused.
+    refused: BTreeSet<Bytes>,
+}
+
+impl ClaimedHops {
+    /// Collects the claims. Fails at the first hop whose state is false.
+    fn read(cx: &ViewContext, truth: &Truth) -> Result<Self, Falsehood> {
+        let mut states_by_item = BTreeMap::<_, Vec<_>>::new();
+        let mut traceable = BTreeSet::new();
         let mut copied = BTreeSet::new();
-        // The contents that some broker has refused.
         let mut refused = BTreeSet::new();
-        for journey in journeys(&cx) {
+        for journey in journeys(cx) {
             let content = journey.payload.clone();
             for (hop, visit) in
                 journey.hops.iter().filter_map(|hop| Some((hop, journey.visit_of(hop)?)))
             {
                 let item = hop.to.session().map(|client| (client.clone(), content.clone()));
                 let details = (visit.broker.name(), hop.to.session(), &content, &hop.state);
-                if let Some(kind) = false_claim(&cx, truth, &journey, visit, hop, item.as_ref()) {
+                if let Some(kind) = false_claim(cx, truth, &journey, visit, hop, item.as_ref()) {
                     return Err(Falsehood { kind, details: format!("{details:?}") });
                 }
                 let Some(item) = item else { continue };
@@ -85,7 +144,7 @@ impl Claims {
                 if is_copy && truth.retained.contains(&content) {
                     copied.insert(item.clone());
                 }
-                said.entry(item).or_default().push(hop.state.clone());
+                states_by_item.entry(item).or_default().push(hop.state.clone());
             }
             if journey.hops.iter().any(|hop| matches!(hop.state, HopState::Refused(_)))
                 || journey.visits.iter().any(|visit| !visit.is_accepted)
@@ -98,29 +157,18 @@ impl Claims {
                     .iter()
                     .any(|hop| hop.visit.is_none() && hop.state == HopState::Delivered)
             {
-                known.insert(content);
+                traceable.insert(content);
             }
         }
-        for (item, states) in said.iter().filter(|(item, _)| known.contains(&item.1)) {
-            if states.iter().all(HopState::is_loss) {
-                self.called_lost.insert(item.clone(), states[0].clone());
-            }
-        }
-        for (item, flags) in truth.received.iter().filter(|(item, _)| known.contains(&item.1)) {
-            // A broker that was handed a message and refused it does not have it.
-            let is_lost = said.get(item).is_some_and(|all| all.iter().any(HopState::is_loss));
-            if is_lost && refused.contains(&item.1) {
-                continue;
-            }
-            let is_said = said.get(item).is_some_and(|all| all.contains(&HopState::Delivered));
-            ensure(is_said, "received, but not called delivered", (item, said.get(item)))?;
-            let is_copy = copied.contains(item) || flags.iter().all(|retain| *retain);
-            let loss = self.called_lost.get(item);
-            ensure(loss.is_none() || is_copy, "called lost, and then received", (item, loss))?;
-        }
-        for held in truth.held.iter().filter(|held| known.contains(&held.item.1)) {
-            let states = said.get(&held.item).map_or(&[][..], Vec::as_slice);
-            let is_said = states.iter().any(|state| match state {
+        Ok(Self { states_by_item, traceable, copied, refused })
+    }
+
+    /// What is really in the queue of a serving broker must have a hop whose state allows for that.
+    fn check_queued(&self, truth: &Truth) -> Result<(), Falsehood> {
+        let Self { states_by_item, traceable, .. } = self;
+        for held in truth.held.iter().filter(|held| traceable.contains(&held.item.1)) {
+            let states = states_by_item.get(&held.item).map_or(&[][..], Vec::as_slice);
+            let is_claimed = states.iter().any(|state| match state {
                 // A dropped packet is sent again only on a new connection, and a clean session ends before that.
                 HopState::InFlight | HopState::Silenced | HopState::Lost(Loss::OnCable) => {
                     !held.is_offline
@@ -129,11 +177,10 @@ impl Claims {
             });
             let may_be_copy = held.may_be_copy
                 || truth.retained.contains(&held.item.1) && truth.may_have_lost_state;
-            let holds = is_said || may_be_copy || !truth.serving.contains(&held.broker);
+            let holds = is_claimed || may_be_copy || !truth.serving.contains(&held.broker);
             ensure(holds, "in a queue, but not called queued", (held, states))?;
         }
-        check_counts(&cx, truth)?;
-        Ok(said.values().map(Vec::len).sum())
+        Ok(())
     }
 }
 
@@ -219,6 +266,7 @@ fn false_claim(
     is_false.then_some(kind)
 }
 
+/// The verdict must count at least the real losses and queues, and invent no queued message.
 fn check_counts(cx: &ViewContext, truth: &Truth) -> Result<(), Falsehood> {
     let counts = cx.verdict.counts;
     let held: Vec<_> = truth.owed().filter(|item| truth.holds(item)).collect();
@@ -237,6 +285,7 @@ fn check_counts(cx: &ViewContext, truth: &Truth) -> Result<(), Falsehood> {
     ensure(holds, "more are counted than are queued", counts.waiting)
 }
 
+/// The window's header must not be green during a split brain, or after a promised message is lost.
 fn check_header(cx: &ViewContext, truth: &Truth) -> Result<(), Falsehood> {
     let losses: Vec<_> = cx.lost_states().iter().collect();
     let header = Header::of(cx, &[], &losses, |_, holds| holds);

@@ -3,6 +3,11 @@
 //!
 //! The judge of the parent module checks these runs, too: it compares the Lab's statements with
 //! what the simulated brokers really hold.
+//!
+//! A step is a line of a scenario's script, in TOML. The verdict counts the run's messages
+//! (`waiting` means queued), and a hop is the transfer of one message to one receiver. The built-in
+//! systems used most are `dual-board` (two bridged brokers), `primary-backup` (a broker with its
+//! standby), and `cluster`, whose `node4` has no persistence and is off at first.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,9 +22,10 @@ use crate::verdict::Cause;
 use crate::verdict::journey::{HopState, Loss, Origin, Refusal};
 use crate::verdict::ledger::Ledger;
 
-const CUT: &str = "cut = 'bridge_to_broker1'";
+const CUT_BRIDGE: &str = "cut = 'bridge_to_broker1'";
+/// Makes a program on board 1 publish on `sensors/card1`, which the bridge forwards to board 2.
 const CLICK: &str = "toggle = { program = 'card1_monitor', sensor = 2 }";
-const ERASE: [&str; 2] = ["stop = { broker = 'board1' }", "erase_disk = 'board1'"];
+const ERASE_BOARD1: [&str; 2] = ["stop = { broker = 'board1' }", "erase_disk = 'board1'"];
 
 /// Plays steps of a script, six seconds apart. `close` and `kill` end the whole lab, and start it again.
 fn play(system: &str, texts: &[&str]) -> Run {
@@ -38,7 +44,8 @@ fn play(system: &str, texts: &[&str]) -> Run {
     run
 }
 
-fn view(system: &str, texts: &[&str]) -> ViewContext {
+/// Plays the steps, asks for the final verdict, and returns what the Lab would show then.
+fn view_after(system: &str, texts: &[&str]) -> ViewContext {
     let mut world = play(system, texts).world;
     world.execute(Command::Judge);
     ViewContext::new(Arc::new(world.snapshot()))
@@ -57,13 +64,14 @@ fn stops(cx: &ViewContext) -> Vec<HopState> {
 #[test]
 fn a_click_is_queued_for_the_cut_bridge_at_every_start() {
     for start in [&[][..], &["close"], &["kill"], &["kill", "close"]] {
-        let cx = view("dual-board", &[start, &[CUT, CLICK]].concat());
+        let cx = view_after("dual-board", &[start, &[CUT_BRIDGE, CLICK]].concat());
         assert_eq!(
             (stops(&cx), cx.verdict.counts.waiting),
             (vec![HopState::Queued], 1),
             "{start:?}"
         );
-        let cx = view("dual-board", &[start, &[CUT, CLICK, CLICK], &ERASE].concat());
+        let cx =
+            view_after("dual-board", &[start, &[CUT_BRIDGE, CLICK, CLICK], &ERASE_BOARD1].concat());
         assert_eq!(
             (stops(&cx), cx.verdict.counts.lost),
             (vec![HopState::Lost(Loss::QueueGone)], 2)
@@ -78,13 +86,16 @@ fn a_message_in_a_restored_queue_is_still_owed() {
         "console = 'mosquitto_pub -h board1 -t a -q 1 -m hunter2'",
         "kill",
     ];
-    let cx = view("dual-board", &queued);
+    let cx = view_after("dual-board", &queued);
     assert_eq!((cx.verdict.counts.waiting, cx.verdict.counts.lost), (1, 0));
     assert!(cx.entries.iter().all(|entry| !format!("{entry:?}").contains("hunter2")));
-    assert_eq!(view("dual-board", &[&queued[..], &ERASE].concat()).verdict.counts.lost, 1);
+    assert_eq!(
+        view_after("dual-board", &[&queued[..], &ERASE_BOARD1].concat()).verdict.counts.lost,
+        1
+    );
 
     let back = "console = 'mosquitto_sub -h board1 -t a -q 1 -i phone -c'";
-    let cx = view("dual-board", &[&queued[..], &[back]].concat());
+    let cx = view_after("dual-board", &[&queued[..], &[back]].concat());
     let journey = claims::journeys(&cx).next().expect("a message");
     assert_eq!((&journey.origin, &journey.payload[..]), (&Origin::Restored, &b"hunter2"[..]));
     assert_eq!(
@@ -102,7 +113,7 @@ fn hops_of_m(cx: &ViewContext) -> Vec<HopState> {
     journey.hops.into_iter().skip(1).map(|hop| hop.state).collect()
 }
 
-/// With QoS 2, the remote broker must take it for the first one. [MQTT-4.3.3-2]
+/// With QoS 2, the remote broker must treat the new message as a repetition. [MQTT-4.3.3-2]
 #[test]
 fn an_erased_broker_may_use_an_open_packet_id_for_an_equal_message() {
     for (qos, ack, at_board1) in
@@ -118,9 +129,9 @@ fn an_erased_broker_may_use_an_open_packet_id_for_an_equal_message() {
             &ERASE_AND_START_BOARD2,
             &[&drop, &publish],
             &ERASE_AND_START_BOARD2,
-            &[&publish, CUT],
+            &[&publish, CUT_BRIDGE],
         ];
-        let mut hops = hops_of_m(&view("dual-board", &steps.concat()));
+        let mut hops = hops_of_m(&view_after("dual-board", &steps.concat()));
         hops.retain(|state| *state != HopState::Lost(Loss::SessionLost));
         assert_eq!(hops, [HopState::Delivered, at_board1]);
     }
@@ -133,7 +144,7 @@ fn a_repeated_message_is_not_queued_for_a_session_that_was_erased_meanwhile() {
         let publish = "console = 'mosquitto_pub -h board1 -t sensors/card1 -q 2 -m m'";
         let stop = ["stop = { program = 'card1_monitor' }", "stop = { program = 'card2_monitor' }"];
         let steps = [&stop[..], &[fault, publish], &ERASE_AND_START_BOARD2];
-        let cx = view("dual-board", &steps.concat());
+        let cx = view_after("dual-board", &steps.concat());
         assert_eq!(hops_of_m(&cx).last(), Some(&HopState::Lost(Loss::SessionLost)), "{fault}");
         // It waits for the card 1 monitor, whose broker has kept its state.
         assert_eq!((cx.verdict.counts.waiting, cx.verdict.counts.lost), (1, 1), "{fault}");
@@ -154,17 +165,18 @@ fn nothing_is_queued_for_a_subscription_that_the_broker_has_not_read() {
         ([publish, stop], HopState::NoSubscriber),
         ([stop, publish], HopState::Lost(Loss::NoSession { is_clean: false })),
     ] {
-        let hops = hops_of_m(&view("dual-board", &[&subscribe[..], &then].concat()));
+        let hops = hops_of_m(&view_after("dual-board", &[&subscribe[..], &then].concat()));
         assert_eq!(hops.first(), Some(&expected), "{hops:?}");
     }
 }
 
-/// Another engine reports neither events nor facts.
+/// Other brokers, such as mosquitto, do not report which sessions they have restored (their
+/// inventory). The test imitates that by leaving such reports out of the trace.
 #[test]
 fn without_an_inventory_a_resumed_session_has_unknown_subscriptions() {
     for (steps, expected) in [
-        (&["close", CUT, CLICK][..], HopState::UnknownSubscriptions),
-        (&["close", CUT, CLICK, "mend = 'bridge_to_broker1'"], HopState::Delivered),
+        (&["close", CUT_BRIDGE, CLICK][..], HopState::UnknownSubscriptions),
+        (&["close", CUT_BRIDGE, CLICK, "mend = 'bridge_to_broker1'"], HopState::Delivered),
     ] {
         let mut snapshot = play("dual-board", steps).world.snapshot();
         let mut ledger = Ledger::default();
@@ -191,7 +203,7 @@ fn without_an_inventory_a_resumed_session_has_unknown_subscriptions() {
 fn a_second_fault_does_not_hide_a_silent_cut() {
     let delay = "fault = { cable = 'bridge_to_broker1', delay = { ms = 10 } }";
     assert_eq!(
-        stops(&view("dual-board", &["cut_silently = 'bridge_to_broker1'", delay, CLICK])),
+        stops(&view_after("dual-board", &["cut_silently = 'bridge_to_broker1'", delay, CLICK])),
         [HopState::Silenced]
     );
 }
@@ -206,10 +218,10 @@ fn a_split_brain_is_named_and_its_cost_is_counted() {
         "console = 'mosquitto_sub -h backup -t cfg'",
     ];
     assert_eq!(
-        header(&view("primary-backup", &split[..2])),
+        header(&view_after("primary-backup", &split[..2])),
         "Split brain: both machines serve clients"
     );
-    let cx = view("primary-backup", &split);
+    let cx = view_after("primary-backup", &split);
     let kinds: Vec<_> = cx.verdict.breaches.iter().map(|breach| breach.kind).collect();
     assert_eq!((kinds, cx.verdict.counts.lost), (vec![BreachKind::Lost], 1));
     let [cause] = &cx.lab.causes[..] else { panic!("{:?}", cx.lab.causes) };
@@ -223,7 +235,7 @@ fn a_split_brain_is_named_and_its_cost_is_counted() {
 #[test]
 fn nodes_that_join_and_leave_lose_nothing() {
     let round = ["power_on = 'node4'", "stop = { broker = 'node4' }", "power_off = 'node4'", CLICK];
-    let cx = view("cluster", &round.repeat(6));
+    let cx = view_after("cluster", &round.repeat(6));
     assert!(cx.verdict.is_kept(), "{:?}", cx.verdict.counts);
 }
 
@@ -234,12 +246,12 @@ fn a_node_without_a_disk_breaks_a_promise_only_if_it_loses_a_message() {
     let crash = ["kill = { broker = 'node4' }", "start = { broker = 'node4' }"];
     let mend = ["mend = 'node2_from_node4'"];
     for steps in [vec![unnoticed[0], restart], [&unnoticed[..], &crash, &mend].concat()] {
-        let cx = view("cluster", &steps);
+        let cx = view_after("cluster", &steps);
         assert!(cx.verdict.is_kept(), "{:?}", cx.verdict.counts);
     }
     let publish = ["console = 'mosquitto_pub -h node4 -q 1 -t test/a -m m'"];
     let hold = [unnoticed[0], "cut = 'node2_from_node4'"];
-    let cx = view("cluster", &[&hold[..], &publish, &crash, &mend].concat());
+    let cx = view_after("cluster", &[&hold[..], &publish, &crash, &mend].concat());
     assert_eq!(cx.verdict.counts.lost, 1);
     let expected =
         "`node4` has no persistence, and lost its sessions and their queues when it ended";
@@ -250,14 +262,14 @@ fn a_node_without_a_disk_breaks_a_promise_only_if_it_loses_a_message() {
 fn a_copy_for_a_dead_peer_is_missing_only_if_a_client_there_wants_it() {
     for (topic, missing) in [("test/topic", 0), ("local/x", 1)] {
         let publish = format!("console = 'mosquitto_pub -h child1 -t {topic} -m hello'");
-        let cx = view("redundant-tree", &["kill = { broker = 'parent' }", &publish]);
+        let cx = view_after("redundant-tree", &["kill = { broker = 'parent' }", &publish]);
         assert_eq!(cx.verdict.counts.lost_on_the_way, missing, "{topic}");
     }
 }
 
 #[test]
 fn the_last_message_of_a_lesson_is_not_an_earlier_one_with_the_same_payload() {
-    let cx = view(
+    let cx = view_after(
         "dual-board",
         &["console = 'mosquitto_pub -t a -m on'", "console = 'mosquitto_pub -t b -m on'"],
     );
@@ -267,7 +279,7 @@ fn the_last_message_of_a_lesson_is_not_an_earlier_one_with_the_same_payload() {
 
 #[test]
 fn the_timeline_ends_with_the_roles_after_a_hand_over() {
-    let cx = view(
+    let cx = view_after(
         "primary-backup",
         &["cut = 'backup_to_primary'", "mend = 'backup_to_primary'", "kill"],
     );
@@ -297,7 +309,7 @@ fn what_a_returning_machine_sets_aside_is_counted_and_explained() {
         &publish("primary", "c"),
         "start = { broker = 'backup' }",
     ];
-    let cx = view("primary-backup", &steps);
+    let cx = view_after("primary-backup", &steps);
     assert_eq!((cx.verdict.counts.lost, cx.verdict.counts.waiting), (1, 2));
     let expected = "`primary` started alone, without the newest state of `backup`; the one that stepped down has set aside 1 \
                     acknowledged message";
@@ -306,12 +318,12 @@ fn what_a_returning_machine_sets_aside_is_counted_and_explained() {
 
 #[test]
 fn an_erased_disk_is_a_cause_only_if_it_has_cost_something() {
-    let cx = view("dual-board", &[&[CUT, CLICK][..], &ERASE].concat());
+    let cx = view_after("dual-board", &[&[CUT_BRIDGE, CLICK][..], &ERASE_BOARD1].concat());
     assert_eq!(
         causes(&cx),
         ["the disk of `board1` was erased, with its sessions and their queues"]
     );
-    assert_eq!(causes(&view("dual-board", &ERASE)), [""; 0]);
+    assert_eq!(causes(&view_after("dual-board", &ERASE_BOARD1)), [""; 0]);
 }
 
 #[test]
@@ -320,8 +332,8 @@ fn a_message_that_a_new_node_cannot_forward_yet_has_a_cause() {
     let publish = |topic| format!("console = 'mosquitto_pub -h node4 -q 1 -t {topic} -m m'");
     let expected = "a message on test/a did not reach the subscribers at `node2`, because `node4` acknowledged it while the \
                     bridge `node2_from_node4` had no subscription there";
-    assert_eq!(causes(&view("cluster", &[join[0], join[1], &publish("test/a")])), [expected]);
-    assert_eq!(causes(&view("cluster", &[join[0], join[1], &publish("status/a")])), [""; 0]);
+    assert_eq!(causes(&view_after("cluster", &[join[0], join[1], &publish("test/a")])), [expected]);
+    assert_eq!(causes(&view_after("cluster", &[join[0], join[1], &publish("status/a")])), [""; 0]);
 }
 
 #[test]
@@ -329,13 +341,16 @@ fn a_message_that_a_full_disk_has_refused_is_lost_with_its_sender() {
     let publish = "console = 'mosquitto_pub -h board1 -q 2 -t count -m m'";
     let refused = ["stop = { program = 'tally1' }", "disk_full = 'board2'", publish];
     let restart = ["kill = { broker = 'board1' }", "start = { broker = 'board1' }"];
-    assert_eq!(view("counting", &[&refused[..], &restart].concat()).verdict.counts.lost, 0);
+    assert_eq!(view_after("counting", &[&refused[..], &restart].concat()).verdict.counts.lost, 0);
     // One copy is for the stopped tally, and one for the bridge.
-    assert_eq!(view("counting", &[&refused[..], &ERASE].concat()).verdict.counts.lost, 2);
+    assert_eq!(
+        view_after("counting", &[&refused[..], &ERASE_BOARD1].concat()).verdict.counts.lost,
+        2
+    );
 
     let publish = "console = 'mosquitto_pub -h node4 -q 1 -t test/a -m m'";
     let steps = ["power_on = 'node4'", "disk_full = 'node2'", publish, "power_off = 'node4'"];
-    assert_eq!(view("cluster", &steps).verdict.counts.lost, 1);
+    assert_eq!(view_after("cluster", &steps).verdict.counts.lost, 1);
 }
 
 #[test]
@@ -350,7 +365,7 @@ fn the_machine_that_starts_alone_with_an_empty_disk_is_the_one_that_is_named() {
         "console = 'mosquitto_pub -h primary -q 1 -t jobs -m m'",
         "start = { broker = 'backup' }",
     ];
-    let causes = causes(&view("primary-backup", &steps));
+    let causes = causes(&view_after("primary-backup", &steps));
     let expected = "`primary` started alone, without the newest state of `backup`";
     assert!(causes.iter().any(|cause| cause.starts_with(expected)), "{causes:?}");
 }
@@ -358,6 +373,7 @@ fn the_machine_that_starts_alone_with_an_empty_disk_is_the_one_that_is_named() {
 #[test]
 fn a_retained_copy_that_is_repeated_on_each_connection_is_no_duplicate() {
     let full = ["disk_full = 'board2'", "toggle = { program = 'card2_monitor', sensor = 5 }"];
-    let steps = [&full[..], &ERASE, &["start = { broker = 'board1' }", "disk_ok = 'board2'"]];
-    assert_eq!(view("dual-board", &steps.concat()).verdict.counts.doubled, 0);
+    let steps =
+        [&full[..], &ERASE_BOARD1, &["start = { broker = 'board1' }", "disk_ok = 'board2'"]];
+    assert_eq!(view_after("dual-board", &steps.concat()).verdict.counts.doubled, 0);
 }

@@ -3,6 +3,9 @@
 //! schedules have every kind of step, and several failures at once.
 //!
 //! `run/explore` has a generator of its own, which cannot get further steps: saved runs store only their seeds.
+//!
+//! The judge is the randomized test in the parent module. A step is a line of TOML, such as `cut =
+//! 'bridge_to_broker1'`, and a `Lab` is a built-in system with the names that steps can use.
 
 use std::time::Duration;
 
@@ -57,18 +60,19 @@ struct Generator<'a> {
 }
 
 impl Generator<'_> {
-    fn below(&mut self, limit: usize) -> usize {
+    fn random_below(&mut self, limit: usize) -> usize {
         usize::try_from(self.random.next_u64() % limit as u64).expect("it is below the limit")
     }
 
     fn choose<T>(&mut self, all: impl IntoIterator<Item = T>) -> T {
         let mut all: Vec<_> = all.into_iter().collect();
-        all.swap_remove(self.below(all.len()))
+        all.swap_remove(self.random_below(all.len()))
     }
 
+    /// Adds a step with a random pause after it. The shortest pauses leave packets in flight.
     fn push(&mut self, action: Action) {
         let limit_us = self.choose([6_000, 500_000, 500_000, 5_000_000]);
-        let pause = Duration::from_micros(self.below(limit_us) as u64);
+        let pause = Duration::from_micros(self.random_below(limit_us) as u64);
         self.steps.push(Step { action, pause });
     }
 
@@ -76,6 +80,7 @@ impl Generator<'_> {
         self.push(Action::Script(text));
     }
 
+    /// Adds the step `fault = target`, and keeps `repair = target` for later.
     fn add_fault(&mut self, fault: &str, repair: &str, target: &str) {
         self.add(format!("{fault} = {target}"));
         self.repairs.push(format!("{repair} = {target}"));
@@ -85,10 +90,11 @@ impl Generator<'_> {
         self.choose(self.lab.system.brokers()).1.name.to_string()
     }
 
+    /// Adds a random kind of step, or a pending repair. The width of each range is its weight.
     fn add_any(&mut self) {
-        match self.below(32) {
-            0..3 => self.add_work(),
-            3..9 => self.add_message(),
+        match self.random_below(32) {
+            0..3 => self.add_program_message(),
+            3..9 => self.add_console_message(),
             9..11 => self.add_subscriber(),
             11..15 => self.add_cable_fault(),
             15..18 => self.add_node_fault(),
@@ -103,7 +109,7 @@ impl Generator<'_> {
             }
             _ if self.repairs.is_empty() => {}
             _ => {
-                let index = self.below(self.repairs.len());
+                let index = self.random_below(self.repairs.len());
                 let repair = self.repairs.swap_remove(index);
                 self.add(repair);
             }
@@ -111,18 +117,18 @@ impl Generator<'_> {
     }
 
     /// A program publishes something.
-    fn add_work(&mut self) {
+    fn add_program_message(&mut self) {
         let (_, name, program) = self.choose(self.lab.system.programs());
         if program.setup.can("publish") {
             let count = self.choose([1, 2, 5, 25]);
-            if self.below(8) == 0 {
+            if self.random_below(8) == 0 {
                 self.add(format!("keep_counting = '{name}'"));
             } else {
                 self.add(format!("publish = {{ program = '{name}', count = {count} }}"));
             }
         } else if program.setup.facts.buttons().next().is_none() {
             let topic = self.choose(&self.lab.topics);
-            let qos = self.below(3);
+            let qos = self.random_below(3);
             let message = format!("topic = '{topic}', payload = 'm{}'", self.steps.len());
             self.add(format!("message = {{ program = '{name}', {message}, qos = {qos} }}"));
         } else {
@@ -130,7 +136,7 @@ impl Generator<'_> {
             let target = format!("program = '{name}', sensor = '{sensor}'");
             let set = format!("set = {{ {target}, ok = false }}");
             // Only a sensor that is OK or KO can be set to KO.
-            if self.below(3) == 0 && self.lab.command(&set).is_ok() {
+            if self.random_below(3) == 0 && self.lab.command(&set).is_ok() {
                 self.add(set);
             } else {
                 self.add(format!("toggle = {{ {target} }}"));
@@ -148,7 +154,7 @@ impl Generator<'_> {
     }
 
     /// Each message has a payload of its own.
-    fn add_message(&mut self) {
+    fn add_console_message(&mut self) {
         let broker = self.broker();
         let number = self.steps.len();
         let flags = self.flags(&broker);
@@ -156,6 +162,8 @@ impl Generator<'_> {
         self.add(format!("console = 'mosquitto_pub {flags} -i p{number} -m m{number}{retain}'"));
     }
 
+    /// Adds a `mosquitto_sub`. With `-c -E`, it leaves a persistent session behind, which a later
+    /// step may resume or end.
     fn add_subscriber(&mut self) {
         let broker = self.broker();
         let id = format!("s{}", self.steps.len());
@@ -171,19 +179,19 @@ impl Generator<'_> {
 
     fn add_cable_fault(&mut self) {
         // Faults that meet on one cable find more than faults that are spread.
-        let name = if !self.faulty_cables.is_empty() && self.below(2) == 0 {
+        let name = if !self.faulty_cables.is_empty() && self.random_below(2) == 0 {
             self.choose(self.faulty_cables.clone())
         } else {
             self.choose(&self.lab.cables).clone()
         };
         let cable = format!("'{name}'");
         self.faulty_cables.push(name);
-        match self.below(12) {
+        match self.random_below(12) {
             0..3 => self.add_fault("cut", "mend", &cable),
             3..5 => self.add_fault("cut_silently", "mend", &cable),
             5 => {
                 self.add_fault("hold", "mend", &cable);
-                let packets = 1 + self.below(4);
+                let packets = 1 + self.random_below(4);
                 self.repairs.push(format!("release = {{ cable = {cable}, packets = {packets} }}"));
             }
             6 => self.add(format!("reset = {cable}")),
@@ -201,7 +209,7 @@ impl Generator<'_> {
     /// The name of a fault, and its settings.
     fn fault(&mut self) -> (&'static str, String) {
         let packet = self.choose(PACKETS);
-        let selector = format!("{{ packet = '{packet}', times = {} }}", 1 + self.below(3));
+        let selector = format!("{{ packet = '{packet}', times = {} }}", 1 + self.random_below(3));
         let mut faults = vec![
             ("cut", "{}".to_owned()),
             ("silent", "{}".to_owned()),
@@ -215,7 +223,7 @@ impl Generator<'_> {
             ("slow_close", format!("{{ ms = {} }}", self.choose([10, 1_500]))),
         ];
         if self.may_destroy {
-            faults.push(("repeat", format!("{{ last = {} }}", 1 + self.below(3))));
+            faults.push(("repeat", format!("{{ last = {} }}", 1 + self.random_below(3))));
             faults.extend(vec![("drop", selector); 3]);
         }
         self.choose(faults)
@@ -224,11 +232,11 @@ impl Generator<'_> {
     fn add_node_fault(&mut self) {
         let host = self.choose(&self.lab.system.hosts);
         let node = self.choose(&host.nodes);
-        if self.below(6) == 0 {
+        if self.random_below(6) == 0 {
             return self.add_fault("power_off", "power_on", &format!("'{}'", host.name));
         }
         match &node.role {
-            Role::Broker(broker) if !broker.bridges.is_empty() && self.below(2) == 0 => {
+            Role::Broker(broker) if !broker.bridges.is_empty() && self.random_below(2) == 0 => {
                 let bridge = format!("{{ bridge = '{}' }}", self.choose(&broker.bridges).name);
                 let action = self.choose(["stop", "kill", "restart"]);
                 self.add_fault(action, "start", &bridge);
@@ -264,7 +272,7 @@ impl Generator<'_> {
 
     fn add_disk_fault(&mut self) {
         let board = format!("'{}'", self.broker());
-        match self.below(if self.may_destroy { 7 } else { 3 }) {
+        match self.random_below(if self.may_destroy { 7 } else { 3 }) {
             0..2 => {
                 self.add_fault("disk_full", "disk_ok", &board);
                 self.add_spare();

@@ -1,6 +1,10 @@
 //! Plays a few of the judge's schedules (lists of commands and faults) with real sockets and disks,
 //! instead of in the simulation. Whenever the lab is closed, each message that its last snapshot
 //! calls queued must be in the brokers' files.
+//!
+//! The judge is the randomized test in the parent module, and a `Lab` is one built-in system. The
+//! snapshot's claims are its journeys, with a hop for each receiver of a message. `Truth::held` has
+//! what the files really hold, as items: pairs of a client id and a payload.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -43,7 +47,7 @@ fn run(lab: &Lab, root: &Path, steps: &[Step], truth: &mut Truth) -> Arc<Snapsho
         let Action::Script(text) = &step.action else { continue };
         let command = lab.command(text).expect("a valid step");
 
-        truth.before(&command);
+        truth.note_command(&command);
         world.commands.send(command).expect("the world runs");
         assert!(snapshots.any(|snapshot| snapshot.commands_done >= done), "no end of `{text}`");
     }
@@ -51,8 +55,9 @@ fn run(lab: &Lab, root: &Path, steps: &[Step], truth: &mut Truth) -> Arc<Snapsho
     receiver.try_iter().last().expect("a last snapshot")
 }
 
-/// Returns how many messages are called queued.
-fn compare(
+/// Checks the snapshot against the brokers' files, in both directions. Returns how many messages
+/// are called queued.
+fn compare_with_files(
     lab: &Lab,
     root: &Path,
     cx: &ViewContext,
@@ -72,14 +77,14 @@ fn compare(
             ensure(truth.holds(&item), "called queued, but in no file", (journey.key, item))?;
             queued += 1;
         }
-        // Only the messages of the console have payloads of their own.
+        // Only the messages that a schedule makes up (`m0`, `m1`, ...) have unique payloads.
         if journey.payload.starts_with(b"m")
             && journey.visits.iter().all(|visit| visit.is_new() && !visit.retain)
         {
             for held in truth.held.iter().filter(|held| held.item.1 == journey.payload) {
-                let is_said =
+                let is_claimed =
                     hops().any(|(client, state)| *client == held.item.0 && !state.is_loss());
-                ensure(is_said, "in a file, but not called queued", (journey.key, held))?;
+                ensure(is_claimed, "in a file, but not called queued", (journey.key, held))?;
             }
         }
     }
@@ -93,15 +98,17 @@ fn what_is_called_queued_is_in_the_brokers_files() {
     for seed in seeds_or(4) {
         let root = tempfile::tempdir().expect("a folder");
         let mut truth = Truth::new(&lab.system);
+        // A first start without steps puts the sessions on the disks.
         run(&lab, root.path(), &[], &mut truth);
         let steps = generator::schedule(&lab, seed).steps;
         for steps in steps.split(|step| matches!(step.action, Action::RestartLab { .. })) {
             let cx = ViewContext::new(run(&lab, root.path(), steps, &mut truth));
-            queued += compare(&lab, root.path(), &cx, &mut truth).unwrap_or_else(|found| {
-                // The seed does not repeat the timing, so the trace is the only evidence.
-                print_trace(&cx.entries);
-                panic!("seed {seed}: {}: {}", found.kind, found.details)
-            });
+            queued +=
+                compare_with_files(&lab, root.path(), &cx, &mut truth).unwrap_or_else(|found| {
+                    // The seed does not repeat the timing, so the trace is the only evidence.
+                    print_trace(&cx.entries);
+                    panic!("seed {seed}: {}: {}", found.kind, found.details)
+                });
         }
     }
     assert!(queued > 0, "the schedules queue nothing");

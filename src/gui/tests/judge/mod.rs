@@ -61,7 +61,9 @@ struct Comparisons {
 struct Run {
     world: World,
     truth: Truth,
+    /// What the Lab has said about messages so far.
     claims: Claims,
+    /// What the sensors have shown so far.
     states: SeenStates,
     /// The programs that must get each message that is published after the first wait.
     subscribers: BTreeSet<NodeName>,
@@ -100,7 +102,7 @@ impl Run {
     }
 
     /// Lets time pass, and then compares the Lab with the truth, unless packets are in flight.
-    fn wait(&mut self, pause: Duration) -> Result<(), Falsehood> {
+    fn wait_and_compare(&mut self, pause: Duration) -> Result<(), Falsehood> {
         self.world.run_until(self.world.now() + pause);
         // After a short pause, the next step is meant to meet packets in flight.
         if pause >= Duration::from_millis(100) {
@@ -137,21 +139,22 @@ fn play(lab: &Lab, schedule: &Schedule) -> Result<Comparisons, (Falsehood, Entry
     });
     match result {
         Ok(()) => Ok(run.comparisons),
-        Err(found) => Err((found, run.world.ledger().entries().clone())),
+        Err(falsehood) => Err((falsehood, run.world.ledger().entries().clone())),
     }
 }
 
+/// Lets the programs connect, and then executes the steps, with a comparison after each.
 fn play_steps(run: &mut Run, lab: &Lab, seed: u64, steps: &[Step]) -> Result<(), Falsehood> {
     let mut starts = 0;
-    run.wait(Duration::from_secs(2))?;
+    run.wait_and_compare(Duration::from_secs(2))?;
     run.subscribers = recovery::lasting_subscribers(&run.world);
     run.truth.begin_promises();
     for step in steps {
         match &step.action {
             Action::Script(text) => {
                 let command = lab.command(text)?;
-                run.truth.before(&command);
-                run.states.before(&command);
+                run.truth.note_command(&command);
+                run.states.note_command(&command);
                 run.world.execute(command);
             }
             Action::RestartLab { cleanly } => {
@@ -159,7 +162,7 @@ fn play_steps(run: &mut Run, lab: &Lab, seed: u64, steps: &[Step]) -> Result<(),
                 run.restart(*cleanly, seed + starts);
             }
         }
-        run.wait(step.pause)?;
+        run.wait_and_compare(step.pause)?;
     }
     Ok(())
 }
@@ -167,9 +170,10 @@ fn play_steps(run: &mut Run, lab: &Lab, seed: u64, steps: &[Step]) -> Result<(),
 /// Repairs everything, checks the final verdict, and then whether the system works.
 fn finish(run: &mut Run, lab: &Lab, seed: u64) -> Result<(), Falsehood> {
     recovery::repair(run, lab)?;
-    run.wait(Duration::from_secs(3))?;
+    run.wait_and_compare(Duration::from_secs(3))?;
     run.world.execute(Command::Judge);
     claims::check_breaches(&run.world.verdict(), &run.truth)?;
+    // A sample of the runs is also saved and read again.
     if seed.is_multiple_of(8) {
         claims::check_saved_trace(&run.world.take_entries(), &run.world.verdict())?;
     }
@@ -179,18 +183,23 @@ fn finish(run: &mut Run, lab: &Lab, seed: u64) -> Result<(), Falsehood> {
 }
 
 /// Leaves out each step without which the schedule still fails in the same way.
-fn shrink(lab: &Lab, mut schedule: Schedule, mut found: Falsehood, mut trace: EntryLog) -> String {
+fn shrink(
+    lab: &Lab,
+    mut schedule: Schedule,
+    mut falsehood: Falsehood,
+    mut trace: EntryLog,
+) -> String {
     for index in (0..schedule.steps.len()).rev() {
         let step = schedule.steps.remove(index);
         match play(lab, &schedule) {
-            Err(same) if same.0.kind == found.kind => (found, trace) = same,
+            Err(same) if same.0.kind == falsehood.kind => (falsehood, trace) = same,
             _ => schedule.steps.insert(index, step),
         }
     }
     if seeds().count() == 1 {
         print_trace(&trace);
     }
-    format!("{}: {}\n{schedule}", found.kind, found.details)
+    format!("{}: {}\n{schedule}", falsehood.kind, falsehood.details)
 }
 
 fn print_trace(trace: &EntryLog) {
@@ -210,8 +219,8 @@ fn seeds_or(count: u32) -> Range<u64> {
     range.expect("TWINBOARD_SCHEDULES is a range, such as 0..2000")
 }
 
-/// Plays the random and the kept schedules of a built-in system. Fails with one shrunk schedule for
-/// each kind of falsehood.
+/// The whole test of one built-in system: plays random schedules, and those that are kept in
+/// `tests/schedules`. Fails with one shrunk schedule for each kind of falsehood.
 fn judge(system: &str) {
     let lab = Lab::builtin(system);
     let mut schedules: Vec<_> = seeds().map(|seed| generator::schedule(&lab, seed)).collect();
@@ -228,16 +237,16 @@ fn judge(system: &str) {
                 total.snapshots += comparisons.snapshots;
                 total.hops += comparisons.hops;
             }
-            Err((found, trace)) => {
-                seeds_by_kind.entry(found.kind).or_default().push(schedule.seed);
-                first_by_kind.entry(found.kind).or_insert((schedule, found, trace));
+            Err((falsehood, trace)) => {
+                seeds_by_kind.entry(falsehood.kind).or_default().push(schedule.seed);
+                first_by_kind.entry(falsehood.kind).or_insert((schedule, falsehood, trace));
             }
         }
     }
     let mut report = String::new();
-    for (kind, (schedule, found, trace)) in first_by_kind {
+    for (kind, (schedule, falsehood, trace)) in first_by_kind {
         let seeds = listed(&seeds_by_kind[kind], 12);
-        report += &format!("\nseeds {seeds}: {}", shrink(&lab, schedule, found, trace));
+        report += &format!("\nseeds {seeds}: {}", shrink(&lab, schedule, falsehood, trace));
     }
     assert!(report.is_empty(), "{system}{report}");
     println!("{system}: {total:?} for {steps} steps");

@@ -3,6 +3,9 @@
 //!
 //! To be an independent check, this file must use neither the ledger (the product's own account of
 //! what is owed to whom) nor the subscriptions that the running brokers have.
+//!
+//! `reach` follows the bridges from the broker at which a message is published. `promised_qos` then
+//! tells whether a program (an MQTT client of the system) must get it.
 
 use std::collections::BTreeMap;
 

@@ -5,6 +5,10 @@
 //! new messages must arrive (`probe`). What must hold is taken from `promises`, and what is the
 //! case from the brokers and from `truth`. The ledger and its verdict, the product's own account of
 //! the messages, only say what they have counted and explained.
+//!
+//! `promises` computes from the config files who must get what, and `truth` records what has really
+//! arrived, by client id and payload. A `Run` is the simulated world with these records, and a
+//! `Lab` is the system under test. The text in each `ensure` describes the failure.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -32,6 +36,8 @@ use crate::world::snapshot::RunState;
 const RECONNECT_WITHIN: Duration = Duration::from_secs(150);
 const EMPTY_QUEUES_WITHIN: Duration = Duration::from_mins(1);
 const PROBE_WITHIN: Duration = Duration::from_secs(10);
+/// The time between two checks. A message that a broker has read within this time may still be on
+/// its way, and does not count as missing.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// Ends all faults, starts all boards, also the spare ones, and waits until everything is connected.
@@ -81,7 +87,7 @@ fn wait_for(
 }
 
 /// The machine that serves the clients of a broker, and the broker there.
-fn serving<'a>(world: &'a World, name: &HostName) -> Option<(&'a HostName, &'a Broker)> {
+fn serving_broker<'a>(world: &'a World, name: &HostName) -> Option<(&'a HostName, &'a Broker)> {
     let system = world.system();
     let mut machines = system.brokers().map(|(_, host, _)| &host.name);
     machines.find_map(|machine| {
@@ -91,8 +97,12 @@ fn serving<'a>(world: &'a World, name: &HostName) -> Option<(&'a HostName, &'a B
 }
 
 /// The session of a client that is connected to one of these brokers.
-fn connected(world: &World, brokers: &[HostName], client: &ClientId) -> Option<SessionStatus> {
-    let running = brokers.iter().filter_map(|name| serving(world, name));
+fn connected_session(
+    world: &World,
+    brokers: &[HostName],
+    client: &ClientId,
+) -> Option<SessionStatus> {
+    let running = brokers.iter().filter_map(|name| serving_broker(world, name));
     let mut sessions = running.flat_map(|(_, broker)| broker.status().sessions);
     sessions.find(|session| session.connected && session.client == *client)
 }
@@ -101,7 +111,7 @@ fn connected(world: &World, brokers: &[HostName], client: &ClientId) -> Option<S
 fn check_connections(world: &World, system: &System) -> Result<(), Falsehood> {
     ensure(!world.is_pair_apart(), "the standby does not get the state", ())?;
     for (_, host, settings) in system.brokers() {
-        let Some((machine, broker)) = serving(world, &host.name) else {
+        let Some((machine, broker)) = serving_broker(world, &host.name) else {
             return ensure(false, "a broker serves no clients", &host.name);
         };
         if *machine != host.name {
@@ -145,7 +155,7 @@ fn check_session(
     client: &ClientId,
     wanted: &[Filter],
 ) -> Result<(), Falsehood> {
-    let Some(session) = connected(world, brokers, client) else {
+    let Some(session) = connected_session(world, brokers, client) else {
         return ensure(false, "a client is not connected", client);
     };
     for filter in wanted {
@@ -167,7 +177,7 @@ pub(super) fn lasting_subscribers(world: &World) -> BTreeSet<NodeName> {
     let system = world.system();
     let lasting = system.programs().filter(|(.., program)| {
         let options = &program.setup.facts.session;
-        let session = connected(world, &brokers_of(system, program), &options.client_id);
+        let session = connected_session(world, &brokers_of(system, program), &options.client_id);
         !options.clean_session && session.is_some_and(|session| !session.subscriptions.is_empty())
     });
     lasting.map(|(_, name, _)| name.clone()).collect()
@@ -210,7 +220,8 @@ fn missing_receivers<'a>(run: &Run, lab: &'a Lab, publication: &Publication) -> 
     }
     // A subscription that is made later gets only the newest retained message.
     if run.truth.retained.contains(&publication.payload) {
-        let retained = serving(&run.world, origin).map(|(_, broker)| broker.retained_messages());
+        let retained =
+            serving_broker(&run.world, origin).map(|(_, broker)| broker.retained_messages());
         let newest = retained.unwrap_or_default().remove(&publication.topic);
         if newest.is_some_and(|newest| newest != publication.payload) {
             return Vec::new();
@@ -237,7 +248,9 @@ fn missing_receivers<'a>(run: &Run, lab: &'a Lab, publication: &Publication) -> 
 pub(super) fn check_retained(run: &Run, lab: &Lab) -> Result<(), Falsehood> {
     let system = &lab.system;
     let retained_at = |name: &HostName| {
-        serving(&run.world, name).map(|(_, broker)| broker.retained_messages()).unwrap_or_default()
+        serving_broker(&run.world, name)
+            .map(|(_, broker)| broker.retained_messages())
+            .unwrap_or_default()
     };
     let mut bridges = system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
     let has_peers = bridges.any(|bridge| bridge.peer);
@@ -319,5 +332,5 @@ pub(super) fn probe(run: &mut Run, lab: &Lab) -> Result<(), Falsehood> {
 fn is_listening(world: &World, program: &Program) -> bool {
     let client = &program.setup.facts.session.client_id;
     let may_end = program.setup.line().is_some_and(|line| line.text.contains(" -C "));
-    !may_end && connected(world, &brokers_of(world.system(), program), client).is_some()
+    !may_end && connected_session(world, &brokers_of(world.system(), program), client).is_some()
 }

@@ -4,6 +4,9 @@
 //! Those statements come from the trace, the ledger and the snapshots, so this file must use none
 //! of them. It also notes which losses the schedule (the test's commands and faults) may have
 //! caused. A broker with two machines is a primary with its standby.
+//!
+//! The judge calls `note_command` before each step and `look` after it. A schedule may also end the
+//! whole system and start it again from its disks: "the start of the lab" is the latest such start.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -117,6 +120,7 @@ impl Truth {
         Self { system: Arc::clone(system), may_end, ..Self::default() }
     }
 
+    /// Forgets what holds for only one start of the lab, such as its connections.
     pub(super) fn for_next_start(mut self) -> Self {
         self.received_earlier.extend(self.received.keys().cloned());
         self.begin_promises();
@@ -135,7 +139,7 @@ impl Truth {
     }
 
     /// Notes which losses a command may cause. Call it before the world executes the command.
-    pub(super) fn before(&mut self, command: &Command) {
+    pub(super) fn note_command(&mut self, command: &Command) {
         if let Command::EndSession { client, .. } = command {
             self.may_end.insert(client.clone());
             self.ended_by_step.insert(client.clone());
@@ -157,7 +161,7 @@ impl Truth {
     /// Reads the packets that have arrived since the last look, and what the brokers and the cables hold now.
     pub(super) fn look(&mut self, world: &mut World) {
         for sighting in world.take_sightings() {
-            self.note(sighting);
+            self.note_sighting(sighting);
         }
         self.held.clear();
         self.serving.clear();
@@ -177,7 +181,7 @@ impl Truth {
                 if !session.persistent {
                     self.may_end.insert(session.client.clone());
                 }
-                self.hold(
+                self.note_queued(
                     &host.name,
                     &session.client,
                     message,
@@ -215,13 +219,13 @@ impl Truth {
         for (client, session) in &disk.sessions {
             for delivery in session.deliveries.values() {
                 let message = &disk.messages[&delivery.id];
-                self.hold(broker, client, message, delivery.stage, delivery.retain, true);
+                self.note_queued(broker, client, message, delivery.stage, delivery.retain, true);
             }
         }
     }
 
     /// Notes that a broker has a message in the queue of a client.
-    fn hold(
+    fn note_queued(
         &mut self,
         broker: &HostName,
         client: &ClientId,
@@ -230,6 +234,7 @@ impl Truth {
         retain: bool,
         is_offline: bool,
     ) {
+        // After PUBREC (`Released`), the receiver has the message.
         if matches!(stage, Stage::Released(_)) || message.topic.is_dollar() {
             return;
         }
@@ -259,7 +264,9 @@ impl Truth {
         });
     }
 
-    fn note(&mut self, sighting: Sighting) {
+    /// Records a packet that the simulation has handed over, or that a broker has read. `from` and
+    /// `to` are `None` for a client, and the dialer is the end that has opened the connection.
+    fn note_sighting(&mut self, sighting: Sighting) {
         let (connection, cable, from, to, is_from_dialer, packet) = match sighting {
             Sighting::Read { at, broker, publish, sessions } => {
                 self.last_read.insert(publish.payload.clone(), at);
@@ -274,7 +281,7 @@ impl Truth {
         match packet {
             Packet::Connect(connect) => {
                 if connect.clean_start {
-                    self.release(&connect.client_id);
+                    self.cancel_promises_to(&connect.client_id);
                 }
                 self.clients.insert(connection, connect.client_id.clone());
                 if let Some(user) = connect.username {
@@ -287,7 +294,7 @@ impl Truth {
             Packet::SubAck(answer) => {
                 self.subscribing.entry(client).or_default().remove(&answer.id);
             }
-            Packet::Unsubscribe(_) => self.release(&client),
+            Packet::Unsubscribe(_) => self.cancel_promises_to(&client),
             Packet::PubAck(ack) | Packet::PubRec(ack) if !ack.reason.is_error() => {
                 let content = self.unacknowledged.remove(&(connection, !is_from_dialer, ack.id));
                 if let Some(broker) = from
@@ -304,6 +311,7 @@ impl Truth {
                 let subscribing = self.subscribing.iter().filter(|(_, open)| !open.is_empty());
                 self.early.extend(subscribing.map(|(client, _)| (client.clone(), content.clone())));
                 let is_broker = |name| self.system.brokers().any(|(_, host, _)| host.name == name);
+                // The session for which this PUBLISH is a delivery. A client's own PUBLISH is none.
                 let session = if from.is_none() {
                     *self.published.entry(content.clone()).or_default() += 1;
                     if publish.retain {
@@ -318,12 +326,14 @@ impl Truth {
                     });
                     None
                 } else if is_from_dialer {
+                    // A bridge sends from its session at its own broker.
                     let mut bridges =
                         self.system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
                     bridges
                         .find(|bridge| bridge.name == cable.as_str())
                         .map(|bridge| &bridge.local_clientid)
                 } else if to.is_none_or(is_broker) {
+                    // The receiver is a client or a bridge, and not a balancer on the way.
                     self.clients.get(&connection)
                 } else {
                     None
@@ -340,7 +350,7 @@ impl Truth {
     }
 
     /// A client no longer wants what is queued for it.
-    fn release(&mut self, client: &ClientId) {
+    fn cancel_promises_to(&mut self, client: &ClientId) {
         self.promised.retain(|item| item.0 != *client);
     }
 
