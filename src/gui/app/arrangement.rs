@@ -149,7 +149,8 @@ pub(crate) fn can_separate(snapshot: &Snapshot, screen: Option<Screen>) -> bool 
     can_place && lab.size.x >= NARROW && snapshot.programs().all(fits)
 }
 
-/// The height of a window that shows all sensors of its program.
+/// The height of a window that shows all sensors of its program. Unlike [`min_size`], it does not
+/// count on scrolling.
 fn least_height(program: &ProgramView) -> f32 {
     min_size(program).y.max(sensors_height(program))
 }
@@ -215,7 +216,8 @@ mod tests {
         let snapshot = fixtures::dual_board();
         let sizes =
             [(3840, 2160), (1920, 1200), (1920, 1080), (1366, 768), (1280, 720), (1024, 768)];
-        // No panel; a taskbar; a panel at the top and a dock at the left; the same on a second monitor.
+        // Where the work area begins (left, top), and what it lacks at the bottom: no panel; a
+        // taskbar; a panel at the top and a dock at the left; the same on a second monitor.
         let panels = [(0, 0, 0), (0, 0, 48), (64, 32, 0), (1920 + 64, 32, 0)];
         for (width, height) in sizes.map(|(x, y): (u16, u16)| (f32::from(x), f32::from(y))) {
             for (left, top, bottom) in panels.map(|(a, b, c): (u16, u16, u16)| (a, b, c)) {

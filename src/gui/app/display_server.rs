@@ -268,14 +268,16 @@ mod tests {
     fn xwayland_is_used_where_it_places_windows_of_the_right_size() {
         let plain = Monitor { size: vec2(1920.0, 1080.0), scale: 1.0 };
         let scaled = Monitor { size: vec2(1280.0, 800.0), scale: 2.0 };
-        let x11 = |can_place, is_scaled| Some(X11Desktop { can_place, is_scaled });
+        let plain_x11 = Some(X11Desktop { can_place: true, is_scaled: false });
+        let scaled_x11 = Some(X11Desktop { can_place: true, is_scaled: true });
+        let tiling_x11 = Some(X11Desktop { can_place: false, is_scaled: false });
         for (monitors, x11, expected) in [
-            (vec![plain], x11(true, false), DisplayServer::XWayland { is_scaled: false }),
-            (vec![scaled], x11(true, true), DisplayServer::XWayland { is_scaled: true }),
+            (vec![plain], plain_x11, DisplayServer::XWayland { is_scaled: false }),
+            (vec![scaled], scaled_x11, DisplayServer::XWayland { is_scaled: true }),
             // WAYLAND_DISPLAY names a compositor that does not answer.
-            (vec![], x11(true, false), DisplayServer::XWayland { is_scaled: false }),
-            (vec![plain, scaled], x11(true, false), DisplayServer::Wayland(Some(scaled))),
-            (vec![plain], x11(false, false), DisplayServer::Wayland(Some(plain))),
+            (vec![], plain_x11, DisplayServer::XWayland { is_scaled: false }),
+            (vec![plain, scaled], plain_x11, DisplayServer::Wayland(Some(scaled))),
+            (vec![plain], tiling_x11, DisplayServer::Wayland(Some(plain))),
             (vec![plain], None, DisplayServer::Wayland(Some(plain))),
         ] {
             assert_eq!(DisplayServer::on_wayland(&monitors, x11), expected, "{monitors:?} {x11:?}");

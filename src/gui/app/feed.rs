@@ -209,7 +209,9 @@ mod tests {
         let (world, snapshots) = crossbeam_channel::unbounded();
         let feed = Feed::new(snapshots);
         let mut lab = SimLab::builtin("counting");
-        let mut delay = |numbers, (ms, commands_done)| {
+        // Publishes `numbers` messages, and feeds a snapshot with this time and count of commands.
+        // Returns how long the Lab waits with that snapshot, and between its frames.
+        let mut delays_after = |numbers, ms, commands_done| {
             if numbers > 0 {
                 lab.execute(Command::Publish { program: NodeName::new("counter"), count: numbers });
             }
@@ -222,11 +224,11 @@ mod tests {
         };
         let none = (Duration::ZERO, Duration::ZERO);
         let flood = (STEADY_DELAY, FLOOD_DELAY);
-        assert_eq!(delay(0, (0, 0)), none);
-        assert_eq!(delay(50, (30, 0)), flood);
-        assert_eq!(delay(50, (60, 1)), none, "the effect of a command");
-        assert_eq!(delay(200, (400, 1)), flood);
-        assert_eq!(delay(1, (60_000, 1)), (STEADY_DELAY, Duration::ZERO), "the flood is over");
+        assert_eq!(delays_after(0, 0, 0), none);
+        assert_eq!(delays_after(50, 30, 0), flood);
+        assert_eq!(delays_after(50, 60, 1), none, "the effect of a command");
+        assert_eq!(delays_after(200, 400, 1), flood);
+        assert_eq!(delays_after(1, 60_000, 1), (STEADY_DELAY, Duration::ZERO), "the flood is over");
     }
 
     #[test]

@@ -111,6 +111,7 @@ impl Geometries {
         }
     }
 
+    /// Lets every program's window open again where it was last seen.
     fn on_all_closed(&mut self) {
         self.initial
             .extend(self.last_known.iter().map(|(name, geometry)| (name.clone(), *geometry)));
@@ -130,6 +131,7 @@ impl Geometries {
         };
         let can_place = self.screen.is_none_or(|screen| screen.can_place);
         let purpose = Purpose { can_place, simulated };
+        // This purpose is assumed for the settings of older versions.
         let usual = Purpose { can_place: true, simulated: None };
         let saved = self.saved.take().filter(|saved| {
             saved.screen_size == self.screen.map(|screen| screen.size)
@@ -303,6 +305,7 @@ mod tests {
         let live = fixtures::dual_board();
         let simulated = Snapshot { run_status: Some(fixtures::run_status()), ..live.clone() };
         let laptop = Screen::plain(vec2(1366.0, 768.0));
+        // The screen, the system, and whether it is a lesson. Each start differs from all others.
         let starts = [
             (laptop, &live, false),
             (Screen::plain(vec2(1920.0, 1080.0)), &live, false),

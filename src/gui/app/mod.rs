@@ -68,6 +68,7 @@ pub(crate) struct App {
     outbox: Outbox,
     /// The snapshot that the Lab shows.
     latest: Option<Arc<ViewContext>>,
+    /// Which programs' windows are open.
     windows: Windows,
     pub(super) lab: Lab,
     /// The program whose window is shown in place of the Lab and all other windows.
@@ -121,7 +122,7 @@ impl App {
         self.next = next;
     }
 
-    /// Lets the Lab edit the bridge rules in these files.
+    /// Lets the Lab edit these files: the bridge rules, and everything else in them.
     pub(crate) fn edit_rules(&mut self, source: Source) {
         self.lab.edit_rules(source);
     }
@@ -238,6 +239,7 @@ impl App {
     /// Decides between one window and several, and finds their places.
     fn place_windows(&mut self, ctx: &Context, snapshot: &Snapshot) {
         let is_lesson = self.lab.is_teaching();
+        // The choice of the last start holds. Without one, the room on the screen decides.
         let was_one_window = self.geometries.restore(snapshot, is_lesson);
         let can_separate = || arrangement::can_separate(snapshot, self.geometries.screen);
         if !is_lesson && !self.is_one_window {
@@ -285,6 +287,8 @@ impl App {
             AppRequest::WindowClosed(program) => {
                 let Some(snapshot) = &self.latest else { return };
                 self.geometries.on_closed(&program);
+                // Only in a system whose programs start with windows does closing one stop its
+                // program.
                 if !snapshot.system.windows {
                     self.windows.hide(&program);
                 } else if self.windows.close(&program, snapshot) {

@@ -31,6 +31,7 @@ pub(crate) const DESKTOP: Vec2 = vec2(1920.0, 1080.0);
 
 pub(crate) struct TestApp {
     pub harness: Harness<'static, App>,
+    /// Sends snapshots to the application, in place of a running system.
     world: Sender<Arc<Snapshot>>,
     /// What the windows have sent.
     pub requests: Receiver<Request>,
@@ -74,6 +75,8 @@ impl TestApp {
         Self::playing_files(folder.expect("built in"), size, None)
     }
 
+    /// The Lab with the system or lesson in `folder`, in simulated time. `storage` has what an
+    /// earlier start has saved.
     pub(crate) fn playing_files(folder: Folder, size: Vec2, storage: Option<&dyn Storage>) -> Self {
         let lesson = lesson::read(&folder).ok();
         let spec = match lesson {
@@ -95,6 +98,7 @@ impl TestApp {
         app
     }
 
+    /// Starts the application. `prepare` runs once before the first frame, and `show` draws each.
     fn build(
         snapshot: &Snapshot,
         size: Vec2,
@@ -124,7 +128,8 @@ impl TestApp {
         app
     }
 
-    /// Runs a fixed number of frames, because a countdown never stops asking for frames.
+    /// Runs a fixed number of frames, because a countdown never stops asking for frames. A
+    /// simulated system gets 100 ms for each.
     pub(crate) fn frames(&mut self, count: usize) {
         for _ in 0..count {
             self.harness.step();
@@ -136,6 +141,7 @@ impl TestApp {
         }
     }
 
+    /// Shows another snapshot.
     pub(crate) fn update(&mut self, snapshot: &Snapshot) {
         self.world.send(Arc::new(snapshot.clone())).expect("the application listens");
         self.frames(4);
@@ -172,12 +178,14 @@ impl TestApp {
         self.frames(2);
     }
 
-    /// The element with this name that can be clicked; of several, the last one. A name may end with `*`.
+    /// As [`Self::find`], but the test fails if there is no such element.
     #[track_caller]
     pub(crate) fn target<'a>(&'a self, name: &'a str) -> Node<'a> {
         self.find(name).unwrap_or_else(|| panic!("there is no {name:?} in {:?}", self.names()))
     }
 
+    /// The last element with this name that is not just a label. A `*` at the end of the name
+    /// stands for any text.
     pub(crate) fn find<'a>(&'a self, name: &'a str) -> Option<Node<'a>> {
         let is_meant = move |label: String| {
             name.strip_suffix('*').map_or(label == name, |start| label.starts_with(start))
@@ -280,6 +288,7 @@ impl TestApp {
         self.names().iter().any(|name| name == text)
     }
 
+    /// Whether the name of an element contains this text.
     pub(crate) fn shows_part(&self, text: &str) -> bool {
         self.names().iter().any(|name| name.contains(text))
     }

@@ -87,6 +87,7 @@ pub struct Page {
     question: Option<(Files, Question)>,
     app: App,
     drafts: Drafts,
+    /// Runs the simulation: it takes the requests of `app`, and makes its snapshots.
     controller: Controller,
     requests: Receiver<Request>,
     /// The newest request, until the controller has carried it out.
@@ -123,6 +124,7 @@ impl Page {
         let first = || builtin_run(FIRST_SCENARIO, Mode::Simulated);
         let mut drafts: Drafts =
             storage.and_then(|storage| eframe::get_value(storage, DRAFTS)).unwrap_or_default();
+        // The stored run is not continued, so none of the drafts is the one that is shown.
         if !link.is_empty() || stored.is_none() {
             drafts.open("");
         }
@@ -320,6 +322,7 @@ impl Page {
         self.keep_draft();
         let mut drafts = self.drafts.clone();
         drafts.open(choice.as_ref().map_or("", |choice| &choice.scenario));
+        // Dropped files come first, then a chosen draft, and last a built-in system or lesson.
         let spec = match (dropped, drafts.shown()) {
             (Some((files, choices)), _) => {
                 let folder = to_folder(&files, &choices);
@@ -354,6 +357,7 @@ impl Page {
         }
     }
 
+    /// Replaces this page by a new one if the user has chosen or dropped something to open.
     fn open_next(&mut self, ctx: &Context, storage: Option<&dyn Storage>) {
         let Some(next) = self.take_next_run() else { return };
         let lessons_done = self.app.lessons_done().to_vec();
@@ -399,7 +403,8 @@ impl eframe::App for Page {
         self.show(ui);
         // A page can end at any time, and it saves by itself only while it paints frames.
         let current = (self.app.lab.rules.edits(), ui.ctx().zoom_factor());
-        // The run has an edit only after its command.
+        // An edit is saved only when the simulation has carried out its command, so that the stored
+        // run has it.
         let is_settled = self.requests.is_empty() && !self.controller.is_busy();
         let is_changed = is_settled && std::mem::replace(&mut self.saved, current) != current;
         if let Some(storage) = frame.storage_mut()
@@ -449,7 +454,10 @@ mod tests {
     use super::*;
     use crate::gui::fixtures::{self, Dropped};
 
-    struct TestPage(Harness<'static, Page>);
+    /// A page in a browser that has no storage. Each helper runs 20 frames after its action.
+    struct TestPage {
+        harness: Harness<'static, Page>,
+    }
 
     impl TestPage {
         fn open(address: &str) -> Self {
@@ -478,22 +486,31 @@ mod tests {
                 },
                 page,
             );
-            let mut page = Self(harness);
-            page.0.run_steps(20);
+            let mut page = Self { harness };
+            page.harness.run_steps(20);
             page
         }
 
-        /// Returns what is shown then.
+        /// Drops files, given by name and text, on the page. Returns the snapshot that is shown
+        /// then.
         fn drop_files(&mut self, files: &[(&'static str, &'static str)]) -> Snapshot {
             let files = files.iter().map(|(name, text)| Arc::new(Dropped(name, text)) as _);
-            self.0.input_mut().dropped_files = files.collect();
-            self.0.run_steps(20);
-            self.0.state_mut().controller.snapshot()
+            self.harness.input_mut().dropped_files = files.collect();
+            self.harness.run_steps(20);
+            self.harness.state_mut().controller.snapshot()
+        }
+
+        fn click(&mut self, name: &str) {
+            self.buttons(name, true);
+        }
+
+        fn count_buttons(&mut self, name: &str) -> usize {
+            self.buttons(name, false)
         }
 
         /// The number of buttons whose names begin so. Clicks the first one if `click` is set.
         fn buttons(&mut self, name: &str, click: bool) -> usize {
-            let found = self.0.query_all_by_role(Role::Button).filter(|node| {
+            let found = self.harness.query_all_by_role(Role::Button).filter(|node| {
                 node.accesskit_node().label().is_some_and(|label| label.starts_with(name))
             });
             let found: Vec<_> = found.collect();
@@ -502,7 +519,7 @@ mod tests {
             }
             let count = found.len();
             drop(found);
-            self.0.run_steps(20);
+            self.harness.run_steps(20);
             count
         }
     }
@@ -510,19 +527,20 @@ mod tests {
     #[test]
     fn a_page_plays_its_run_and_a_link_opens_it_at_the_same_moment() {
         let mut page = TestPage::open("http://localhost/");
-        page.buttons("Click sensor 2 of Card 1 monitor, now OK", true);
+        page.click("Click sensor 2 of Card 1 monitor, now OK");
         assert!(
-            page.buttons("Click sensor 2 of Card 1 monitor, now KO", false) > 0,
+            page.count_buttons("Click sensor 2 of Card 1 monitor, now KO") > 0,
             "the click has reached the program"
         );
-        page.buttons("Pause the run", true);
-        let was = page.0.state_mut().controller.snapshot();
-        page.buttons("Save run", true);
-        let shared = page.0.state_mut().controller.snapshot().run_status.and_then(|run| run.shared);
+        page.click("Pause the run");
+        let was = page.harness.state_mut().controller.snapshot();
+        page.click("Save run");
+        let shared =
+            page.harness.state_mut().controller.snapshot().run_status.and_then(|run| run.shared);
         let link = shared.expect("a link").link.clone().expect("a link");
         assert!(link.starts_with("http://localhost/#tb1:"), "{link}");
         let mut opened = TestPage::open(&link);
-        let is = opened.0.state_mut().controller.snapshot();
+        let is = opened.harness.state_mut().controller.snapshot();
         let programs = |snapshot: &Snapshot| {
             let states = snapshot.programs().map(|(_, program)| program.state.clone());
             states.collect::<Vec<_>>()
@@ -539,17 +557,23 @@ mod tests {
         assert_eq!(snapshot.system.name, "site");
         assert_eq!(snapshot.hosts.len(), 2);
         page.drop_files(&[("notes.txt", "nothing")]);
-        assert!(page.0.query_all_by_label_contains("no .conf file of a broker").next().is_some());
+        assert!(
+            page.harness.query_all_by_label_contains("no .conf file of a broker").next().is_some()
+        );
         page.drop_files(&[
             ("edge.conf", bridge),
             ("one.conf", "listener 1883"),
             ("two.conf", "listener 1883"),
         ]);
-        page.0.get_by_label("two").click();
-        page.0.run_steps(20);
-        page.0.get_all_by_role_and_label(Role::Button, "Open").last().expect("a button").click();
-        page.0.run_steps(20);
-        let snapshot = page.0.state_mut().controller.snapshot();
+        page.harness.get_by_label("two").click();
+        page.harness.run_steps(20);
+        page.harness
+            .get_all_by_role_and_label(Role::Button, "Open")
+            .last()
+            .expect("a button")
+            .click();
+        page.harness.run_steps(20);
+        let snapshot = page.harness.state_mut().controller.snapshot();
         // There would be a fourth host for a simulated broker.
         assert_eq!((&*snapshot.system.name, snapshot.hosts.len()), ("files", 3));
     }
@@ -557,39 +581,40 @@ mod tests {
     #[test]
     fn a_system_is_built_from_an_empty_map() {
         let mut page = TestPage::open("http://localhost/");
-        page.buttons("Open", true);
-        page.buttons("New system", true);
+        page.click("Open");
+        page.click("New system");
         for name in ["Garden", "House"] {
-            page.buttons("Add board", true);
-            page.0.get_by_label("Name of the board").type_text(name);
-            page.0.run_steps(2);
-            page.0.key_press(egui::Key::Enter);
-            page.0.run_steps(20);
+            page.click("Add board");
+            page.harness.get_by_label("Name of the board").type_text(name);
+            page.harness.run_steps(2);
+            page.harness.key_press(egui::Key::Enter);
+            page.harness.run_steps(20);
         }
-        page.buttons("Bridge from House", true);
-        page.buttons("Bridge to Garden", true);
+        page.click("Bridge from House");
+        page.click("Bridge to Garden");
         // The other direction, too.
-        page.0.get_by_label("Add the rule garden/sensor1 in").click_accesskit();
-        page.0.run_steps(100);
-        page.buttons("Click sensor1 of Garden sensors", true);
-        page.0.run_steps(100);
+        page.harness.get_by_label("Add the rule garden/sensor1 in").click_accesskit();
+        page.harness.run_steps(100);
+        page.click("Click sensor1 of Garden sensors");
+        page.harness.run_steps(100);
         let way = "House reader received garden/sensor1: false, live";
-        assert_eq!(page.buttons(way, false), 1);
-        // Three boards and bridges less, step by step, and all of it again.
+        assert_eq!(page.count_buttons(way), 1);
+        // Undo all four edits, and do them again. A shape is the number of boards and of bridge
+        // rules.
         let shape = |page: &mut TestPage| {
-            let system = page.0.state_mut().controller.snapshot().system;
+            let system = page.harness.state_mut().controller.snapshot().system;
             let bridges = system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
             (system.hosts.len(), bridges.map(|bridge| bridge.rules.iter().count()).sum::<usize>())
         };
         let expected = [(2, 1), (2, 0), (1, 0), (0, 0)];
         for expected in expected {
-            page.0.key_press_modifiers(egui::Modifiers::COMMAND, egui::Key::Z);
-            page.0.run_steps(20);
+            page.harness.key_press_modifiers(egui::Modifiers::COMMAND, egui::Key::Z);
+            page.harness.run_steps(20);
             assert_eq!(shape(&mut page), expected);
         }
         for expected in [(1, 0), (2, 0), (2, 1), (2, 2)] {
-            page.0.key_press_modifiers(egui::Modifiers::COMMAND, egui::Key::Y);
-            page.0.run_steps(20);
+            page.harness.key_press_modifiers(egui::Modifiers::COMMAND, egui::Key::Y);
+            page.harness.run_steps(20);
             assert_eq!(shape(&mut page), expected);
         }
     }
@@ -598,11 +623,11 @@ mod tests {
     fn the_same_change_can_be_made_twice() {
         let mut page = TestPage::open("http://localhost/");
         for button in ["Open", "New system", "Add board", "Sensor board"] {
-            page.buttons(button, true);
+            page.click(button);
         }
         for sensors in [1, 2, 3] {
-            assert_eq!(page.buttons("Remove sensor ", false), sensors);
-            page.buttons("Add sensor to ", true);
+            assert_eq!(page.count_buttons("Remove sensor "), sensors);
+            page.click("Add sensor to ");
         }
     }
 
@@ -612,8 +637,8 @@ mod tests {
         let spec = RunSpec { checksum: Some(1), ..spec };
         let run = spec.to_compact_string().expect("a string");
         let mut page = TestPage::open(&format!("http://localhost/#{run}"));
-        assert_eq!(page.buttons("Dismiss Note", false), 1);
-        let status = page.0.state_mut().controller.snapshot().run_status.expect("a run");
+        assert_eq!(page.count_buttons("Dismiss Note"), 1);
+        let status = page.harness.state_mut().controller.snapshot().run_status.expect("a run");
         let note = status.note.expect("a note");
         assert!(note.starts_with("this replay differs from the original run"), "{note}");
     }
@@ -621,16 +646,18 @@ mod tests {
     #[test]
     fn a_damaged_link_is_an_error_beside_the_first_scenario() {
         let mut page = TestPage::open("http://localhost/#tb1:damaged");
-        assert!(page.0.query_all_by_label_contains("this link cannot be opened").next().is_some());
-        assert!(page.buttons("Click sensor 2", false) > 0);
+        assert!(
+            page.harness.query_all_by_label_contains("this link cannot be opened").next().is_some()
+        );
+        assert!(page.count_buttons("Click sensor 2") > 0);
     }
 
     #[test]
     fn a_lesson_takes_the_place_of_a_scenario() {
         let mut page = TestPage::open("");
-        page.buttons("Lessons", true);
-        page.buttons("2. ", true);
-        assert_eq!(page.0.state_mut().controller.snapshot().system.name, "topics");
-        assert!(page.buttons("Next", false) > 0);
+        page.click("Lessons");
+        page.click("2. ");
+        assert_eq!(page.harness.state_mut().controller.snapshot().system.name, "topics");
+        assert!(page.count_buttons("Next") > 0);
     }
 }
