@@ -6,6 +6,10 @@
 //! ```text
 //! Snapshot ---> Script ---> Command, and the sentence of the step
 //! ```
+//!
+//! A demo begins with a *fresh start*, which archives the data of all brokers and restarts them. A
+//! snapshot has a `run_status` only in simulated time. Its `commands_done` counts the commands that
+//! the system has carried out, so a change of it shows that another command has taken effect.
 
 use std::time::Duration;
 
@@ -180,6 +184,7 @@ impl Demos {
             None if self.concluded_at == Some(snapshot.commands_done) => (steps.len(), steps.len()),
             None => return None,
         };
+        // The step in progress counts, unless its sentence would tell its result too early.
         let reached = if is_result(steps, done) { done } else { done + 1 };
         let sentence_step = steps.iter().take(reached).rposition(|step| step.say.is_some())?;
         let title = if done == all {
@@ -236,13 +241,14 @@ struct Demo {
     script: Script,
     /// Whether the command of the first step was sent already, together with the fresh start.
     is_first_sent: bool,
-    /// The number of commands and the newest archived state before the fresh start, until that is done.
+    /// `commands_done` and the newest archive before the fresh start. When one of them changes, the
+    /// fresh start is done, and this becomes `None`.
     starting: Option<(u64, Option<PathBuf>)>,
     is_playing: bool,
     /// Whether one more step is done during a pause.
     does_one_step: bool,
     /// The time that passed during pauses.
-    paused: Duration,
+    time_paused: Duration,
     /// When the present pause began.
     paused_since: Option<Duration>,
     sentence: String,
@@ -266,11 +272,12 @@ impl Demo {
         Self {
             script: Script::new(
                 snapshot.system.steps.clone(),
+                // `commands_done` after the fresh start: a simulated run counts anew.
                 if snapshot.run_status.is_some() { 0 } else { snapshot.commands_done + 1 },
             ),
             is_playing: true,
             does_one_step: false,
-            paused: Duration::ZERO,
+            time_paused: Duration::ZERO,
             paused_since: None,
             starting: Some((snapshot.commands_done, snapshot.archived_states.first().cloned())),
             sentence: "The script is playing.".to_owned(),
@@ -294,7 +301,7 @@ impl Demo {
             self.starting = None;
         }
         while self.problem.is_none() && (self.is_playing || self.does_one_step) {
-            let now = cx.clock.now().saturating_sub(self.paused);
+            let now = cx.clock.now().saturating_sub(self.time_paused);
             let due = self.begin_step(cx, now);
             if now < due {
                 return ui.ctx().request_repaint_after(due.saturating_sub(now));
@@ -336,11 +343,14 @@ impl Demo {
             StepAction::WaitUntil { condition, .. } => holds(condition, snapshot),
             _ => false,
         };
+        // A new sentence is shown before its step, unless it tells the result of a wait.
         let may_speak = has_waited_enough || !is_result(steps, next);
         let say = match &step.say {
             Some(say) if may_speak && *say != self.sentence => Some(say),
             _ => None,
         };
+        // A new sentence waits until the last one was read, and a command until the last failure
+        // was seen. A wait, and a click on *Step*, begin at once.
         let due = match (say, &step.action) {
             _ if self.does_one_step => now,
             (Some(_), _) => self.next_sentence_at,
@@ -361,7 +371,8 @@ impl Demo {
     fn end_step(&mut self, index: usize, now: Duration) {
         let steps = self.script.steps();
         match &steps[index].action {
-            // The script has chosen this moment for its next step, and a counter may go on.
+            // No delay after these: the script has timed its next step, and a publisher would go on
+            // sending meanwhile.
             StepAction::Wait(_)
             | StepAction::WaitUntil { condition: Condition::Published { .. }, .. } => {}
             action => {
@@ -383,7 +394,7 @@ impl Demo {
         self.is_playing = plays;
         if plays {
             if let Some(since) = self.paused_since.take() {
-                self.paused += clock.now().saturating_sub(since);
+                self.time_paused += clock.now().saturating_sub(since);
             }
         } else {
             self.paused_since.get_or_insert(clock.now());

@@ -38,7 +38,7 @@ pub(super) struct Fates {
     /// The last click, and the sensor of the first wrong tile.
     subjects: [Option<Subject>; 2],
     /// The fates of the subjects, as they were last read from the trace.
-    known: Vec<Fate>,
+    latest: Vec<Fate>,
     /// The number of the last trace entry, and how many packets were held, when the trace was last read.
     read_state: (u64, usize),
     /// When the trace was last read, in the time of egui.
@@ -70,17 +70,18 @@ impl Fates {
         if subjects == self.subjects && state == self.read_state {
             return;
         }
+        // A new click is followed at once, and any other change only after `READ_EVERY`.
         if subjects[0] == self.subjects[0] && time < self.read_at + READ_EVERY {
             return ui.ctx().request_repaint_after(Duration::from_secs_f64(READ_EVERY));
         }
-        self.known = subjects
+        self.latest = subjects
             .iter()
             .flatten()
             .filter_map(|subject| Fate::of(cx.follower(), cx.tiles(), subject))
             .collect();
         // One cause needs one callout.
-        self.known.dedup_by(|one, other| one.caption == other.caption);
-        self.closed.retain(|began| self.known.iter().any(|fate| fate.began == *began));
+        self.latest.dedup_by(|one, other| one.caption == other.caption);
+        self.closed.retain(|began| self.latest.iter().any(|fate| fate.began == *began));
         self.subjects = subjects;
         self.read_state = state;
         self.read_at = time;
@@ -113,10 +114,13 @@ impl Lab {
         let last_command = cx.lab.history.last_command.as_ref().map(|entry| entry.at);
         let mut callouts = loop_callout(cx).into_iter().collect::<Vec<_>>();
         for index in 0..self.fates.subjects.len() {
-            let fate =
-                self.fates.known.get(index).filter(|fate| !self.fates.closed.contains(&fate.began));
+            let fate = self
+                .fates
+                .latest
+                .get(index)
+                .filter(|fate| !self.fates.closed.contains(&fate.began));
             let is_undelivered = fate.is_some_and(|fate| fate.caption.tone != Tone::Delivered);
-            // Each message is on its way for a moment.
+            // Each message is undelivered for a moment, so that gets a callout only if it lasts.
             let is_lasting =
                 lasts(ui, ui.scope_id().with(("fate", index)), is_undelivered, USUAL_DELAY);
             let Some(fate) = fate else { continue };
@@ -132,7 +136,7 @@ impl Lab {
                 callout.title += &format!(", for {}", text::duration(waited));
             }
             if is_undelivered && cx.clock.is_real_time() {
-                // The timeline counts the seconds, too.
+                // The waiting time in the callout and on the timeline needs frames to go on.
                 let seconds = if waited < 120 { 1 } else { 60 };
                 ui.ctx().request_repaint_after(Duration::from_secs(seconds));
             }
@@ -148,6 +152,8 @@ impl Lab {
         if self.verdict.level != Level::Bad || is_held || self.demos.is_open() || !is_at_rest(cx) {
             return None;
         }
+        // Find a wrong tile whose owner, the program with the sensor, can publish again on the
+        // tile's topic, and to whose broker the bridges would forward that message.
         let owner = cx.tiles().iter().filter(|tile| tile.is_wrong()).find_map(|tile| {
             let owner = tile.owner.program().filter(|owner| owner.setup.can("republish"))?;
             let topic = tile
@@ -174,7 +180,7 @@ impl Lab {
     /// Selects the part at which the state of a wrong tile was held up, and says why.
     pub(super) fn show_wrong_tile(&mut self, ui: &Ui, snapshot: &Snapshot) {
         self.fates.closed.clear();
-        let Some(fate) = self.fates.known.iter().find(|fate| fate.caption.tone != Tone::Delivered)
+        let Some(fate) = self.fates.latest.iter().find(|fate| fate.caption.tone != Tone::Delivered)
         else {
             return;
         };
@@ -211,7 +217,7 @@ impl Lab {
     }
 }
 
-/// Why a bridge was cut, although the user did not do that.
+/// The callout at a bridge that the loop protection has cut, because a message circulated.
 fn loop_callout(snapshot: &Snapshot) -> Option<Callout> {
     let mut cuts =
         snapshot.lab.loop_cuts.iter().filter(|(cable, _)| snapshot.bridge_of(cable).is_some());

@@ -129,6 +129,8 @@ impl Lab {
         let room = rect.with_min_x(rect.left() + space::L).with_max_x(rect.right() - space::S);
         let title =
             text::line(ui.painter(), &snapshot.system.title, sizes.heading_font(), f32::INFINITY);
+        // The buttons at the right are measured first. The title, *Undo*, the verdict and the
+        // findings then share the room at their left.
         let mut shown = self.main_items(ui, frame);
         let hidden =
             shown.extract_if(.., |item| is_narrow && item.entry != Entry::Lessons).collect();
@@ -278,7 +280,7 @@ impl Lab {
     /// Shows the menu. `hidden` are the main buttons for which the header has no room.
     fn menu(&self, ui: &mut Ui, hidden: Vec<Item>, frame: FrameContext<'_>) -> Option<Entry> {
         let mut chosen = None;
-        // Their hints are tooltips, and no keys.
+        // The menu shows a hint as a keyboard shortcut, but the hints of these items are tooltips.
         let hidden = hidden.into_iter().map(|item| Item { hint: "", ..item }).collect();
         let groups: [Vec<Item>; 3] = [hidden, self.file_items(frame), self.other_items(frame)];
         for group in groups.into_iter().filter(|group| !group.is_empty()) {
@@ -315,6 +317,7 @@ impl Lab {
         chosen
     }
 
+    /// Does what an entry stands for. Returns a request if only the application can do it.
     fn carry_out(&mut self, ui: &Ui, entry: Entry, frame: FrameContext<'_>) -> Option<LabRequest> {
         let FrameContext { cx, outbox, .. } = frame;
         match entry {

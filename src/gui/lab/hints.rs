@@ -69,6 +69,7 @@ impl Hints {
 
     /// The hint to show now; `None` when all were followed or closed.
     pub(super) fn notice(&mut self, snapshot: &Snapshot) -> Option<Notice> {
+        // The note about the single window ends with the user's first command.
         self.tells_of_one_window &= snapshot.commands_done == 0;
         if self.has_copies {
             return Some(copies_notice(snapshot));
@@ -124,14 +125,32 @@ fn next_hint(snapshot: &Snapshot, has_tried: &mut bool) -> Option<String> {
                 .to_owned(),
         );
     }
+    let hint = message_hint(snapshot);
+    *has_tried |= hint.was_followed;
+    if !*has_tried {
+        return Some(hint.text);
+    }
+    bridge_hint(snapshot, hint.again)
+}
+
+/// The first hint, which says how to cause a message in this system.
+struct MessageHint {
+    text: String,
+    /// The short form with which the second hint asks for another message.
+    again: &'static str,
+    was_followed: bool,
+}
+
+/// Suggests a click on a sensor; without sensors, a program that can publish; or else the console.
+fn message_hint(snapshot: &Snapshot) -> MessageHint {
     let name = |program: &ProgramView| names::part(&snapshot.system, program.name.as_str());
     let programs = || snapshot.programs().map(|(_, program)| program);
     let sensors = || programs().flat_map(|program| &program.state.own_sensors);
     let counters = || snapshot.programs().filter(|(_, program)| program.setup.can("publish"));
     let with_sensors = programs().find(|program| !program.state.own_sensors.is_empty());
-    let (first, again, was_tried) = match (with_sensors, counters().next()) {
-        (Some(program), _) => (
-            if parts::has_any(&snapshot.system) {
+    match (with_sensors, counters().next()) {
+        (Some(program), _) => MessageHint {
+            text: if parts::has_any(&snapshot.system) {
                 format!(
                     "Click a sensor of {}. If you see none, click its card first.",
                     name(program)
@@ -139,29 +158,28 @@ fn next_hint(snapshot: &Snapshot, has_tried: &mut bool) -> Option<String> {
             } else {
                 format!("Click a sensor of {}, here on the map.", name(program))
             },
-            "click a sensor again",
-            sensors().any(|sensor| matches!(sensor.origin, Some((Origin::Clicked, _)))),
-        ),
-        (None, Some((host, counter))) => (
-            format!(
+            again: "click a sensor again",
+            was_followed: sensors()
+                .any(|sensor| matches!(sensor.origin, Some((Origin::Clicked, _)))),
+        },
+        (None, Some((host, counter))) => MessageHint {
+            text: format!(
                 "In {}, click \"{}\", and let it publish a message.",
                 host.title,
                 name(counter)
             ),
-            "publish again",
-            counters().any(|(_, program)| program.state.shown.number("published") != Some(0)),
-        ),
-        (None, None) => (
-            "Open the tab Console, and type a mosquitto_sub or mosquitto_pub line.".to_owned(),
-            "publish a message",
-            programs().next().is_some() || snapshot.run_status.is_some(),
-        ),
-    };
-    *has_tried |= was_tried;
-    if !*has_tried {
-        return Some(first);
+            again: "publish again",
+            was_followed: counters()
+                .any(|(_, program)| program.state.shown.number("published") != Some(0)),
+        },
+        (None, None) => MessageHint {
+            text: "Open the tab Console, and type a mosquitto_sub or mosquitto_pub line."
+                .to_owned(),
+            again: "publish a message",
+            // This hint is skipped, except in a live system without any program.
+            was_followed: programs().next().is_some() || snapshot.run_status.is_some(),
+        },
     }
-    bridge_hint(snapshot, again)
 }
 
 /// The hint to cut a bridge, or to mend it. `again` says how to cause another message meanwhile. `None` without bridges,

@@ -215,12 +215,15 @@ impl Lab {
         let FrameContext { cx, outbox, .. } = frame;
         self.demos.advance(ui, frame);
         self.testing.advance(ui, frame);
+        // These are the places where a display shows another state than its sensor has.
         let wrong = truth::wrong_tiles(ui, cx);
         self.judge(ui, cx, &wrong);
         if !self.is_teaching() {
             self.follow_fates(ui, frame, &wrong);
         }
         let notice = self.notice(ui, frame);
+        // The failure is taken out, so that `keep_failure` can tell whether this frame has a new
+        // one.
         let old_failure = self.line.failure.take();
         let has_time_bar =
             cx.run_status.is_some() && self.lesson.as_ref().is_none_or(|lesson| lesson.shows_time);
@@ -283,6 +286,8 @@ impl Lab {
         self.chooser.show(ui)
     }
 
+    /// Shows the map, and carries out what the user does on it: a button, a new bridge, a
+    /// selection.
     fn show_map(&mut self, ui: &mut Ui, rect: Rect, arranged: Arranged, frame: FrameContext<'_>) {
         let FrameContext { cx, outbox, .. } = frame;
         let request = controls::show_in(ui, "map", rect, |ui| {

@@ -50,6 +50,7 @@ pub(super) struct Line {
     dismissed: BTreeSet<String>,
     /// The mistakes of clients that the user has dismissed.
     dismissed_mistakes: BTreeSet<(Cause, SessionKey)>,
+    /// The lost states of sensors that the user has dismissed.
     pub known_losses: KnownLosses,
     /// The titles of the offers of a rule that the user has closed.
     declined_rules: BTreeSet<String>,
@@ -61,6 +62,7 @@ pub(super) struct Line {
     pub closed: Option<(NodeName, bool)>,
     /// The place and the tone of the callout for which the map had no room in the last frame.
     unplaced: Option<(String, Tone)>,
+    /// Finds out which states of sensors have come back after a start.
     restore: Restore,
     /// The last start, while the line can tell what it brought back.
     start: Option<Arc<Entry>>,
@@ -155,7 +157,7 @@ impl Line {
     }
 
     /// The first of these errors or notes that the user has not dismissed.
-    fn error(&self, all: &[(Kind, String)]) -> Option<Notice> {
+    fn first_error(&self, all: &[(Kind, String)]) -> Option<Notice> {
         let mut undismissed = all.iter().filter(|(_, text)| !self.dismissed.contains(text));
         let (kind, text) = undismissed.next()?;
         let more = undismissed.count();
@@ -251,7 +253,9 @@ fn is_before(ui: &Ui, time: f64) -> bool {
 }
 
 impl Lab {
-    /// What the line shows now. A lesson has the line only for errors.
+    /// Chooses what the line shows now: an urgent notice, or else the offer of unsaved work, or
+    /// else the first of the news and hints at the end of this function. A lesson has the line only
+    /// for errors.
     pub(super) fn notice(&mut self, ui: &Ui, frame: FrameContext<'_>) -> Option<Notice> {
         let snapshot = frame.cx;
         let failure = self.line.failure.iter().map(|text| (Kind::NotPossible, text.clone()));
@@ -259,7 +263,7 @@ impl Lab {
         // If an error goes away and comes again, it is shown again.
         self.line.dismissed.retain(|text| all.iter().any(|(_, current)| current == text));
         if self.is_teaching() {
-            return self.line.error(&all);
+            return self.line.first_error(&all);
         }
         let (ports, errors): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|(kind, _)| *kind == Kind::Port);
@@ -269,6 +273,7 @@ impl Lab {
                 confirmation.suggestion = message.suggestion;
             }
         }
+        // These follow the system in each frame, even if another notice is shown.
         let restored = self.restored(snapshot);
         let command = self.line.command(ui, snapshot);
         self.make_way_for_callout(ui);
@@ -282,14 +287,15 @@ impl Lab {
         let hint = self.hints.notice(snapshot);
         // That a broker has got another port is news until the first command. After that, it ranks
         // below what the user does.
-        let new_ports = if snapshot.commands_done == 0 { self.line.error(&ports) } else { None };
+        let new_ports =
+            if snapshot.commands_done == 0 { self.line.first_error(&ports) } else { None };
         // In slow motion, the commands are those of the map.
         let command = if self.map.has_slow_motion() { None } else { command };
         let mut notice = new_ports
             .or(restored)
             .or_else(|| self.demos.script_notice(snapshot))
             .or_else(|| command.map(|text| Notice { text, ..Notice::default() }))
-            .or_else(|| self.line.error(&ports))
+            .or_else(|| self.line.first_error(&ports))
             .or(hint)
             .or_else(|| self.unplaced_callout(Callouts::All))
             .unwrap_or_default();
@@ -321,7 +327,7 @@ impl Lab {
         errors: &[(Kind, String)],
     ) -> Option<Notice> {
         let snapshot = frame.cx;
-        if let Some(error) = self.line.error(errors) {
+        if let Some(error) = self.line.first_error(errors) {
             return Some(error);
         }
         if self.map.new_bridge.is_open() {

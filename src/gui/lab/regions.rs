@@ -133,6 +133,8 @@ impl Lab {
         self.covers_map = false;
         // The axis along which the room is divided: 0 for x, 1 for y.
         let axis = usize::from(!is_beside);
+        // Three lengths of the map along that axis: the most that the tabs leave it, what the user
+        // has dragged it to, and what it gets unless its content needs more.
         let most = (size[axis] - MIN_TABS[axis]).max(MIN_MAP[axis]);
         let chosen =
             self.split.part.map(|part| (part * size[axis]).clamp(MIN_MAP[axis], most).round());
@@ -141,6 +143,8 @@ impl Lab {
             let arranged = self.map.arrange(ui, frame.cx, room(usual, Rangef::point(size.y)));
             (arranged, body.split_left_right_at_x(body.left() + usual))
         } else {
+            // Unless the user has chosen a height, the map may grow by a tenth to enlarge its
+            // cards, and up to `most` before they must show less.
             let heights =
                 Rangef::new(chosen.unwrap_or((usual * 1.1).min(most)), chosen.unwrap_or(most));
             let arranged = self.map.arrange(ui, frame.cx, room(size.x, heights));

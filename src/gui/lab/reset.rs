@@ -3,6 +3,9 @@
 //! The editor keeps the history of the files. A reset changes two more things: the layout of the
 //! map, and the brokers' data, which a *fresh start* moves into an archive. So this file remembers
 //! those two, and brings them back when the reset is undone.
+//!
+//! A snapshot lists the archives in `archived_states`, newest first. It has a `run_status` only in
+//! simulated time.
 
 use std::path::PathBuf;
 
@@ -26,7 +29,8 @@ pub(super) struct BeforeReset {
     has_changed_files: bool,
     /// How many changes of the files could be undone after the reset. Later ones are undone first.
     depth: usize,
-    /// How many commands were sent then.
+    /// How many requests the windows had sent after the reset. While that number stays the same,
+    /// the user has done nothing to the system.
     sent: u64,
 }
 
@@ -55,11 +59,14 @@ impl Lab {
         self.line.confirm(ui, "Reset the system to its original files, state and layout.");
     }
 
+    /// Resets the files, orders a fresh start, and remembers what the undo needs.
     fn archive_and_reset(
         &mut self,
         FrameContext { cx, outbox, .. }: FrameContext<'_>,
     ) -> Result<(), String> {
-        // A simulated run is archived with its system. Real brokers must not keep anything from the old one.
+        // The order matters. A simulated run is archived together with its system, so before the
+        // files change. Real brokers are emptied afterwards, so that they keep nothing from the old
+        // system.
         let is_simulated = cx.run_status.is_some();
         if is_simulated {
             outbox.send(Command::FreshStart);
@@ -128,6 +135,7 @@ impl Lab {
             return;
         }
         let Some(BeforeReset { grid, archived, .. }) = self.before_reset.take() else { return };
+        // The reset's own archive is the oldest of those that were made since.
         let newer = cx.archived_states.iter().take_while(|state| Some(*state) != archived.as_ref());
         if let Some(aside) = newer.last() {
             outbox.send(Command::RestoreState { aside: aside.clone() });

@@ -23,6 +23,8 @@ const WIDE: f32 = 1150.0;
 impl Lab {
     /// Shows a lesson about the files of [`Self::edit_rules`] beside the map. It replaces the hints.
     pub(crate) fn teach(&mut self, lesson: Lesson) {
+        // A task can name the packet that decides it. If that is part of a QoS handshake, the tab
+        // *Packets* (`ladder`) must show each packet by itself.
         let packets = || lesson.tasks().filter_map(|task| task.packet.as_ref());
         if packets().any(|decisive| HANDSHAKE.contains(&decisive.packet)) {
             self.ladder.show_each_packet();
@@ -91,7 +93,8 @@ impl Lab {
         };
         let body = bars.body;
         let palette = theme::palette(ui);
-        // While the messages move, the map of a small window gets the room.
+        // The page is below the map on a phone, and in a small window while the messages move.
+        // Otherwise it is left of the map. `edge` is the line between the two.
         let (page, edge) = if body.width() < NARROW || lesson.is_playing() && body.width() < WIDE {
             let height = if lesson.is_playing() {
                 theme::sizes(ui).control + if body.width() < NARROW { 190.0 } else { 116.0 }

@@ -5,6 +5,9 @@
 //! A *tile* is one sensor on one display. A *breach* is a broken promise, such as an acknowledged
 //! message that was lost. A *tally* is a test subscriber that counts missing and duplicate numbers.
 //! *Fences* are messages that programs send only to themselves, so they are not counted.
+//!
+//! `snapshot.verdict` is not this badge, but its main input: the counts of messages and the
+//! breaches that were found in the packets. `snapshot.lab` has further facts for the windows.
 
 use std::collections::BTreeSet;
 
@@ -97,6 +100,7 @@ impl Verdict {
         lasts: impl Fn(&str, bool) -> bool,
     ) -> Self {
         let tiles = cx.tiles();
+        // A wrong tile is final when no message is under way, and none is held back in a cable.
         let is_held = cx.cables.iter().any(|cable| !cable.held.is_empty());
         let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(cx) && !is_held);
         let has_lasting_breach = lasts("found", !cx.lab.breaches.is_empty());
@@ -107,7 +111,7 @@ impl Verdict {
         if let Some(crash) = Self::of_crash(cx) {
             return crash;
         }
-        if let Some(split) = Self::of_split(cx) {
+        if let Some(split) = Self::of_split_brain(cx) {
             return split;
         }
         if let Some(takeovers) = Self::of_takeovers(cx) {
@@ -119,14 +123,15 @@ impl Verdict {
         {
             return Self::of_breach(cx, found);
         }
-        // A click that ended with its program is the cause of its wrong tiles.
-        let is_lost = |tile: &Tile<'_>| {
+        // A sensor that has lost its state, and has none now, explains its wrong tiles. It is
+        // reported below as a lost state, so only other wrong tiles count here.
+        let is_of_lost_state = |tile: &Tile<'_>| {
             let subject = Subject::of(tile);
             let mut unsent = losses.iter().filter(|loss| loss.is.is_none());
             unsent.any(|loss| subject == Subject::Sensor(loss.program.clone(), loss.sensor.clone()))
         };
-        if !wrong.iter().all(is_lost) {
-            return Self::of_wrong(cx, wrong, stays_wrong || breach.is_some());
+        if !wrong.iter().all(is_of_lost_state) {
+            return Self::of_wrong_tiles(cx, wrong, stays_wrong || breach.is_some());
         }
         if let Some(breach) = breach {
             return Self::of_breach(cx, breach);
@@ -136,10 +141,10 @@ impl Verdict {
             let text = format!("Incomplete: {} not seen", counted(missed, "packet"));
             return Self::new(Level::Warn, text, "Incomplete");
         }
-        Self::of_losses(losses)
+        Self::of_lost_states(losses)
             .or_else(|| Self::of_dropped_lines(cx))
             .or_else(|| Self::of_remote(cx, tiles))
-            .or_else(|| Self::of_unknown(cx, tiles))
+            .or_else(|| Self::of_unknown_tiles(cx, tiles))
             .unwrap_or_else(|| Self::of_messages(cx, !tiles.is_empty()).unless_down(cx))
     }
 
@@ -163,7 +168,7 @@ impl Verdict {
     }
 
     /// The verdict if a primary and its standby both serve clients.
-    fn of_split(snapshot: &Snapshot) -> Option<Self> {
+    fn of_split_brain(snapshot: &Snapshot) -> Option<Self> {
         let mut links =
             snapshot.system.brokers().filter_map(|(.., broker)| broker.settings.standby.as_ref());
         links.find(|link| {
@@ -207,12 +212,14 @@ impl Verdict {
         Some(Self::new(Level::Good, format!("Connected to {board}"), "Connected"))
     }
 
-    fn of_losses(losses: &[&LostState]) -> Option<Self> {
+    /// The verdict if sensors have lost their states in a restart.
+    fn of_lost_states(losses: &[&LostState]) -> Option<Self> {
         let program = losses.first()?.program.clone();
         let verdict = Self::new(Level::Warn, lost_state::title(losses), "State lost");
         Some(verdict.leading_to(Evidence::Node(program)))
     }
 
+    /// The verdict if a standby broker has dropped text lines.
     fn of_dropped_lines(snapshot: &Snapshot) -> Option<Self> {
         let count =
             snapshot.lab.totals.dropped_lines.values().copied().reduce(u64::saturating_add)?;
@@ -223,7 +230,7 @@ impl Verdict {
         )
     }
 
-    /// A click shows this finding with its fix, if the ledger has it.
+    /// Lets a click show the diagnosis with this cause and its fix, if the snapshot has one.
     fn explained_by(self, snapshot: &Snapshot, cause: Cause) -> Self {
         match snapshot.lab.causes.iter().find(|diagnosis| diagnosis.cause == cause) {
             Some(diagnosis) => self.leading_to(Evidence::Breach(diagnosis.to_string(), None)),
@@ -231,7 +238,8 @@ impl Verdict {
         }
     }
 
-    /// Turns a good verdict into a warning while a broker is down, even if nothing is lost. A spare board may be switched off.
+    /// Turns a good verdict into a warning while a broker is down, even if nothing is lost. A
+    /// *spare* board, which begins without power, may stay switched off.
     fn unless_down(self, snapshot: &Snapshot) -> Self {
         let down = snapshot.brokers().filter(|(host, broker)| {
             broker.run != RunState::Running
@@ -258,7 +266,7 @@ impl Verdict {
 
     /// The verdict about wrong tiles. `is_final` says that no message is going to correct them, or
     /// that a promise is broken anyway.
-    fn of_wrong(snapshot: &Snapshot, wrong: &[Tile<'_>], is_final: bool) -> Self {
+    fn of_wrong_tiles(snapshot: &Snapshot, wrong: &[Tile<'_>], is_final: bool) -> Self {
         let viewers: BTreeSet<_> = wrong.iter().map(|tile| &tile.viewer.name).collect();
         let (who, is, shows) = match viewers.len() {
             1 => (names::part(&snapshot.system, wrong[0].viewer.name.as_str()), "is", "shows"),
@@ -277,6 +285,8 @@ impl Verdict {
         verdict.leading_to(Evidence::WrongTile)
     }
 
+    /// The verdict about a broken promise. Its evidence adds the causes that lie in a broker, and
+    /// their fixes.
     fn of_breach(snapshot: &Snapshot, breach: &Breach) -> Self {
         let counts = &snapshot.verdict.counts;
         let messages = |count: u64, what| {
@@ -325,7 +335,7 @@ impl Verdict {
     }
 
     /// The verdict if no tile is wrong, but one cannot be seen or compared.
-    fn of_unknown(snapshot: &Snapshot, tiles: &[Tile<'_>]) -> Option<Self> {
+    fn of_unknown_tiles(snapshot: &Snapshot, tiles: &[Tile<'_>]) -> Option<Self> {
         let mut programs =
             tiles.iter().flat_map(|tile| tile.owner.program().into_iter().chain([tile.viewer]));
         if let Some(down) = programs.find(|program| {
@@ -420,7 +430,7 @@ fn why_down(snapshot: &Snapshot, node: &NodeName, usual: &str) -> String {
     }
 }
 
-/// Whether a broker is rumqttd, and has ended.
+/// Whether a broker has ended and is rumqttd, which keeps nothing on a disk.
 fn has_lost_all(snapshot: &Snapshot, broker: &NodeName) -> bool {
     snapshot.system.is_rumqttd(&Target::Node(broker.clone()))
         && snapshot.node(broker).is_some_and(|(_, node)| !node.run().is_alive())
@@ -477,6 +487,7 @@ impl Lab {
         place
     }
 
+    /// Carries out a click on the badge: it selects a part, or opens the packet or the timeline.
     fn show_evidence(&mut self, ui: &Ui, evidence: Evidence, cx: &ViewContext) {
         let entry = match evidence {
             Evidence::WrongTile => return self.show_wrong_tile(ui, cx),
@@ -557,6 +568,7 @@ mod tests {
         use crate::world::fixtures::set_count;
         let mut snapshot = fixtures::counting();
         snapshot.lab.history = crate::world::history::History::default();
+        // `missing` is how many numbers the tally has not received.
         let mut check = |counts: Counts, missing, expected: &str| {
             set_count(&mut snapshot, "tally", "missing", missing);
             snapshot.verdict = Arc::new(verdict::Verdict { counts, ..verdict::Verdict::default() });
