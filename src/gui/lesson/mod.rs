@@ -9,6 +9,10 @@
 //!                                    +--> the story, ----+
 //! goal -------> a change, *Try it* -'     scene by scene  '--> right: the explanation, *What if…?*
 //! ```
+//!
+//! Page 0 is the introduction, page n shows the lesson's part with the index n - 1, and the last
+//! page lists the answers. A *scene* is one moment of a story, such as a packet on its way. The
+//! code calls *What if…?* `otherwise`.
 
 mod answers;
 mod playback;
@@ -55,6 +59,7 @@ const SCROLL_FRAMES: u8 = 3;
 /// A lesson, and how far the learner has come.
 #[derive(Debug)]
 pub(crate) struct LessonPage {
+    /// The lesson with its files, and with the hint and the *What if…?* of each part (`extras`).
     pub course: Arc<Course>,
     pub answers: Answers,
     /// Whether the control bar of the time is shown.
@@ -220,6 +225,7 @@ impl LessonPage {
         self.course.task(self.answers.page.checked_sub(1)?)
     }
 
+    /// The learner's tries at the task of this page; `None` on a page without a task.
     fn tries(&mut self) -> Option<&mut Tries> {
         let page = self.answers.page;
         self.answers.of(page, self.course.lesson.parts.get(page.checked_sub(1)?)?)
@@ -230,6 +236,7 @@ impl LessonPage {
         let course = Arc::clone(&self.course);
         let page = self.answers.page;
         let is_tried = self.tries().is_some_and(|tries| !tries.given.is_empty());
+        // How many parts are simulated. A question about another broker (`engine`) cannot be.
         let parts = match self.task() {
             Some(Task { answer: Answer::Change(solution), .. }) => {
                 self.page.programs = task::programs_to_change(&course.folder, solution);
@@ -327,6 +334,7 @@ impl LessonPage {
         self.page.scroll_frames = SCROLL_FRAMES;
     }
 
+    /// Shows the row below the page: *Back* and *Next*, or the buttons of what is in progress.
     fn show_buttons(&mut self, ui: &mut Ui) {
         if self.is_simulating_task() {
             if at_right(ui, |ui| Button::new("Cancel").of("the simulation").clicked(ui)) {
@@ -393,6 +401,7 @@ impl LessonPage {
         });
     }
 
+    /// Shows the text of a part, a card with its task, and the explanation once the task is over.
     fn show_part(&mut self, ui: &mut Ui, part: &Part, lab: &mut Surroundings<'_>) {
         ui.heading(&part.title);
         show_text(ui, &part.text);
@@ -480,6 +489,7 @@ impl LessonPage {
         }
     }
 
+    /// Shows the possible answers. The first answer that is given starts the story.
     fn show_question(
         &mut self,
         ui: &mut Ui,
@@ -502,6 +512,8 @@ impl LessonPage {
         }
     }
 
+    /// Shows the means to reach a goal (a console line, fields, or a button for the editor), and
+    /// *Try it*, which simulates the task with the learner's change.
     fn show_goal(
         &mut self,
         ui: &mut Ui,
@@ -543,7 +555,7 @@ impl LessonPage {
         Ok(())
     }
 
-    /// The buttons for the hint, the right answer, the story and the other possibility.
+    /// Shows *Hint*, *Show the answer*, *What if…?* and *Show again*, each when it applies.
     fn show_more(
         &mut self,
         ui: &mut Ui,

@@ -1,6 +1,14 @@
 //! Tests the page of a lesson: questions, second tries, goals, and that the map shows a message's
 //! way before the page tells the result. The tests take built-in lessons in simulated time, as a
 //! learner does, and find buttons and fields by their names.
+//!
+//! A lesson opens with its introduction, and *Next* leads to each part. A part has a question, or a
+//! *goal*, for which the learner changes the system and clicks *Try it*. After either, the map
+//! plays the *story* of the messages, scene by scene, and *Skip* jumps to its end. Most other
+//! clicked names are answers from the lesson's text; Anna and Ben are clients.
+//!
+//! `shows_part` says whether the name of any element contains a text, and `expect` asserts that.
+//! `painted` has only the texts that are fully in view. A `*` ends a name that may go on.
 
 use egui_kittest::kittest::Queryable;
 
@@ -56,7 +64,7 @@ fn the_map_of_a_phone_scrolls_to_the_scene_that_plays() {
 }
 
 #[test]
-fn the_other_possibility_is_below_the_first_run() {
+fn the_run_of_what_if_is_below_the_first_run() {
     let mut learner = TestApp::playing("lower-qos", PHONE);
     learner.click_all(&["Next"]);
     learner.write("Your answer", "10");
@@ -85,6 +93,7 @@ fn wrong_answers_get_a_second_try_and_survive_a_reload() {
     learner.expect(&["The right answer is \"No\"."]);
     let lab = &mut learner.harness.state_mut().lab;
     let mut storage = MemoryStorage::default();
+    // Only the first call finds new answers to save.
     assert!(lab.note_answers() && !lab.note_answers());
     lab.save(&mut storage);
     let mut again = TestApp::playing_files(
@@ -153,6 +162,7 @@ fn no_built_in_goal_needs_toml() {
     for (name, _) in builtin::LESSONS {
         let folder = Folder::builtin_lesson(name).expect("a lesson");
         for task in lesson::read(&folder).expect("a correct lesson").tasks() {
+            // A goal that changes `scenario.toml` must offer the fields of one program instead.
             let Answer::Change(solution) = &task.answer else { continue };
             assert_eq!(
                 super::task::programs_to_change(&folder, solution).len(),
@@ -198,6 +208,7 @@ fn a_will_message_is_called_so_everywhere() {
         learner.click("Next");
         let lesson = lesson::read(&Folder::builtin_lesson("last-will").expect("built in"))
             .expect("a lesson");
+        // Of the right answers to all questions, take the one that this page has a button for.
         let right = lesson.tasks().find_map(|task| match &task.answer {
             Answer::Choice(all, right) => {
                 Some(super::text::plain(&all[*right])).filter(|name| learner.find(name).is_some())
@@ -221,6 +232,7 @@ fn a_goal_takes_a_line_of_the_console() {
     let mut learner = TestApp::playing("last-will", DESKTOP);
     let field = "Your line for the console";
     let folder = Folder::builtin_lesson("last-will").expect("built in");
+    // Get past each task, up to the goal that has this field.
     for task in lesson::read(&folder).expect("a lesson").tasks() {
         learner.click("Next");
         match &task.answer {
@@ -249,7 +261,8 @@ fn a_goal_takes_a_line_of_the_console() {
     }
 }
 
-/// Opens a lesson at its part with this number.
+/// Opens a lesson at the part with this number, counted from 1. It pretends that the page before it
+/// was answered, and clicks *Next*.
 fn at_part(name: &str, part: usize, size: egui::Vec2) -> TestApp {
     let mut learner = TestApp::playing(name, size);
     let page = learner.harness.state_mut().lab.lesson_mut();
