@@ -27,7 +27,7 @@ pub(crate) struct BoardForm {
     title: String,
     /// The sensors of each program.
     sensors: Vec<(String, Vec<Row>)>,
-    /// The sensors of the other boards, and whether this board shows them.
+    /// The sensors of the other boards, each as (board, name), and whether this board shows them.
     shown: Vec<(SensorId, bool)>,
     /// The tables in `scenario.toml` of the board's programs that run a command or have no sensors.
     programs: Vec<toml::Table>,
@@ -109,6 +109,7 @@ impl BoardForm {
         if let Some(replaced) = self.offer_command(ui, snapshot, host, files, outbox) {
             result = replaced.map(|()| None);
         }
+        // After a refused change, the fields return to what the files have.
         if result.is_err() {
             self.forget();
         }
@@ -192,6 +193,7 @@ impl BoardForm {
     fn read(&mut self, host: &HostView, files: &Files) {
         self.board = Some(host.name.clone());
         self.title.clone_from(&host.title);
+        // Rows are for programs of the kind `sensors` that have a sensor to click, or none yet.
         let programs = host.programs().filter(|program| program.setup.kind.name == "sensors");
         let programs = programs.filter(|program| {
             program.setup.facts.sensors.is_empty() || program.setup.facts.buttons().next().is_some()
@@ -220,7 +222,7 @@ impl BoardForm {
     }
 }
 
-/// A menu with the other boards. A bridge to one of them begins here.
+/// Shows the menu *Bridge to…* with the other boards. A click adds a bridge, and sets `result`.
 fn bridge_menu(
     ui: &mut Ui,
     snapshot: &Snapshot,

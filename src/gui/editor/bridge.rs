@@ -117,6 +117,8 @@ pub(super) fn apply(
     let new_rule = |[pattern, local, remote]: [&str; 3], direction, qos| {
         BridgeRule::new(pattern, direction, qos, local, remote).map_err(|why| why.to_string())
     };
+    // A change of the rules replaces `old` by `new`. Without `old` it adds, and without `new` it
+    // removes.
     let (old, new) = match change {
         Change::Delete => {
             return files.change(&format!("Deleted the bridge {bridge}"), outbox, |folder| {
@@ -220,6 +222,7 @@ fn show_rule(
         }
     };
     let label_letters = ends.concat().len() + 2 * "Prefix at ".len();
+    // The two prefixes share a row if there is room for both.
     let is_wide = ui.available_width()
         > 2.0 * (PREFIX_WIDTH + space::XL) + sizes.text * LETTER_WIDTH * text::times(label_letters);
     for row in [1, 2].chunks(if is_wide { 2 } else { 1 }) {

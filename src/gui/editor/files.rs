@@ -289,6 +289,7 @@ impl Files {
         edit: impl FnOnce(&mut Folder) -> Result<T, String>,
     ) -> Result<T, String> {
         let before = self.source.folder.clone();
+        // What depends on the edited part follows it, and building the system checks the result.
         let changed = edit(&mut self.source.folder).and_then(|result| {
             self.source.folder.forget_removed_bridges();
             self.source.folder.refresh_displays()?;
@@ -401,6 +402,8 @@ impl Files {
             return Ok(());
         }
         let changes = if is_undo { &mut self.undo } else { &mut self.redo };
+        // The texts of the change are tried on a copy. If they cannot run, the history stays as it
+        // is.
         let Some(change) = changes.pop() else { return Ok(()) };
         let mut source = self.source.clone();
         source.folder.files.clone_from(&change.texts);
@@ -418,6 +421,7 @@ impl Files {
                 return Err(why);
             }
         };
+        // The present texts go onto the other stack, so that this step can be taken back.
         let opposite_changes = if is_undo { &mut self.redo } else { &mut self.undo };
         let (kind, typed) = match change.kind {
             Kind::Reset(typed) => (Kind::Reset(None), typed),
@@ -431,6 +435,7 @@ impl Files {
         self.source = source;
         let operation = if is_undo { Operation::Undo } else { Operation::Redo };
         self.send(operation, &change.what, &system, outbox);
+        // The undo of a reset also brings back the text that was typed, but not applied.
         if let Some(typed) = typed {
             self.source.folder.files = typed;
             self.keep_draft();
@@ -462,7 +467,7 @@ impl Files {
     }
 }
 
-/// Which nodes restart because they have other settings.
+/// The sentence that names the brokers and programs which restart with other settings, or "".
 fn restarted(old: &System, new: &System) -> String {
     let nodes = old.hosts.iter().flat_map(|host| &host.nodes);
     let nodes = nodes.filter(|node| new.find(&node.name).is_some() && !new.has_same(node));

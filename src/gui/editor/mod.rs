@@ -422,6 +422,7 @@ impl Editor {
         self.build_when_due(ui);
     }
 
+    /// Shows the tab *Files*: a row of buttons, the text, and its effects beside or below it.
     fn show_files(&mut self, ui: &mut Ui, system: &System, outbox: &Outbox) {
         let is_lesson = self.is_of_lesson();
         ui.horizontal_wrapped(|ui| {
@@ -460,7 +461,7 @@ impl Editor {
         CentralPanel::default().frame(Frame::new()).show(ui, |ui| self.show_text(ui, is_lesson));
     }
 
-    /// Shows what the new files do.
+    /// After an edit that was not typed: reads the files again, and has them checked at once.
     fn files_changed(&mut self) {
         self.read();
         self.board_form.forget();
@@ -480,6 +481,7 @@ impl Editor {
         Some(*line)
     }
 
+    /// After a keystroke: reads the files again, and has them checked after [`PAUSE`].
     fn text_changed(&mut self, ui: &Ui) {
         self.read();
         self.system = None;
@@ -487,6 +489,7 @@ impl Editor {
         self.build_at = Some(ui.input(|input| input.time) + PAUSE);
     }
 
+    /// Finds the mistakes in the present texts, and abandons the check of the earlier ones.
     fn read(&mut self) {
         self.reading.update(&self.files.source);
         self.check = None;
@@ -658,6 +661,7 @@ impl Editor {
         }
     }
 
+    /// Shows the *effects* of the files: where topics are forwarded, and what failures lose.
     fn show_effects(&mut self, ui: &mut Ui, system: &System) {
         if effects::show_routes(ui, system, &self.reading.routes, &mut self.topic) {
             self.begin_check();

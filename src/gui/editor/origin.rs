@@ -73,7 +73,8 @@ impl Origin {
         }
     }
 
-    /// Lets a draft depend on its origin again, and not on its own folder, which is removed when nothing is unsaved.
+    /// Lets a draft depend on its origin again, and not on its own folder, which is removed when
+    /// nothing is unsaved. So further files, such as password files, are read into memory now.
     pub(super) fn resume(&self, draft: &mut Folder) {
         let others = draft
             .all_files()
@@ -101,7 +102,7 @@ impl Origin {
         self.folder()
     }
 
-    /// The files of a draft of `folder`.
+    /// What is written as the draft of `folder`: its files, and this origin as JSON.
     pub(super) fn draft(&self, folder: &Folder) -> Folder {
         let mut draft = folder.clone();
         if let Ok(text) = serde_json::to_string(self) {
@@ -110,6 +111,7 @@ impl Origin {
         draft
     }
 
+    /// Whether `folder` is unchanged since it was opened, or last saved.
     pub(super) fn has_files_of(&self, folder: &Folder) -> bool {
         self.files == folder.own_files()
     }

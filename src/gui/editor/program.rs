@@ -48,7 +48,8 @@ fn fields(keys: &Table) -> impl Iterator<Item = (&'static str, &'static str, Fie
         .map_or(&[][..], |kind| kind.keys);
     FIELDS.into_iter().filter(move |(key, ..)| match *key {
         "will.retain" => keys.contains_key("will"),
-        // The topics of sensors are tables.
+        // A kind with sensors has tables as its topics, which no field can edit. A kind that
+        // accepts both `topics` and `topic` gets the field for the key that the program uses.
         "topics" => {
             kind_keys.contains(key)
                 && !kind_keys.contains(&"sensors")
@@ -61,6 +62,7 @@ fn fields(keys: &Table) -> impl Iterator<Item = (&'static str, &'static str, Fie
 
 /// Whether the user can turn the program `old` into `new` with its fields alone.
 pub(crate) fn can_change(old: &Table, new: &Table) -> bool {
+    // Without the keys that have a field, the two tables must be equal.
     let [old, new] = [old, new].map(|keys| {
         let mut rest = keys.clone();
         for (key, ..) in fields(old) {

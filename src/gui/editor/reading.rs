@@ -2,6 +2,9 @@
 //! and runs after each keystroke: it finds the bridges and the mistakes. [`Reading::simulate`] runs
 //! in the background after a pause: it adds the linter's findings, where each topic is forwarded,
 //! and what each failure would lose.
+//!
+//! `open_partial` reads as much of the files as is valid. At each `end_slice`, the background job
+//! can pause or be abandoned.
 
 use crate::conf::ConfError;
 use crate::conf::scenario::SCENARIO_FILE;
@@ -46,6 +49,7 @@ impl BridgeIndex {
 /// What a failure loses in the lab.
 #[derive(Debug, Clone)]
 pub(crate) struct Loss {
+    /// The failure and its outcome: one row of the linter's table of losses.
     pub row: Row,
     /// Why messages are lost, and what prevents it.
     pub advice: Vec<String>,
@@ -124,6 +128,7 @@ impl Reading {
         });
         self.files = files;
         self.has_mistakes = !partial.mistakes.is_empty();
+        // The new mistakes replace the old ones. The other findings stay until the next simulation.
         self.findings.retain(|finding| !finding.is_about_a_line());
         let mistakes = lint::System { nodes: Vec::new(), mistakes: partial.mistakes };
         self.findings.splice(0..0, lint::check(&mistakes));
@@ -141,6 +146,7 @@ impl Reading {
         self.findings = found.iter().map(|(finding, _)| finding.clone()).collect();
         self.findings.retain(|finding| !finding.is_about_old_mosquitto());
         let advised = lint::Advised::of(&found);
+        // A fix is offered only if the editor has all the files that it changes.
         let is_here =
             |edit: &lint::Edit| self.files.iter().any(|file| file.shown_name == edit.file);
         let fixed = found.into_iter().filter_map(|(finding, fix)| Some((finding, fix?)));
@@ -186,6 +192,7 @@ impl Reading {
 /// The losses of the lab's system, compared with those of the files that are saved for it.
 async fn losses(system: &lint::System, folder: &Folder, advised: &lint::Advised) -> Vec<Loss> {
     end_slice().await;
+    // Brokers that behave like mosquitto already need no second simulation.
     let is_mosquitto = system.nodes.iter().all(|node| node.conf.settings.limits.like_mosquitto);
     let saved_rows = if is_mosquitto {
         Vec::new()

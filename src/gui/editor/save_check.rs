@@ -33,12 +33,12 @@ struct MachineFile<'a> {
     user_text: &'a str,
 }
 
-/// The findings, the worst first.
+/// Lints the files for the machines. Returns the findings at the user's files, the worst first.
 pub(super) fn check(folder: &Folder) -> Vec<Checked> {
     let texts = folder.all_machine_files();
     let machine_files = machine_files_of(folder, &texts);
     let mut found = lint::check_with_fixes(&lint::System::of_project(&folder.machine_project()));
-    // The user's own files are on the machines.
+    // A file that cannot be read here, such as the user's certificate, may exist on the machine.
     found.retain(|(finding, _)| !is_about_unreadable(&finding.message));
     let all = found.into_iter().map(|(mut finding, fix)| {
         if finding.stops_old_mosquitto() {

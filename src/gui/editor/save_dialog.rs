@@ -44,7 +44,8 @@ impl Dialog {
     pub(crate) fn new(folder: &Folder, asks_for_path: bool) -> Self {
         let mut security = folder.home.security.clone();
         let can_secure = folder.has_new_brokers();
-        // An existing system gets nothing that the user has not asked for.
+        // Passwords are preselected only for a system that has neither a folder nor files for
+        // machines yet. An existing one gets nothing that the user has not asked for.
         security.has_passwords |= can_secure
             && (folder.path().is_none() || folder.is_draft())
             && folder.machine_files().is_empty();
@@ -86,6 +87,8 @@ impl Dialog {
         Ok(folder)
     }
 
+    /// Begins to lint the files that the present answers would give, or notes why these are
+    /// invalid.
     fn check(&mut self, folder: &Folder) {
         match self.apply(folder) {
             Ok(chosen) => {
@@ -117,7 +120,8 @@ impl Dialog {
         if self.path.is_some() { "Save this system" } else { "The real machines" }
     }
 
-    /// Returns whether the user saves.
+    /// Shows the folder, the questions about the machines with their findings, and *Save*. Returns
+    /// whether the user saves.
     pub(crate) fn show(&mut self, ui: &mut Ui, folder: &Folder) -> bool {
         let is_entered = self.path.as_mut().is_some_and(|path| {
             let hint = "A path, or a name in the folder where Twinboard was started";

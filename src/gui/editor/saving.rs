@@ -4,6 +4,9 @@
 //! computers on which the brokers are to run.
 //!
 //! If another program has changed a file meanwhile, the user is asked before it is overwritten.
+//!
+//! A [`Transaction`] has the `old` texts that the disk is thought to have, and the `new` ones. A
+//! file that is only in `old` is removed. The *place* is the system's own folder.
 
 use std::path::{Path, PathBuf};
 
@@ -72,7 +75,8 @@ impl Saving {
         }
     }
 
-    /// Writes the changed files, or asks what it must know first.
+    /// Carries out an entry of the menu. A plain *Save* writes at once, if it has a place and needs
+    /// no address or secret. Everything else opens the dialog.
     pub(crate) fn begin(&mut self, action: SaveAction, files: &mut Files) {
         if self.place.is_none()
             && self.saved.originals.is_some()
@@ -111,34 +115,46 @@ impl Saving {
 
     /// What changes on the disk; none if the system has no place there for it.
     fn changes(&self, edited: &Folder) -> Option<Transaction> {
-        if let Some(place) = &self.place {
-            let all = |folder: &Folder| {
-                contents(folder.machine_files().into_iter().chain(folder.own_files()).collect())
-            };
-            let mut old = all(&self.saved);
-            let new = all(edited);
-            // While the text of the scenario has a mistake, its machines are not known.
-            old.retain(|path, _| {
-                place.join(path).exists()
-                    && (new.contains_key(path) || !edited.machines().is_empty())
-            });
-            if let Some(text) = old.get_mut(Path::new(README))
-                && let Ok(on_disk) = std::fs::read_to_string(place.join(README))
-                && is_readme_without_programs(&on_disk)
-            {
-                *text = on_disk;
-            }
-            if old == new {
-                // A text editor may have changed a board's file, so that the file for its machine is out of date on the disk.
-                // Leaving that file out of `old` makes it a conflict, and the user is asked.
-                old.retain(|path, text| {
-                    !path.starts_with(crate::files::save::machines::FOLDER)
-                        || std::fs::read_to_string(place.join(path))
-                            .is_ok_and(|on_disk| on_disk == *text)
-                });
-            }
-            return Some(Transaction { folder: place.clone(), old, new });
+        match &self.place {
+            Some(place) => Some(self.changes_in_folder(place, edited)),
+            None => self.changes_of_originals(edited),
         }
+    }
+
+    /// What changes in the system's own folder, with the files for the machines.
+    fn changes_in_folder(&self, place: &Path, edited: &Folder) -> Transaction {
+        let all = |folder: &Folder| {
+            contents(folder.machine_files().into_iter().chain(folder.own_files()).collect())
+        };
+        let mut old = all(&self.saved);
+        let new = all(edited);
+        // A file that is missing on the disk counts as new. While the scenario has a mistake,
+        // its machines are not known, so no file is removed.
+        old.retain(|path, _| {
+            place.join(path).exists() && (new.contains_key(path) || !edited.machines().is_empty())
+        });
+        // The README of an older release differs from today's, but that is no conflict.
+        if let Some(text) = old.get_mut(Path::new(README))
+            && let Ok(on_disk) = std::fs::read_to_string(place.join(README))
+            && is_readme_without_programs(&on_disk)
+        {
+            *text = on_disk;
+        }
+        if old == new {
+            // A text editor may have changed a board's file, so that the file for its machine is out of date on the disk.
+            // Leaving that file out of `old` makes it a conflict, and the user is asked.
+            old.retain(|path, text| {
+                !path.starts_with(crate::files::save::machines::FOLDER)
+                    || std::fs::read_to_string(place.join(path))
+                        .is_ok_and(|on_disk| on_disk == *text)
+            });
+        }
+        Transaction { folder: place.to_owned(), old, new }
+    }
+
+    /// What changes in the user's config files; none without such files, or if they cannot hold the
+    /// change.
+    fn changes_of_originals(&self, edited: &Folder) -> Option<Transaction> {
         // Conf files have no place for boards and programs.
         let boards =
             |folder: &Folder| folder.scenario().parse::<toml::Table>().ok()?.remove("board");

@@ -1,21 +1,27 @@
 //! Tests what gets to the disk when a system is edited and saved, and what never does: only the
 //! change reaches the user's config files, secrets stay private, and unsaved work (a *draft*) can
 //! be resumed. The tests use temporary folders, and no window.
+//!
+//! A test begins with a system that is built in the editor (`Builder::garden`), or with a user's
+//! existing config files (`site`). A *board* is one machine of a system. Saving in a new folder
+//! writes the lab's files, and in `machines/BOARD/` the files for each real machine.
 
 use std::path::{Path, PathBuf};
 
 use super::*;
 use crate::conf::builtin;
 use crate::files::edit::{SensorText, Template};
-use crate::files::folder::Folder;
 use crate::files::folder::security::Tls;
+use crate::files::folder::{DRAFT, Folder};
 use crate::files::save::in_place;
 use crate::gui::context::outbox::Outbox;
 use crate::mqtt::{BridgeRule, Direction, QoS};
 
+/// The user's `mosquitto.conf`. Its comment, line ends, TLS and passwords must survive a save.
 const MAIN: &str = "# Mine\r\nlistener 8883 10.0.0.7\r\ncertfile /etc/a.crt\r\n\
                     keyfile /etc/a.key\r\nallow_anonymous false\r\npassword_file /etc/users\r\n\
                     include_dir /etc/mosquitto/conf.d";
+/// The user's bridge `up`. Tests search for its password, "hidden", where it must not appear.
 const UP: &str = "connection up\naddress mqtt.example.com:8883 # the cloud\nremote_username ann\n\
                   remote_password hidden\ntopic a/# out 1\nbridge_cafile /etc/up.crt\n";
 
@@ -31,6 +37,7 @@ impl Builder {
         Self::with_draft(folder, None)
     }
 
+    /// An editor that writes to the real disk, and keeps unsaved work in the folder `draft`.
     fn with_draft(folder: Folder, draft: Option<PathBuf>) -> Self {
         let (outbox, _) = Outbox::new(&egui::Context::default(), crossbeam_channel::unbounded().0);
         let disk = Disk {
@@ -47,7 +54,8 @@ impl Builder {
         Self::new(Folder::read(path).expect("a folder"))
     }
 
-    /// A garden with a bridge to a display in the house.
+    /// An unsaved system: the board `garden` has a sensor, and a bridge with an `out 2` rule to the
+    /// board `house`, which has a display.
     fn garden() -> Self {
         let mut builder = Self::new(Folder::builtin(builtin::EMPTY).expect("a scenario"));
         builder.change(|folder| folder.add_board(Template::Sensors, "Garden"));
@@ -56,10 +64,12 @@ impl Builder {
         builder
     }
 
+    /// Makes and applies a change, as a form does.
     fn change<T>(&mut self, edit: impl FnOnce(&mut Folder) -> Result<T, String>) {
         self.files.change("A change", &self.outbox, edit).unwrap_or_else(|why| panic!("{why}"));
     }
 
+    /// Replaces the first `old` in a file, as typing does: the text is not applied yet.
     fn type_in(&mut self, file: &str, old: &str, new: &str) {
         let text = self.files.source.folder.files.get_mut(file).expect("a file");
         assert!(text.contains(old), "{text}");
@@ -74,7 +84,13 @@ impl Builder {
         self.saving.begin(SaveAction::Save, &mut self.files);
     }
 
-    fn save_with(&mut self, path: Option<&Path>, answer: impl FnOnce(&mut save_dialog::Dialog)) {
+    /// Saves with *Save as…* in `path`, or without one with *Real machines…*. `answer` fills in the
+    /// dialog.
+    fn save_in_dialog(
+        &mut self,
+        path: Option<&Path>,
+        answer: impl FnOnce(&mut save_dialog::Dialog),
+    ) {
         self.saving.begin(
             if path.is_some() { SaveAction::SaveAs } else { SaveAction::Machines },
             &mut self.files,
@@ -86,12 +102,20 @@ impl Builder {
     }
 }
 
+/// A temporary folder with the user's files: `MAIN` as `site/mosquitto.conf`, and `bridges` as
+/// `site/conf.d/up.conf`. The editor shows both as one `mosquitto.conf`.
 fn site(bridges: &str) -> tempfile::TempDir {
     let root = tempfile::tempdir().expect("a folder");
     let files = [("mosquitto.conf", MAIN), ("conf.d/up.conf", bridges)]
         .map(|(name, text)| (name.to_owned(), text.to_owned()));
     Folder::of("", files.into()).save_as(&root.path().join("site")).expect("the files");
     root
+}
+
+/// The field with the address of the house, the second machine of `Builder::garden`.
+fn address_of_house(dialog: &mut save_dialog::Dialog) -> &mut String {
+    let (_board, _title, address) = &mut dialog.machines[1];
+    address
 }
 
 fn read(root: &tempfile::TempDir, file: &str) -> String {
@@ -102,15 +126,16 @@ fn read(root: &tempfile::TempDir, file: &str) -> String {
 fn saving_after_one_undo_too_many_asks_for_the_addresses_and_removes_nothing() {
     let root = tempfile::tempdir().expect("a folder");
     let mut builder = Builder::garden();
-    builder.save_with(Some(&root.path().join("new")), |dialog| {
-        dialog.machines[1].2 = "10.0.0.9".to_owned();
+    builder.save_in_dialog(Some(&root.path().join("new")), |dialog| {
+        *address_of_house(dialog) = "10.0.0.9".to_owned();
     });
+    // Entering the addresses was the last change, so the undo takes them away.
     let before = read(&root, "new/machines/garden/mosquitto.conf");
     builder.files.step(Step::Undo, &builder.outbox).expect("an undo");
     builder.save();
     assert_eq!(read(&root, "new/machines/garden/mosquitto.conf"), before);
-    let dialog = builder.saving.dialog.as_ref().expect("a question");
-    assert_eq!(dialog.machines[1].2, "10.0.0.9");
+    let dialog = builder.saving.dialog.as_mut().expect("a question");
+    assert_eq!(*address_of_house(dialog), "10.0.0.9");
 }
 
 #[test]
@@ -118,10 +143,11 @@ fn a_folder_without_programs_gets_them_at_the_next_save() {
     let root = tempfile::tempdir().expect("a folder");
     let mut builder = Builder::garden();
     let machines = root.path().join("new/machines");
-    builder.save_with(Some(&root.path().join("new")), |_| {});
+    builder.save_in_dialog(Some(&root.path().join("new")), |_| {});
     let files = ["README.md", "garden/programs/scenario.toml", "laptop/scenario.toml"];
     let texts = || files.map(|file| read(&root, &format!("new/machines/{file}")));
     let complete = texts();
+    // Make the folder look like one of an older release, which saved only the brokers' files.
     for folder in ["garden/programs", "house/programs", "laptop"] {
         std::fs::remove_dir_all(machines.join(folder)).expect("a folder");
     }
@@ -139,7 +165,7 @@ fn a_folder_without_programs_gets_them_at_the_next_save() {
 fn saving_names_the_files_that_it_removes() {
     let root = tempfile::tempdir().expect("a folder");
     let mut builder = Builder::garden();
-    builder.save_with(Some(&root.path().join("new")), |_| {});
+    builder.save_in_dialog(Some(&root.path().join("new")), |_| {});
     builder.change(|folder| folder.remove_board("house"));
     builder.save();
     let message = builder.files.message.take().expect("a confirmation").text;
@@ -151,16 +177,12 @@ fn only_the_change_gets_into_the_files_of_an_existing_system() {
     let root = site(UP);
     let mut builder = Builder::open(&root.path().join("site"));
     builder.type_in("mosquitto.conf", "out 1", "out 2");
-    builder
-        .files
-        .source
-        .folder
-        .keep(&root.path().join(crate::files::folder::DRAFT))
-        .expect("a draft");
+    builder.files.source.folder.keep(&root.path().join(DRAFT)).expect("a draft");
     builder.save();
-    builder.save_with(Some(&root.path().join("new")), |_| {});
-    Builder::open(&root.path().join(crate::files::folder::DRAFT))
-        .save_with(Some(&root.path().join("later")), |_| {});
+    builder.save_in_dialog(Some(&root.path().join("new")), |_| {});
+    Builder::open(&root.path().join(DRAFT))
+        .save_in_dialog(Some(&root.path().join("later")), |_| {});
+    // All three ways agree: saving in place, in a new folder, and later from the draft.
     for folder in ["site", "new/machines/mosquitto", "later/machines/mosquitto"] {
         assert_eq!(read(&root, &format!("{folder}/mosquitto.conf")), MAIN);
         assert_eq!(read(&root, &format!("{folder}/conf.d/up.conf")), UP.replace("out 1", "out 2"));
@@ -205,7 +227,7 @@ fn a_pasted_conf_file_keeps_its_address_and_its_tls() {
     let root = site("");
     let mut builder = Builder::garden();
     builder.change(|folder| folder.paste(UP));
-    builder.save_with(Some(&root.path().join("new")), |_| {});
+    builder.save_in_dialog(Some(&root.path().join("new")), |_| {});
     assert_eq!(read(&root, "new/machines/pasted/mosquitto.conf"), UP);
 }
 
@@ -254,11 +276,12 @@ fn no_file_is_saved_if_one_is_behind_a_link_out_of_the_folder() {
 }
 
 #[test]
-fn secrets_are_the_owners_and_stay_when_a_machine_moves() {
+fn only_the_owner_can_read_secrets_and_they_stay_when_a_machine_moves() {
     let root = site("");
     let mut builder = Builder::garden();
+    // A line break in a title must not add a line to a config file.
     builder.change(|folder| folder.rename_board("house", "Ä \"🏠\"\nlistener 1"));
-    builder.save_with(Some(&root.path().join("new")), |dialog| dialog.security.tls = Tls::New);
+    builder.save_in_dialog(Some(&root.path().join("new")), |dialog| dialog.security.tls = Tls::New);
     assert!(!read(&root, "new/machines/house/mosquitto.conf").contains("\nlistener 1"));
     #[cfg(unix)]
     for file in [
@@ -284,29 +307,27 @@ fn secrets_are_the_owners_and_stay_when_a_machine_moves() {
     };
     let [conf, authority, certificate] = texts();
     Builder::open(&root.path().join("new"))
-        .save_with(None, |dialog| dialog.machines[1].2 = "mqtt://10.0.0.9/".to_owned());
-    assert!(conf.contains("address house.local:8883\n") && texts()[2] != certificate);
-    assert_eq!(texts()[..2], [conf.replace("house.local", "10.0.0.9"), authority]);
+        .save_in_dialog(None, |dialog| *address_of_house(dialog) = "mqtt://10.0.0.9/".to_owned());
+    let [new_conf, new_authority, new_certificate] = texts();
+    assert!(conf.contains("address house.local:8883\n"));
+    assert_eq!(new_conf, conf.replace("house.local", "10.0.0.9"));
+    assert_eq!(new_authority, authority);
+    assert_ne!(new_certificate, certificate);
 }
 
 #[test]
 fn undo_takes_back_one_thing() {
     let mut builder = Builder::garden();
     builder.type_in("garden.conf", "out 2", "out oops");
-    for (step, expected) in [
-        (Step::Undo, (true, false)),
-        (Step::Undo, (false, false)),
-        (Step::Redo, (true, false)),
-        (Step::Redo, (true, true)),
+    for (step, has_bridge, has_typed_text) in [
+        (Step::Undo, true, false),
+        (Step::Undo, false, false),
+        (Step::Redo, true, false),
+        (Step::Redo, true, true),
     ] {
         builder.files.step(step, &builder.outbox).expect("a step");
-        assert_eq!(
-            (
-                builder.text("garden.conf").contains("connection"),
-                builder.text("garden.conf").contains("oops")
-            ),
-            expected
-        );
+        assert_eq!(builder.text("garden.conf").contains("connection"), has_bridge);
+        assert_eq!(builder.text("garden.conf").contains("oops"), has_typed_text);
     }
 }
 
@@ -369,8 +390,8 @@ fn a_display_follows_copies_prefixes_and_new_names() {
 #[test]
 fn unsaved_work_is_saved_into_the_folder_that_it_came_from() {
     let root = site(UP);
-    Builder::garden().save_with(Some(&root.path().join("built")), |_| {});
-    let draft = root.path().join(crate::files::folder::DRAFT);
+    Builder::garden().save_in_dialog(Some(&root.path().join("built")), |_| {});
+    let draft = root.path().join(DRAFT);
     for (folder, file, (old, new), saved) in [
         ("site", "mosquitto.conf", ("out 1", "out 2"), "site/conf.d/up.conf"),
         ("built", "garden.conf", ("out 2", "out 1"), "built/machines/garden/mosquitto.conf"),
@@ -394,7 +415,7 @@ fn an_undone_or_deleted_paste_leaves_no_password() {
     for is_undone in [true, false] {
         let root = site("");
         let mut builder = Builder::garden();
-        let draft = root.path().join(crate::files::folder::DRAFT);
+        let draft = root.path().join(DRAFT);
         builder.files.source.draft = Some(draft.clone());
         builder.change(|folder| folder.paste(UP));
         if is_undone {
@@ -403,7 +424,7 @@ fn an_undone_or_deleted_paste_leaves_no_password() {
             builder.change(|folder| folder.remove_board("pasted"));
         }
         let kept = Folder::read(&draft).expect("a draft").all_files();
-        builder.save_with(Some(&root.path().join("new")), |_| {});
+        builder.save_in_dialog(Some(&root.path().join("new")), |_| {});
         for text in kept.into_values().chain([read(&root, "new/machines.json")]) {
             assert!(!text.contains("hidden"), "{text}");
         }
@@ -439,7 +460,7 @@ fn the_save_dialog_names_the_users_line_and_fixes_it() {
         .expect("a rule")
         + 1;
     let folder = builder.files.source.folder.clone();
-    builder.save_with(Some(&root.path().join("new")), |dialog| {
+    builder.save_in_dialog(Some(&root.path().join("new")), |dialog| {
         let find = |dialog: &mut save_dialog::Dialog| {
             dialog.take_findings(&egui::Context::default());
             dialog.findings.iter().position(|checked| checked.finding.id == "default-qos")
@@ -466,6 +487,7 @@ fn a_sensor_with_other_values_does_not_show_its_old_one() {
         )
     });
     let mut lab = crate::gui::fixtures::SimLab::of(&builder.files.source.folder);
+    // The values as the user types them, and what the sensor and the display may show then.
     let all: [(&str, &[&str]); 5] = [
         ("10 to 12", &["10", "11", "12"]),
         ("50 to 52", &["50", "51", "52"]),
@@ -514,7 +536,7 @@ fn a_reset_can_be_undone_after_a_typing_mistake_and_keeps_the_passwords() {
 #[test]
 fn resumed_work_keeps_its_password_files_when_its_draft_is_removed() {
     let root = tempfile::tempdir().expect("a folder");
-    let draft = root.path().join(crate::files::folder::DRAFT);
+    let draft = root.path().join(DRAFT);
     let gateway = Folder::builtin("gateway").expect("a scenario");
     gateway.save_as(&root.path().join("own")).expect("the files");
     for (index, folder) in
@@ -529,7 +551,7 @@ fn resumed_work_keeps_its_password_files_when_its_draft_is_removed() {
         assert_eq!(next.files.reset(&next.outbox), Ok(true));
         assert!(!draft.exists());
         next.files.step(Step::Undo, &next.outbox).expect("a step");
-        next.save_with(Some(&root.path().join(index.to_string())), |_| {});
+        next.save_in_dialog(Some(&root.path().join(index.to_string())), |_| {});
         assert_eq!(read(&root, &format!("{index}/users")), gateway.files["users"]);
     }
 }

@@ -16,10 +16,12 @@ use crate::world::request::Request;
 /// The editor alone, in a narrow space.
 struct TestEditor {
     harness: Harness<'static, SystemEditor>,
+    /// What the editor has sent to the running system.
     commands: Receiver<Request>,
 }
 
 impl TestEditor {
+    /// Opens `board2.conf`, which has the bridge. Saving in a new folder always fails.
     fn new() -> Self {
         let mut source =
             Source::new(Folder::builtin("dual-board").expect("a built-in scenario"), "lab");
@@ -51,12 +53,13 @@ impl TestEditor {
         self.harness.run_steps(2);
     }
 
-    /// Replaces a part of the shown text, as a paste over a selection does.
+    /// Replaces a part of `board2.conf`.
     fn replace(&mut self, old: &str, new: &str) {
-        self.edit("board2.conf", old, new);
+        self.replace_in("board2.conf", old, new);
     }
 
-    fn edit(&mut self, file: &str, old: &str, new: &str) {
+    /// Replaces a part of the shown file, by selecting all of it and pasting the new text.
+    fn replace_in(&mut self, file: &str, old: &str, new: &str) {
         let name = format!("Text of {file}");
         let node = self.harness.get_by_role_and_label(Role::MultilineTextInput, &name);
         let text = node.accesskit_node().value().expect("a text").replace(old, new);
@@ -162,13 +165,13 @@ fn programs_are_edited_and_a_client_is_added() {
     editor.harness.run_steps(3);
     editor.harness.get_by_label("Programs (scenario.toml)").click();
     editor.wait();
-    editor.edit("scenario.toml", "kind = \"display\"", "kind = \"displya\"");
+    editor.replace_in("scenario.toml", "kind = \"display\"", "kind = \"displya\"");
     editor.expect("Has errors.");
     editor.expect("error: ");
 }
 
 #[test]
-fn one_click_applies_a_cure() {
+fn one_click_applies_a_fix() {
     let mut editor = TestEditor::new();
     let before = editor.harness.state().folder().expect("files").0.files.clone();
     editor.replace("topic sensors/card1 in 2", "topic sensors/card1 in");

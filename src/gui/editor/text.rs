@@ -38,18 +38,7 @@ pub(crate) fn show<'a>(
         by_line.entry(finding.line.unwrap_or_default()).or_default().push(finding);
     }
     let mut layouter = |ui: &Ui, text: &dyn TextBuffer, width: f32| {
-        let font = TextStyle::Monospace.resolve(ui.style());
-        let palette = theme::palette(ui);
-        let mut job = LayoutJob::default();
-        // An empty text needs a format, too, for the height of its cursor.
-        for line in text.as_str().split_inclusive('\n').chain([""]) {
-            let colour =
-                if line.trim_start().starts_with('#') { palette.weak } else { palette.text };
-            job.append(line, 0.0, TextFormat::simple(font.clone(), colour));
-        }
-        job.wrap.max_width = width;
-        job.keep_trailing_whitespace = true;
-        make_room(&ui.fonts_mut(|fonts| fonts.layout_job(job)), &by_line)
+        make_room(&lay_out(ui, text.as_str(), width), &by_line)
     };
     let area = ScrollArea::vertical().id_salt(("conf text", name)).auto_shrink([false, false]);
     area.show(ui, |ui| {
@@ -109,6 +98,21 @@ pub(crate) fn show<'a>(
         changed_line
     })
     .inner
+}
+
+/// Breaks the text into rows (egui calls the result a galley), with its comments in a pale colour.
+fn lay_out(ui: &Ui, text: &str, width: f32) -> Arc<Galley> {
+    let font = TextStyle::Monospace.resolve(ui.style());
+    let palette = theme::palette(ui);
+    let mut job = LayoutJob::default();
+    // An empty text needs a format, too, for the height of its cursor.
+    for line in text.split_inclusive('\n').chain([""]) {
+        let colour = if line.trim_start().starts_with('#') { palette.weak } else { palette.text };
+        job.append(line, 0.0, TextFormat::simple(font.clone(), colour));
+    }
+    job.wrap.max_width = width;
+    job.keep_trailing_whitespace = true;
+    ui.fonts_mut(|fonts| fonts.layout_job(job))
 }
 
 /// Moves the text after each line with findings down.
