@@ -124,6 +124,8 @@ fn show_added(ui: &mut Ui, names: &[String]) -> Option<LessonChoice> {
     chosen
 }
 
+/// Shows the lessons of one half below their subjects. It goes through all lessons, and the first
+/// one of each subject decides whether those that follow belong to this half.
 fn show_half(ui: &mut Ui, half: usize, done: &[String]) -> Option<LessonChoice> {
     let is_done = |name: &str| done.iter().any(|done| done == name);
     let next = next_lesson(done).map(|(_, name)| name);

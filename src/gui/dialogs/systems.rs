@@ -145,6 +145,7 @@ impl Systems {
             }
             let built_in = self.show_cards(ui).map(|name| (name.to_owned(), self.mode));
             let Some(path) = folder else { return built_in };
+            // A browser's draft and the empty system have no folder that could be checked.
             if scenarios.choose_folder.is_some() || path == builtin::EMPTY {
                 return Some((path, self.mode));
             }
@@ -212,6 +213,7 @@ impl Systems {
     fn show_recent(&mut self, ui: &mut Ui, discarded: &mut Vec<String>) -> Option<String> {
         let mut chosen = None;
         for (path, label) in self.recent.clone() {
+            // Discarding a draft takes two clicks.
             let is_sure = self.to_discard.as_ref() == Some(&path);
             let discard = label.as_ref().map(|label| {
                 let button = if is_sure {

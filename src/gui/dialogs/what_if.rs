@@ -76,6 +76,7 @@ impl WhatIf {
             let mut chosen = None;
             for outcome in outcomes {
                 let mut outcome = outcome.clone();
+                // The two lists are matched by the command with which a failure begins.
                 let mut all = self.general.iter();
                 let same =
                     all.find(|(failure, _)| to_command(&failure.steps()[0]) == outcome.command);

@@ -68,7 +68,8 @@ impl WhyRestore {
         with_buttons.any(|(.., program)| program.setup.kind.name != "sensors")
     }
 
-    /// `told` is the start that has just happened, with its explanation. Without one, it takes the last start.
+    /// Opens the dialog. `told` is the trace entry of a start that has just happened, with its
+    /// explanation. Without it, the dialog is about the last start in the history.
     pub(crate) fn new(snapshot: &Snapshot, told: Option<(Arc<Entry>, String)>) -> Self {
         let (number, mut explanation) = match told {
             Some((start, text)) => (start.number, text),
@@ -130,6 +131,8 @@ impl Experiment {
         }
     }
 
+    /// Shows the search and its conclusion, and then the comparison with a second run, which is
+    /// simulated anew whenever the user chooses other supports.
     fn show(&mut self, ui: &mut Ui) {
         if let Some(search_result) = job::take_result(&mut self.search, ui.ctx()) {
             if let Ok(search_result) = &search_result {
@@ -183,7 +186,8 @@ impl Experiment {
         ui.horizontal_wrapped(|ui| {
             ui.label("Second run without:");
             for support in Support::ALL {
-                if Button::choice(support.words().0, self.without.contains(&support)).clicked(ui) {
+                let (name, _) = support.words();
+                if Button::choice(name, self.without.contains(&support)).clicked(ui) {
                     if !self.without.remove(&support) {
                         self.without.insert(support);
                     }
@@ -221,7 +225,8 @@ async fn compare(
     Ok(Comparison::new(["As it is", &title], [&whole, &second], origins))
 }
 
-/// `smallest` are the fewest supports without which a state is lost.
+/// The sentence about `smallest`, the fewest supports without which a state is lost. The `words` of
+/// a support are its name, and a clause that describes a system without it.
 fn conclusion(smallest: &[Support]) -> String {
     let names = joined(smallest.iter().map(|support| support.words().0), "and");
     match smallest {
