@@ -2,6 +2,10 @@
 //! started, such as the user's device or a `mosquitto_sub`. They are known from their packets, or
 //! only from a session at the broker. This file also describes sessions in words, for the map and
 //! the inspector. A *cable* is the link through which a client connects, and which can be cut.
+//!
+//! The code calls a board `host`, and the cable at its public port has the board's name.
+//! `snapshot.lab` has what only the windows need, such as the clients that were seen in packets,
+//! and the *mistakes* that were found in their use of MQTT.
 
 use std::net::IpAddr;
 
@@ -21,10 +25,12 @@ use crate::world::snapshot::{HostView, SessionView};
 #[derive(Debug, Clone)]
 pub(crate) struct OutsideClient<'a> {
     pub session: SessionKey,
-    /// None if it has not connected in this run: the broker has its session from an earlier one.
+    /// What its packets have shown. `None` if it has not connected in this run: the broker then has
+    /// its session from an earlier one.
     pub seen: Option<&'a Client>,
     /// The client's session as the broker reports it; `None` if the broker reports none.
     pub at_broker: Option<&'a SessionView>,
+    /// Whether the user has cut this client off.
     pub is_cut: bool,
 }
 
@@ -32,7 +38,7 @@ impl<'a> OutsideClient<'a> {
     /// The outside clients of a board, in the order in which they came. A client that has left
     /// counts only if it still has a session, or has made a mistake.
     pub(crate) fn all(snapshot: &'a Snapshot, host: &'a HostView) -> Vec<Self> {
-        let mut all = Self::known(snapshot, host);
+        let mut all = Self::including_gone(snapshot, host);
         all.retain(|client| {
             !client.is_gone()
                 || snapshot.lab.mistakes.iter().any(|mistake| mistake.session == client.session)
@@ -40,67 +46,61 @@ impl<'a> OutsideClient<'a> {
         all
     }
 
-    /// The clients that have connected to a board in this run, and then those of which its broker only has a session.
-    fn known(snapshot: &'a Snapshot, host: &'a HostView) -> Vec<Self> {
+    /// As [`Self::all`], but with every client that has left. First come the clients that have
+    /// connected in this run, and then those of which the broker only has a session.
+    fn including_gone(snapshot: &'a Snapshot, host: &'a HostView) -> Vec<Self> {
         let Some(broker) = host.broker() else { return Vec::new() };
         let board = Endpoint::Board(host.name.clone());
-        // A standby and its primary have the same sessions. A client is shown at the machine to which it has connected.
-        let is_here = |client: &&Client| {
-            let entered =
-                snapshot.hosts.iter().find(|other| other.name.as_str() == client.cable.as_str());
-            match entered {
-                Some(other) if other.broker().is_some() => other.name == host.name,
-                _ => client.session.broker == board,
+        let seen_here =
+            || snapshot.lab.clients.iter().filter(|client| is_shown_at(snapshot, client, host));
+        let mut found = Vec::new();
+        for client in seen_here() {
+            if client.program.is_none() && !http::is_for_http(&client.connect) {
+                found.push(Self::new(snapshot, host, client.session.clone(), Some(client)));
             }
-        };
-        let clients_here = || snapshot.lab.clients.iter().filter(is_here);
-        let is_cut = |cable: &CableName, client: &ClientId| {
-            snapshot
-                .lab
-                .live
-                .as_ref()
-                .is_some_and(|live| live.cut_clients.contains(&(cable.clone(), client.clone())))
-        };
-        let at_broker =
-            |id: &ClientId| broker.sessions.iter().find(|session| session.client == id.as_str());
-        let seen = clients_here()
-            .filter(|client| client.program.is_none() && !http::is_for_http(&client.connect))
-            .map(|client| (client.session.clone(), Some(client)));
-        let is_only_stored = |session: &&SessionView| {
-            let is_its_client = |client: &Client| {
-                let is_shown =
-                    client.program.as_ref().is_none_or(|name| snapshot.program(name).is_some());
-                client.session.client.as_str() == session.client && is_shown
-            };
-            // The broker invents an id for a client that has none.
-            let may_be_its_client = |client: &Client| {
-                session.connected && client.is_anonymous() && client.connection.is_some()
-            };
-            !is_of_system(snapshot, session)
-                && !clients_here().any(|client| is_its_client(client) || may_be_its_client(client))
-        };
-        let stored = broker.sessions.iter().filter(is_only_stored).map(|stored| {
+        }
+        for stored in &broker.sessions {
+            if is_of_system(snapshot, stored)
+                || seen_here().any(|client| stands_for(snapshot, client, stored))
+            {
+                continue;
+            }
             let session =
                 SessionKey { broker: board.clone(), client: ClientId::new(&stored.client) };
-            let seen = clients_here().find(|client| client.session == session);
-            (session, seen)
-        });
-        let public_cable = CableName::new(host.name.as_str());
-        let all = seen.chain(stored).map(|(session, seen)| Self {
-            at_broker: at_broker(&session.client),
-            is_cut: is_cut(seen.map_or(&public_cable, |client| &client.cable), &session.client),
-            session,
-            seen,
-        });
-        all.collect()
+            let seen = seen_here().find(|client| client.session == session);
+            found.push(Self::new(snapshot, host, session, seen));
+        }
+        found
     }
 
+    /// Looks up what the broker of `host` reports about a session, and whether its client is cut.
+    fn new(
+        snapshot: &Snapshot,
+        host: &'a HostView,
+        session: SessionKey,
+        seen: Option<&'a Client>,
+    ) -> Self {
+        let at_broker = host.broker().and_then(|broker| {
+            broker.sessions.iter().find(|stored| stored.client == session.client.as_str())
+        });
+        let is_cut = snapshot.lab.live.as_ref().is_some_and(|live| {
+            let cable = match seen {
+                Some(client) => client.cable.clone(),
+                None => CableName::new(host.name.as_str()),
+            };
+            live.cut_clients.contains(&(cable, session.client.clone()))
+        });
+        Self { session, seen, at_broker, is_cut }
+    }
+
+    /// The client with this session, even if it has left. The session's own board is searched
+    /// first, and then the others, because the client may have connected to a standby.
     pub(crate) fn find(snapshot: &'a Snapshot, session: &SessionKey) -> Option<Self> {
         let (of_session, others): (Vec<_>, Vec<_>) =
             snapshot.hosts.iter().partition(|host| Some(&host.name) == session.broker.as_board());
-        let mut all =
-            of_session.into_iter().chain(others).flat_map(|host| Self::known(snapshot, host));
-        all.find(|client| client.session == *session)
+        let hosts = of_session.into_iter().chain(others);
+        let mut clients = hosts.flat_map(|host| Self::including_gone(snapshot, host));
+        clients.find(|client| client.session == *session)
     }
 
     /// Whether it has left, and nothing of it is left at the broker.
@@ -155,6 +155,27 @@ impl<'a> OutsideClient<'a> {
         let subscriptions = self.at_broker.iter().flat_map(|session| &session.subscriptions);
         session_texts(true, subscriptions.map(|(filter, _)| filter))
     }
+}
+
+/// Whether a client belongs to this board. A primary broker and its standby have the same sessions,
+/// so the port to which the client has connected decides, if that is a broker's.
+fn is_shown_at(snapshot: &Snapshot, client: &Client, host: &HostView) -> bool {
+    let entered = snapshot.hosts.iter().find(|other| other.name.as_str() == client.cable.as_str());
+    match entered {
+        Some(other) if other.broker().is_some() => other.name == host.name,
+        _ => client.session.broker.as_board() == Some(&host.name),
+    }
+}
+
+/// Whether `client` stands for this session of its broker, so that the session needs no entry of
+/// its own. The client of a program that the system no longer has does not.
+fn stands_for(snapshot: &Snapshot, client: &Client, session: &SessionView) -> bool {
+    let is_shown = client.program.as_ref().is_none_or(|name| snapshot.program(name).is_some());
+    if is_shown && client.session.client.as_str() == session.client {
+        return true;
+    }
+    // The broker invents an id for a client that has none, so any connected session may be its.
+    session.connected && client.is_anonymous() && client.connection.is_some()
 }
 
 /// Whether a session is that of a program, of a bridge or of the HTTP listener.

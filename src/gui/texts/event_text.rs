@@ -38,6 +38,7 @@ impl EventText {
         Self::in_system(&snapshot.system, event)
     }
 
+    /// The text of `event`, with the names that the user knows from `system`.
     pub(crate) fn in_system(system: &System, event: &Event) -> Self {
         let lab = || "Lab".to_owned();
         let (subject, (text, level)) = match event {
@@ -95,7 +96,8 @@ impl EventText {
     }
 }
 
-/// Whether an event is about a topic that programs use only for themselves.
+/// Whether an event is about a *fence*: a message that a program sends only to itself, and that the
+/// windows hide.
 pub(crate) fn is_internal(event: &Event) -> bool {
     use broker::Event as E;
     let name = match event {
@@ -214,6 +216,7 @@ mod tests {
     use crate::system::Action;
     use crate::system::{CableName, HostName, NodeName};
 
+    /// Asserts the level of an event, and its "subject: text" in the system `dual-board`.
     fn check(event: &Event, expected: &str, level: Level) {
         let event_text = EventText::of(&fixtures::dual_board(), event);
         assert_eq!(format!("{}: {}", event_text.subject, event_text.text), expected);

@@ -4,6 +4,8 @@
 //!
 //! [`Restore::update`] makes one sentence for the line at the bottom of the main window, such as
 //! "Board 1 started: sensors 1, 2 came from a queue." [`Restore::explanation`] answers its *Why?*.
+//!
+//! A `start` is the entry in the *trace*, the record of the run, with which the parts started.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,8 +25,10 @@ use crate::world::snapshot::{BrokerView, HostView, NodeView};
 /// More sensors or sessions than these are counted, not named.
 const MAX_SENSORS: usize = 6;
 const MAX_NAMES: usize = 2;
-/// What a start brings back comes within this time and so many entries: a bridge may wait 30 seconds before it dials.
+/// The trace is searched for restored messages for this long after a start, because a bridge may
+/// wait 30 seconds before it connects.
 const RECONNECT_TIME: Duration = Duration::from_secs(35);
+/// That search also ends after so many entries.
 const MAX_ENTRIES: usize = 20_000;
 
 /// Where a state came from after a start.
@@ -63,7 +67,8 @@ fn started_by<'a>(snapshot: &'a Snapshot, start: &Entry) -> Started<'a> {
 }
 
 impl Restore {
-    /// The entry of the start, and one short sentence. None if there is nothing to say.
+    /// Follows the last start in a new snapshot. Returns the entry of that start and one short
+    /// sentence, or `None` if there is nothing to say.
     pub(crate) fn update(&mut self, snapshot: &Snapshot) -> Option<(Arc<Entry>, String)> {
         let start = last_start(snapshot);
         if start != self.start.as_ref() || snapshot.now < self.now {
@@ -75,6 +80,7 @@ impl Restore {
         let (host, node) = *started.first()?;
         self.collect(snapshot, start, &started);
         let disks = Disks::of(snapshot, &started);
+        // The very first start of a system finds empty disks, and gets no sentence.
         let is_first_start = disks.as_ref().is_none_or(Disks::is_empty)
             && self.sources.values().all(|source| *source == Source::Default);
         let subject = match &start.event {
@@ -151,7 +157,9 @@ impl Restore {
             for sensor in program.state.sensors() {
                 let is_since_start =
                     sensor.origin.is_some_and(|(_, at)| is_system_start || at >= start.at);
-                // After the start of a whole system, each sensor is named once: at its own board.
+                // After the start of a whole system, each sensor is named once: at its own board,
+                // where `of` is `None`. A state from a queue counts even at a program that kept
+                // running.
                 let is_named = has_started && (sensor.of.is_none() || !is_system_start);
                 if is_since_start
                     && let Some(source) = source(sensor)
@@ -164,7 +172,9 @@ impl Restore {
         }
     }
 
-    /// "sensors 1, 2 came from a queue, sensor 4 from a default". A sensor counts at its own program, if that has started.
+    /// "sensors 1, 2 came from a queue, sensor 4 from defaults". A sensor has one *owner*, the
+    /// program that publishes it, and any number of *viewers*. It is listed once: with its owner's
+    /// source if there is one, and else with that of its first viewer.
     fn summary(&self, snapshot: &Snapshot) -> Option<String> {
         let is_owner = |program: &NodeName, sensor: &SensorName| {
             snapshot.program(program).is_some_and(|(_, view)| {
@@ -210,7 +220,8 @@ impl Restore {
     }
 }
 
-/// Groups sensors by the words for their source. None if there are no sensors.
+/// Groups sensors by the words for their source, and only counts them unless `can_name`. `None` if
+/// there are no sensors.
 fn came_from<'a>(
     sources: impl Iterator<Item = (&'a SensorName, String)>,
     can_name: bool,
@@ -255,6 +266,7 @@ fn last_start(snapshot: &Snapshot) -> Option<&Arc<Entry>> {
     if sensors.any(is_clicked_later) { None } else { Some(start) }
 }
 
+/// Where a sensor's present state came from; `None` if it is neither restored nor a default.
 fn source(sensor: &SensorState) -> Option<Source> {
     match &sensor.message {
         Some(StateMessage { topic, kept: Some(Kept::Retained) }) => {
@@ -370,6 +382,7 @@ pub(crate) fn kept_messages<'a>(
         if publish.retain && event.receiver().as_board().is_none() {
             return Some((Kept::Retained, event));
         }
+        // A message that the broker got before the start has waited in a session.
         let is_from_before = snapshot.lab.journeys.came_with(entry)? < first;
         if is_from_before { Some((Kept::Session, event)) } else { None }
     })
