@@ -56,6 +56,7 @@ impl Comparison {
         Self { sides, age: 0.0, shows_all: false }
     }
 
+    /// Shows both sides: the first at once, and the second as far as its time has come.
     pub(crate) fn show(&mut self, ui: &mut Ui) {
         self.age += ui.input(|input| input.stable_dt);
         let progress = [f32::MAX, if self.shows_all { f32::MAX } else { self.age / SCENE_TIME }];
@@ -78,7 +79,9 @@ impl Side {
         self.scenes.iter().position(|(scene, differs)| *differs && is_wanted(scene))
     }
 
-    /// The scenes to show. Unless all are wanted, these are the first differences, and where a message waits or ends.
+    /// The indexes of the scenes to show. Unless all are wanted, these are: the first difference
+    /// and the scene before it; the first differing scenes in which a message waits, ends or is
+    /// lost; and [`FIRST_SCENES`] scenes from the first differing packet on.
     fn shown(&self, shows_all: bool) -> Vec<usize> {
         let first = self.first_difference(|_| true);
         let before = first.unwrap_or(self.scenes.len()).checked_sub(1);
@@ -99,7 +102,8 @@ impl Side {
             .collect()
     }
 
-    /// `progress` counts the scenes that are over.
+    /// Shows this column. `progress` counts scenes: at 2.5, two are over, the packet of the third
+    /// is half way, and the others are invisible.
     fn show(&self, ui: &mut Ui, shows_all: bool, mut progress: f32) {
         let palette = theme::palette(ui);
         ui.set_width(ui.available_width());
@@ -156,6 +160,7 @@ fn left_out(ui: &mut Ui, from: usize, to: usize) {
     }
 }
 
+/// Shows the text of a scene, and for a packet an arrow with a dot that has come `done` of its way.
 fn show_scene(ui: &mut Ui, scene: &Scene, done: f32) {
     let (_, colour) = scene_text::tint(theme::palette(ui), scene.caption.tone);
     if let Some([from, to]) = scene.ends() {
