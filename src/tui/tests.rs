@@ -1,5 +1,14 @@
 //! Tests of the terminal interface for simulated runs. They press keys and read the drawn screen,
 //! without a real terminal.
+//!
+//! The keys: space plays or pauses, `+` and `-` change the speed, `n` and `p` go to the next and
+//! the previous packet, `g` goes to a time, and a digit clicks that sensor. `c` opens the menu of
+//! the cables (network links), and `k` that of the boards (machines) and their parts. `b` copies
+//! the run, Tab switches between the copies, `v` shows the verdict, and `s` saves.
+//!
+//! Most tests run `dual-board`: two brokers with a bridge, and six sensors. The screen shows sensor
+//! 2 as "2OK", and after a click as "2KO" (not OK). A run that is written as one line begins with
+//! "tb1:".
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,10 +42,12 @@ impl TestApp {
         Self { app: App::new(timeline), terminal }
     }
 
+    /// Presses a key. Returns the file to write if that key saves the run.
     fn key(&mut self, code: KeyCode) -> Option<NewFile> {
         self.app.handle_key(KeyEvent::new(code, KeyModifiers::NONE))
     }
 
+    /// Presses the key of each character, spaces included.
     fn keys(&mut self, letters: &str) {
         for letter in letters.chars() {
             assert!(self.key(KeyCode::Char(letter)).is_none(), "{letter}");
@@ -56,11 +67,12 @@ impl TestApp {
         rows.map(|row| row.iter().map(Cell::symbol).collect::<String>() + "\n").collect()
     }
 
-    fn shows(&mut self, expected: &str) {
+    fn assert_shows(&mut self, expected: &str) {
         let screen = self.screen();
         assert!(screen.contains(expected), "no {expected:?} in\n{screen}");
     }
 
+    /// How many steps of the simulation lie before the moment that is shown.
     fn position(&self) -> u64 {
         self.app.timeline.position()
     }
@@ -69,19 +81,19 @@ impl TestApp {
 #[test]
 fn keys_move_through_the_run() {
     let mut test = TestApp::at("dual-board");
-    test.shows("paused, speed 1 ×, step 0 of 0 known");
+    test.assert_shows("paused, speed 1 ×, step 0 of 0 known");
     test.key(KeyCode::Right);
     test.key(KeyCode::Right);
     assert_eq!(test.position(), 2);
     test.key(KeyCode::Left);
-    test.shows("step 1 of 2 known");
+    test.assert_shows("step 1 of 2 known");
     test.app.handle_key(KeyEvent::new(KeyCode::Right, KeyModifiers::SHIFT));
     assert_eq!(test.position(), 51);
     test.go_to("3.5");
-    test.shows("3.500000 s of 3.500000 s");
-    test.shows("bridge_to_broker1 connected");
-    test.shows("1OK");
-    test.shows("PUBCOMP");
+    test.assert_shows("3.500000 s of 3.500000 s");
+    test.assert_shows("bridge_to_broker1 connected");
+    test.assert_shows("1OK");
+    test.assert_shows("PUBCOMP");
     let position = test.position();
     test.keys("p");
     assert!(test.position() < position);
@@ -93,15 +105,15 @@ fn keys_move_through_the_run() {
     test.key(KeyCode::Home);
     test.keys("+ ");
     test.app.advance(Duration::from_millis(100));
-    test.shows("playing, speed 10 ×");
-    test.shows("1.000000 s of");
+    test.assert_shows("playing, speed 10 ×");
+    test.assert_shows("1.000000 s of");
     test.keys("-- ");
-    test.shows("paused, speed 0.1 ×");
+    test.assert_shows("paused, speed 0.1 ×");
     test.go_to("x");
     test.go_to("9999");
-    test.shows("write a time from 0 to 7200 seconds");
+    test.assert_shows("write a time from 0 to 7200 seconds");
     test.keys("?");
-    test.shows("50 steps");
+    test.assert_shows("50 steps");
     test.keys(" q");
     assert!(test.app.should_quit);
     assert_eq!(test.app.changed_run(), None);
@@ -112,11 +124,11 @@ fn commands_are_part_of_the_saved_run() {
     let mut test = TestApp::at("dual-board");
     test.go_to("3");
     test.keys("2");
-    test.shows("2KO");
-    test.shows("done");
+    test.assert_shows("2KO");
+    test.assert_shows("done");
     // Choose the bridge's cable, and cut it.
     test.keys("c");
-    test.shows("Which cable?");
+    test.assert_shows("Which cable?");
     while !test.screen().contains("bridge_to_broker1: ") {
         let Mode::Menu(menu) = &test.app.mode else { panic!("a menu") };
         if menu.items[menu.selected].0.starts_with("bridge") {
@@ -125,16 +137,16 @@ fn commands_are_part_of_the_saved_run() {
             test.key(KeyCode::Down);
         }
     }
-    test.shows("drop the next PUBREC");
+    test.assert_shows("drop the next PUBREC");
     test.key(KeyCode::Down);
     test.key(KeyCode::Enter);
-    test.shows("cable bridge_to_broker1");
+    test.assert_shows("cable bridge_to_broker1");
     test.go_to("3.5");
-    test.shows("bridge_to_broker1 reconnecting");
+    test.assert_shows("bridge_to_broker1 reconnecting");
     test.keys("k");
-    test.shows("power off board1");
+    test.assert_shows("power off board1");
     test.key(KeyCode::Enter);
-    test.shows("no power");
+    test.assert_shows("no power");
     let Some(NewFile { stem, text }) = test.key(KeyCode::Char('s')) else {
         panic!("a request to save")
     };
@@ -148,10 +160,10 @@ fn commands_are_part_of_the_saved_run() {
     ];
     assert_eq!(commands, expected);
     test.app.saved(Ok("dual-board-1.toml".into()));
-    test.shows("tb1:");
+    test.assert_shows("tb1:");
     test.key(KeyCode::Esc);
     test.app.saved(Err(io::Error::other("no room")));
-    test.shows("the run could not be saved: no room");
+    test.assert_shows("the run could not be saved: no room");
     assert!(test.app.changed_run().is_some_and(|run| run.starts_with("tb1:")));
 }
 
@@ -160,16 +172,17 @@ fn two_runs_are_compared() {
     let mut test = TestApp::at("dual-board");
     test.go_to("5");
     test.key(KeyCode::Tab);
-    test.shows("there is only one run");
+    test.assert_shows("there is only one run");
     test.go_to("3");
+    // Copy the run at 3 s, and click sensor 5 in only one of the two.
     test.keys("b5");
-    test.shows("one of two runs");
+    test.assert_shows("one of two runs");
     test.go_to("5");
-    test.shows("5KO");
+    test.assert_shows("5KO");
     test.key(KeyCode::Tab);
-    test.shows("the two runs differ from 3.000000 s on");
+    test.assert_shows("the two runs differ from 3.000000 s on");
     test.go_to("5");
-    test.shows("5OK");
+    test.assert_shows("5OK");
 }
 
 #[test]
@@ -177,8 +190,8 @@ fn a_missing_sensor_is_reported() {
     let mut test = TestApp::at("counting");
     test.go_to("4");
     test.keys("1");
-    test.shows("no program has a sensor 1");
-    test.shows("counter online");
+    test.assert_shows("no program has a sensor 1");
+    test.assert_shows("counter online");
 }
 
 #[test]
@@ -189,9 +202,9 @@ fn the_verdict_does_not_change_the_run() {
     test.key(KeyCode::Esc);
     let before = test.position();
     test.keys("v");
-    test.shows("every promise");
+    test.assert_shows("every promise");
     test.keys(" ");
-    test.shows("3.000000 s of 3.000000 s");
+    test.assert_shows("3.000000 s of 3.000000 s");
     assert_eq!(test.position(), before);
 }
 
@@ -230,6 +243,6 @@ fn a_broker_with_a_full_disk_does_not_look_healthy() {
     let board = crate::system::HostName::new("board1");
     let fault = Some(crate::system::DiskFault::Full);
     test.app.timeline.command(&crate::system::Command::Disk { board, fault }).expect("a step");
-    test.shows("broker cannot save");
-    test.shows("disk: it is full");
+    test.assert_shows("broker cannot save");
+    test.assert_shows("disk: it is full");
 }
