@@ -3,6 +3,10 @@
 //! The ledger has found what went wrong. Each function here turns one kind of finding into a
 //! sentence, and collects as evidence the trace entries that show it: the packets of the message,
 //! and the faults and reconnections around them.
+//!
+//! The *ledger* is the account of which broker owes which message to whom. A *delivery* is one
+//! message to one session, and a message's *parent* is the same message at the broker before a
+//! bridge.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -184,6 +188,7 @@ pub(super) fn looped(ledger: &Ledger, broker: &Endpoint, topic: &Topic, found: &
         path.concat(),
     );
     let mut excerpt = Excerpt::new(ledger);
+    // The evidence is the last round of the loop, followed backwards.
     let mut next = ledger.message(found.last);
     for _ in 0..=found.path.len() {
         let Some(message) = next else { break };

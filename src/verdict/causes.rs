@@ -82,6 +82,7 @@ pub(crate) enum Cause {
     RetainedGone,
     /// Retained messages have not come, because a broker without persistence has restarted.
     NoPersistence,
+    /// A packet or a message exceeds a size limit of the broker or of its receiver.
     TooLarge,
     /// A built-in program could not use a message.
     Ignored,
@@ -96,7 +97,8 @@ pub(crate) enum Cause {
     OldName,
 }
 
-/// The other limits of rumqttd that a run can meet.
+/// The other limits that a run can meet if its broker is rumqttd. A *relay* is the pair of clients
+/// that runs a bridge for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RumqttdLimit {
     /// It does not accept a client's CONNECT.
@@ -113,7 +115,9 @@ pub(crate) enum RumqttdLimit {
     Backlog,
     /// An empty message without the retain flag has deleted the retained one.
     EmptyMessage,
+    /// It has used a packet id again too early.
     PacketId,
+    /// It has sent a wrong DUP flag.
     DupFlag,
     /// A second SUBSCRIBE has not changed the QoS.
     FirstQos,
@@ -271,6 +275,7 @@ impl Causes {
         if new.levels().next() == Some(level) {
             return;
         }
+        // A quoted text counts as an old topic if it is short, and begins with the old first level.
         let mut texts = std::str::from_utf8(payload).unwrap_or_default().split('"');
         if let Some(named) = texts.find(|text| {
             text.len() < 200 && text.strip_prefix(level).is_some_and(|rest| rest.starts_with('/'))

@@ -1,9 +1,14 @@
-//! Tests of verdicts on brokers that are not part of the system, with traces that are made packet
-//! by packet. What a correct broker may do is no breach; a lost message is.
+//! Tests the verdict on an *outside* broker, of which the lab sees only the packets. What a correct
+//! broker may do must not count as a *breach* (a broken promise), but a lost message must.
+//!
+//! No broker runs here: each test writes the packets of both sides into a [`TestTrace`]. `publish`
+//! (to the broker) and `deliver` (from it) take a connection, a packet id and a payload, and write
+//! a whole QoS 2 handshake on the topic `t`. `with_clients` connects a subscriber to `t` and a
+//! publisher.
 
 use std::time::Duration;
 
-use super::tests::{ConnectionNumber, TestTrace, id, message, publish};
+use super::tests::{ConnectionNumber, TestTrace, id, message, qos2_publish};
 use super::*;
 use crate::cable::Direction;
 use crate::mqtt::packet::{FilterAck, Publish, Subscribe, SubscribeOptions};
@@ -26,6 +31,7 @@ fn publish_qos1_with_ack(
     trace.broker_sends(connection, &Packet::PubAck(id(number).into()));
 }
 
+/// Asserts that no promise is broken, even after 5 s more without a packet.
 fn assert_kept(trace: &TestTrace) {
     let mut later = trace.ledger.clone();
     later.advance_time(later.now() + Duration::from_secs(5));
@@ -36,12 +42,12 @@ fn assert_kept(trace: &TestTrace) {
 #[test]
 fn clients_without_ids_are_not_one_client() {
     let mut trace = TestTrace::outside();
-    let subscriber = trace.subscriber("", "t");
+    let subscriber = trace.persistent_subscriber("", "t");
     for _ in 0..3 {
-        let publisher = trace.client("", false);
+        let publisher = trace.persistent_client("");
         trace.publish(publisher, 1, "a");
         trace.deliver(subscriber, 1, "a");
-        trace.disconnect(publisher);
+        trace.cut(publisher);
     }
     assert_kept(&trace);
     assert_eq!(trace.verdict().counts.delivered, 3);
@@ -50,7 +56,7 @@ fn clients_without_ids_are_not_one_client() {
 #[test]
 fn messages_of_different_qos_have_no_order() {
     let mut trace = TestTrace::outside();
-    let subscriber = trace.client("sub", false);
+    let subscriber = trace.persistent_client("sub");
     let options = SubscribeOptions::from(QoS::AtLeastOnce);
     let asked = vec![(Filter::parse("t").expect("a filter"), options)];
     trace.client_sends(subscriber, &Packet::Subscribe(Subscribe::new(id(1), asked)));
@@ -58,9 +64,9 @@ fn messages_of_different_qos_have_no_order() {
         subscriber,
         &Packet::SubAck(FilterAck::new(id(1), vec![Reason::GrantedQos1])),
     );
-    let publisher = trace.client("pub", false);
+    let publisher = trace.persistent_client("pub");
     // mosquitto forwards a QoS 2 message when PUBREL arrives.
-    trace.client_sends(publisher, &publish(1, "two"));
+    trace.client_sends(publisher, &qos2_publish(1, "two"));
     publish_qos1_with_ack(&mut trace, publisher, 2, "one");
     trace.broker_sends(subscriber, &qos1_publish(1, "one"));
     trace.client_sends(subscriber, &Packet::PubAck(id(1).into()));
@@ -75,9 +81,9 @@ fn messages_of_different_qos_have_no_order() {
 #[test]
 fn equal_messages_come_once_for_each_subscription() {
     let mut trace = TestTrace::outside();
-    let subscriber = trace.subscriber("sub", "t");
+    let subscriber = trace.persistent_subscriber("sub", "t");
     trace.subscribe(subscriber, "#");
-    let publisher = trace.client("pub", false);
+    let publisher = trace.persistent_client("pub");
     trace.publish(publisher, 1, "a");
     trace.publish(publisher, 2, "a");
     (1..=4).for_each(|number| trace.deliver(subscriber, number, "a"));
@@ -98,14 +104,14 @@ fn one_subscription_has_each_message_once() {
 #[test]
 fn a_subscription_may_begin_or_end_before_a_message_is_passed_on() {
     let mut trace = TestTrace::outside();
-    let leaver = trace.subscriber("leaver", "t");
-    let publisher = trace.client("pub", false);
+    let leaver = trace.persistent_subscriber("leaver", "t");
+    let publisher = trace.persistent_client("pub");
     for number in 1..=2 {
-        trace.client_sends(publisher, &publish(number, "a"));
+        trace.client_sends(publisher, &qos2_publish(number, "a"));
         trace.broker_sends(publisher, &Packet::PubRec(id(number).into()));
     }
     trace.unsubscribe(leaver, "t");
-    let late = trace.subscriber("late", "t");
+    let late = trace.persistent_subscriber("late", "t");
     for number in 1..=2 {
         trace.client_sends(publisher, &Packet::PubRel(id(number).into()));
         trace.broker_sends(publisher, &Packet::PubComp(id(number).into()));
@@ -119,7 +125,7 @@ fn a_subscription_may_begin_or_end_before_a_message_is_passed_on() {
 #[test]
 fn each_subscription_since_a_message_came_may_have_a_copy() {
     let (mut trace, subscriber, publisher) = TestTrace::outside().with_clients();
-    trace.client_sends(publisher, &publish(1, "a"));
+    trace.client_sends(publisher, &qos2_publish(1, "a"));
     trace.subscribe(subscriber, "#");
     trace.deliver(subscriber, 1, "a");
     trace.unsubscribe(subscriber, "t");
@@ -131,11 +137,11 @@ fn each_subscription_since_a_message_came_may_have_a_copy() {
 fn packets_after_a_takeover_do_not_count() {
     let mut trace = TestTrace::outside();
     let old = trace.clean_subscriber("clean-twin", "t");
-    let publisher = trace.client("pub", false);
+    let publisher = trace.persistent_client("pub");
     trace.publish(publisher, 1, "a");
     let new = trace.clean_client("clean-twin");
     trace.deliver(old, 1, "a");
-    trace.disconnect(old);
+    trace.cut(old);
     trace.subscribe(new, "t");
     trace.publish(publisher, 2, "b");
     trace.deliver(new, 1, "b");
@@ -149,17 +155,17 @@ fn late_messages_are_lost_even_if_the_subscriber_disconnects() {
         let subscriber = if is_clean {
             trace.clean_subscriber("sub", "t")
         } else {
-            trace.subscriber("sub", "t")
+            trace.persistent_subscriber("sub", "t")
         };
-        let publisher = trace.client("pub", false);
+        let publisher = trace.persistent_client("pub");
         (1..=10).for_each(|number| trace.publish(publisher, number, &number.to_string()));
         let mut early = trace.clone();
         early.now += Duration::from_secs(1);
-        early.disconnect(subscriber);
+        early.cut(subscriber);
         assert_kept(&early);
         trace.now += Duration::from_secs(3);
-        trace.disconnect(subscriber);
-        let verdict = judge(&trace.ledger, false);
+        trace.cut(subscriber);
+        let verdict = trace.verdict_so_far();
         assert_eq!(
             (verdict.counts.lost, verdict.ruling()),
             (10, Ruling::Broken),
@@ -168,12 +174,13 @@ fn late_messages_are_lost_even_if_the_subscriber_disconnects() {
     }
 }
 
+/// The *window* is the number of messages that a broker may have in flight. Here it may be 1.
 #[test]
 fn messages_behind_a_full_window_are_not_lost() {
     let (mut trace, subscriber, publisher) = TestTrace::outside().with_clients();
     trace.publish(publisher, 1, "a");
     trace.publish(publisher, 2, "b");
-    trace.broker_sends(subscriber, &publish(1, "a"));
+    trace.broker_sends(subscriber, &qos2_publish(1, "a"));
     assert_kept(&trace);
     trace.now += Duration::from_mins(1);
     trace.client_sends(subscriber, &Packet::PubRec(id(1).into()));
@@ -184,21 +191,21 @@ fn messages_behind_a_full_window_are_not_lost() {
         &Packet::PubComp(id(1).into()),
         PacketOutcome::Arrived,
     );
-    assert!(judge(&trace.ledger, false).is_kept(), "it has only just room");
+    assert!(trace.verdict_so_far().is_kept(), "it has only just room");
     trace.now += Duration::from_secs(5);
     trace.client_sends(subscriber, &Packet::PingReq);
-    assert_eq!(judge(&trace.ledger, false).counts.lost, 1);
+    assert_eq!(trace.verdict_so_far().counts.lost, 1);
 }
 
 #[test]
 fn messages_that_a_full_queue_refuses_count_as_dropped() {
     let mut trace = TestTrace::outside();
-    let subscriber = trace.subscriber("sub", "t");
-    trace.disconnect(subscriber);
-    let publisher = trace.client("pub", false);
+    let subscriber = trace.persistent_subscriber("sub", "t");
+    trace.cut(subscriber);
+    let publisher = trace.persistent_client("pub");
     let waiting = 1_100;
     (1..=waiting).for_each(|number| trace.publish(publisher, number, &number.to_string()));
-    let subscriber = trace.client("sub", true);
+    let subscriber = trace.resumed_client("sub");
     (1..=1_000).for_each(|number| trace.deliver(subscriber, number, &number.to_string()));
     assert_kept(&trace);
     let mut later = trace.ledger.clone();
@@ -216,36 +223,38 @@ fn lost_messages_are_found_among_many() {
         // So many are in flight that the window may be full.
         let sent = numbers.filter(|number| number % 5 > 0);
         sent.clone().for_each(|number| {
-            trace.broker_sends(subscriber, &publish(number, &number.to_string()));
+            trace.broker_sends(subscriber, &qos2_publish(number, &number.to_string()));
         });
         for number in sent {
             trace.finish_delivery(subscriber, number);
         }
     }
     trace.ledger.advance_time(trace.now + Duration::from_mins(1));
-    assert_eq!(judge(&trace.ledger, false).counts.lost, 400);
+    assert_eq!(trace.verdict_so_far().counts.lost, 400);
 }
 
 #[test]
 fn a_session_from_before_the_trace_may_have_more_subscriptions() {
     let mut trace = TestTrace::outside();
-    let subscriber = trace.client("sub", true);
+    let subscriber = trace.resumed_client("sub");
     trace.subscribe(subscriber, "#");
-    let publisher = trace.client("pub", false);
+    let publisher = trace.persistent_client("pub");
     trace.publish(publisher, 1, "a");
     (1..=2).for_each(|number| trace.deliver(subscriber, number, "a"));
     assert_kept(&trace);
 }
 
+/// The ledger, on which the verdict is based, remembers 20,000 messages. Its other tables must not
+/// grow beyond that either.
 #[test]
 fn the_state_of_a_message_is_forgotten_with_it() {
     let mut trace = TestTrace::outside();
     let subscriber = trace.clean_subscriber("clean-sub", "#");
-    let mut publisher = trace.client("", false);
+    let mut publisher = trace.persistent_client("");
     for number in 0..25_000 {
         if number % 100 == 0 {
-            trace.disconnect(publisher);
-            publisher = trace.client("", false);
+            trace.cut(publisher);
+            publisher = trace.persistent_client("");
         }
         let topic = Topic::parse(&format!("t/{number}")).expect("a topic");
         let message = Message { topic, qos: QoS::AtMostOnce, ..message("a") };
@@ -270,7 +279,7 @@ fn the_state_of_a_message_is_forgotten_with_it() {
 fn a_refused_message_has_a_cause() {
     let mut trace = TestTrace::outside();
     trace.level = crate::mqtt::packet::ProtocolLevel::V5;
-    let publisher = trace.client("pub", false);
+    let publisher = trace.persistent_client("pub");
     trace.client_sends(publisher, &qos1_publish(1, "a"));
     let refusal = crate::mqtt::packet::Ack { reason: Reason::NotAuthorized, ..id(1).into() };
     trace.broker_sends(publisher, &Packet::PubAck(refusal));

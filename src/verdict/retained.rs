@@ -6,6 +6,9 @@
 //!
 //! A difference is a *breach*, a broken promise, only if nothing excuses it. Most of this file
 //! looks for excuses, such as QoS 0, a disconnected bridge, or a message that is still in flight.
+//!
+//! *Peers* are brokers that share all messages. They queue retained messages at any QoS and let the
+//! newest one win, so fewer excuses apply to them.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -144,36 +147,22 @@ fn harmless_reason(
     if rule.qos() == QoS::AtMostOnce && !session.peer {
         return Some("the rule has QoS 0, which does not guarantee delivery".to_owned());
     }
-    let messages = |broker, topic| messages_on(messages, broker, topic).iter();
-    let used_qos0 = |broker, topic| {
-        messages(broker, topic).any(|message| message.retain && message.qos == QoS::AtMostOnce)
-    };
-    if !session.peer && (used_qos0(&bridge.local, local) || used_qos0(&bridge.remote, remote)) {
+    let at_local = messages_on(messages, &bridge.local, local);
+    let at_remote = messages_on(messages, &bridge.remote, remote);
+    if !session.peer && (has_retained_qos0(at_local) || has_retained_qos0(at_remote)) {
         return Some(
             "some messages were published with QoS 0, which does not guarantee delivery".to_owned(),
         );
     }
-    let was_overwritten = |broker, topic| {
-        let retained: Vec<&Message> =
-            messages(broker, topic).copied().filter(|message| message.retain).collect();
-        is_repeated_after_newest(&retained)
-    };
-    if !session.peer
-        && (was_overwritten(&bridge.local, local) || was_overwritten(&bridge.remote, remote))
+    if !session.peer && (is_repeated_after_newest(at_local) || is_repeated_after_newest(at_remote))
     {
         return Some(
             "an older message with QoS 1 came again after the newest one, which QoS 1 allows"
                 .to_owned(),
         );
     }
-    let refused = |broker, client: &ClientId, topic| {
-        let mut deliveries = messages(broker, topic)
-            .flat_map(|message| &message.deliveries)
-            .filter(|delivery| delivery.to.client == *client);
-        deliveries.any(|delivery| matches!(delivery.progress, DeliveryProgress::Refused(_)))
-    };
-    if refused(&bridge.local, &bridge.local_session, local)
-        || refused(&bridge.remote, &bridge.remote_session, remote)
+    if is_any_refused_for(at_local, &bridge.local_session)
+        || is_any_refused_for(at_remote, &bridge.remote_session)
     {
         return Some(
             "a limit refused some messages; the bridge sends them again when it next connects"
@@ -202,6 +191,19 @@ fn harmless_reason(
         return Some("no client published it since the trace began".to_owned());
     }
     None
+}
+
+fn has_retained_qos0(messages: &[&Message]) -> bool {
+    messages.iter().any(|message| message.retain && message.qos == QoS::AtMostOnce)
+}
+
+/// Whether the broker has reported that it will not send one of these messages to `client`.
+fn is_any_refused_for(messages: &[&Message], client: &ClientId) -> bool {
+    messages
+        .iter()
+        .flat_map(|message| &message.deliveries)
+        .filter(|delivery| delivery.to.client == *client)
+        .any(|delivery| matches!(delivery.progress, DeliveryProgress::Refused(_)))
 }
 
 fn not_connected(bridge: &BridgeFacts) -> String {
@@ -259,8 +261,8 @@ fn reason_in_transit(
     None
 }
 
-/// Whether a broker has got one of these messages again after the last one. Only with QoS 2 would
-/// it recognize that.
+/// Whether a broker has got an older retained message again after the newest one. Only with QoS 2
+/// would it recognize the repeat.
 fn is_repeated_after_newest(oldest_first: &[&Message]) -> bool {
     let last_publish = |message: &Message| {
         let mut entries = message.incoming_packets.iter();
@@ -269,10 +271,12 @@ fn is_repeated_after_newest(oldest_first: &[&Message]) -> bool {
         );
         last.map(|entry| entry.number)
     };
-    let Some((newest, older)) = oldest_first.split_last() else { return false };
+    let retained: Vec<&Message> =
+        oldest_first.iter().copied().filter(|message| message.retain).collect();
+    let Some((newest, older)) = retained.split_last() else { return false };
     // A repeat of the newest message counts only if it has QoS 1, too.
     let newest_at = match newest.qos {
-        QoS::ExactlyOnce => Some(newest.accepted_between().0),
+        QoS::ExactlyOnce => Some(newest.first_entry()),
         QoS::AtMostOnce | QoS::AtLeastOnce => last_publish(newest),
     };
     older.iter().any(|message| message.qos == QoS::AtLeastOnce && last_publish(message) > newest_at)
@@ -349,9 +353,8 @@ pub fn stale_retained(
                  {last}"
             );
             let newest = published.iter().rfind(|message| message.promised);
-            let has_ended = newest.is_some_and(|message| {
-                ledger.has_ended_since(broker, message.accepted_between().0)
-            });
+            let has_ended =
+                newest.is_some_and(|message| ledger.has_ended_since(broker, message.first_entry()));
             let (kind, suffix) = if is_durable {
                 (BreachKind::Conduct, " [MQTT-3.3.1-5]")
             } else if has_ended {
@@ -386,7 +389,7 @@ fn messages_on<'a>(
 
 /// The payloads that a broker may retain for a topic; empty means no message. Returns none if this
 /// is not certain: a message may expire, was refused or was erased, or the topic is that of a will.
-/// `all` are the retained messages that were published to it.
+/// `published` are the retained messages that were published to it.
 fn allowed_payloads(
     ledger: &Ledger,
     broker: &Endpoint,
@@ -411,7 +414,7 @@ fn allowed_payloads(
         let is_recent = message.incoming_packets.iter().any(|entry| entry.at + RECENT > now);
         message.promised && !is_recent
     });
-    let newest = settled.map(|message| message.accepted_between().0).max()?;
+    let newest = settled.map(|message| message.first_entry()).max()?;
     if ledger.is_erased_since(broker, newest) {
         return None;
     }

@@ -3,6 +3,10 @@
 //!
 //! No broker runs here. Each test writes the packets of both sides into a [`TestTrace`], and asks
 //! for the verdict. The other tests of `verdict` use that helper, too.
+//!
+//! A broker *owes* a message to its subscribers once it has acknowledged it. The *ledger* keeps
+//! that account, and a broken promise is a *breach*. Unless a test says otherwise, the broker is
+//! `one`, messages have the topic `t` and QoS 2, and a number beside a payload is the packet id.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,12 +36,14 @@ use crate::trace::{
 pub(super) struct TestTrace {
     builder: TraceBuilder,
     pub(super) ledger: Ledger,
+    /// The number of the last trace entry.
     number: u64,
     last_connection: u64,
     pub(super) level: ProtocolLevel,
     /// The properties of each CONNECT, in MQTT 5.
     pub(super) properties: Vec<Property<'static>>,
     pub(super) now: Duration,
+    /// The broker to which clients connect, unless a test names another.
     target: Endpoint,
 }
 
@@ -75,8 +81,8 @@ impl TestTrace {
     /// Adds a client `sub` that subscribes to `t`, and a client `pub`. Returns their connections in
     /// that order.
     pub(super) fn with_clients(mut self) -> (Self, ConnectionNumber, ConnectionNumber) {
-        let subscriber = self.subscriber("sub", "t");
-        let publisher = self.client("pub", false);
+        let subscriber = self.persistent_subscriber("sub", "t");
+        let publisher = self.persistent_client("pub");
         (self, subscriber, publisher)
     }
 
@@ -109,7 +115,8 @@ impl TestTrace {
         self.packet(connection, In, packet, PacketOutcome::Arrived);
     }
 
-    /// A client sends CONNECT through a cable.
+    /// A client sends CONNECT through a cable, the lab's proxy that records the packets. `dialer`
+    /// is the program or board that connects; none for a client from outside.
     pub(super) fn open(
         &mut self,
         cable: &str,
@@ -154,8 +161,14 @@ impl TestTrace {
         self.broker_sends(connection, &Packet::ConnAck(answer));
     }
 
-    pub(super) fn client(&mut self, client_id: &str, session_present: bool) -> ConnectionNumber {
-        self.connect("front", None, self.target.clone(), client_id, session_present)
+    /// A client that connects without a clean start, and gets a new session.
+    pub(super) fn persistent_client(&mut self, client_id: &str) -> ConnectionNumber {
+        self.connect("front", None, self.target.clone(), client_id, false)
+    }
+
+    /// A client that connects without a clean start, and whose CONNACK says "session present".
+    pub(super) fn resumed_client(&mut self, client_id: &str) -> ConnectionNumber {
+        self.connect("front", None, self.target.clone(), client_id, true)
     }
 
     /// A client that connects with a clean start.
@@ -174,8 +187,12 @@ impl TestTrace {
     }
 
     /// A client that subscribes to `filter`.
-    pub(super) fn subscriber(&mut self, client_id: &str, filter: &str) -> ConnectionNumber {
-        let connection = self.client(client_id, false);
+    pub(super) fn persistent_subscriber(
+        &mut self,
+        client_id: &str,
+        filter: &str,
+    ) -> ConnectionNumber {
+        let connection = self.persistent_client(client_id);
         self.subscribe(connection, filter);
         connection
     }
@@ -197,7 +214,7 @@ impl TestTrace {
 
     /// Publishes a QoS 2 message, with its whole handshake.
     pub(super) fn publish(&mut self, connection: ConnectionNumber, number: u16, payload: &str) {
-        self.client_sends(connection, &publish(number, payload));
+        self.client_sends(connection, &qos2_publish(number, payload));
         self.finish_publish(connection, number);
     }
 
@@ -210,7 +227,7 @@ impl TestTrace {
 
     /// Delivers a QoS 2 message, with its whole handshake.
     pub(super) fn deliver(&mut self, connection: ConnectionNumber, number: u16, payload: &str) {
-        self.broker_sends(connection, &publish(number, payload));
+        self.broker_sends(connection, &qos2_publish(number, payload));
         self.finish_delivery(connection, number);
     }
 
@@ -222,7 +239,7 @@ impl TestTrace {
     }
 
     /// Cuts a connection, without a DISCONNECT packet.
-    pub(super) fn disconnect(&mut self, connection: ConnectionNumber) {
+    pub(super) fn cut(&mut self, connection: ConnectionNumber) {
         self.end(connection, "cut");
     }
 
@@ -232,6 +249,12 @@ impl TestTrace {
         }
     }
 
+    /// The verdict while more packets may come.
+    pub(super) fn verdict_so_far(&self) -> Verdict {
+        judge(&self.ledger, false)
+    }
+
+    /// The verdict when no more packets are expected.
     pub(super) fn verdict(&self) -> Verdict {
         judge(&self.ledger, true)
     }
@@ -241,6 +264,7 @@ impl TestTrace {
     }
 }
 
+/// The broker on the board (the simulated machine) with this name.
 pub(super) fn board(name: &str) -> Endpoint {
     Endpoint::Board(HostName::new(name))
 }
@@ -254,7 +278,7 @@ pub(super) fn message(payload: &str) -> Message {
     Message::new(topic, payload.to_owned(), QoS::ExactlyOnce, false)
 }
 
-pub(super) fn publish(number: u16, payload: &str) -> Packet {
+pub(super) fn qos2_publish(number: u16, payload: &str) -> Packet {
     Packet::Publish(Publish::of(&message(payload), Some(id(number))))
 }
 
@@ -262,7 +286,7 @@ fn repeated_publish(number: u16, payload: &str) -> Packet {
     Packet::Publish(Publish { dup: true, ..Publish::of(&message(payload), Some(id(number))) })
 }
 
-/// The native broker's event for an incoming message.
+/// The event with which Twinboard's own (native) broker reports an incoming message.
 fn published(number: u16, client: &str) -> broker::Event {
     let origin = IncomingPacket { conn: ConnId(1), packet_id: Some(id(number)), rule: None };
     broker::Event::Published {
@@ -291,6 +315,7 @@ fn sent(number: u16, client: &ClientId) -> broker::Event {
     }
 }
 
+/// A retained PUBLISH with the packet id 50.
 pub(super) fn retained(payload: &str) -> Packet {
     Packet::Publish(Publish { retain: true, ..Publish::of(&message(payload), Some(id(50))) })
 }
@@ -299,7 +324,7 @@ pub(super) fn retained(payload: &str) -> Packet {
 fn a_message_that_does_not_arrive_is_lost() {
     let (mut trace, subscriber, publisher) = TestTrace::new().with_clients();
     trace.publish(publisher, 1, "a");
-    assert_eq!(judge(&trace.ledger, false).counts.under_way, 1, "it may still come");
+    assert_eq!(trace.verdict_so_far().counts.under_way, 1, "it may still come");
     trace.deliver(subscriber, 1, "a");
     assert!(trace.verdict().is_kept());
     trace.publish(publisher, 2, "b");
@@ -313,7 +338,7 @@ fn a_message_that_does_not_arrive_is_lost() {
 #[test]
 fn a_message_that_the_access_list_forbids_is_not_owed() {
     let (mut trace, subscriber, publisher) = TestTrace::new().with_clients();
-    trace.client_sends(publisher, &publish(1, "secret"));
+    trace.client_sends(publisher, &qos2_publish(1, "secret"));
     let refused = broker::Event::Dropped {
         message: None,
         client: ClientId::new("pub"),
@@ -325,7 +350,7 @@ fn a_message_that_the_access_list_forbids_is_not_owed() {
     // MQTT 3.1.1 acknowledges it as any other.
     trace.broker_sends(publisher, &Packet::PubRec(id(1).into()));
     assert!(trace.verdict().is_kept());
-    assert_eq!(judge(&trace.ledger, false).counts.under_way, 0);
+    assert_eq!(trace.verdict_so_far().counts.under_way, 0);
     trace.publish(publisher, 2, "b");
     trace.deliver(subscriber, 1, "b");
     assert_eq!(trace.verdict().counts.delivered, 1, "the next one is");
@@ -367,12 +392,12 @@ fn a_verdict_visits_only_messages_of_which_something_may_be_owed() {
 #[test]
 fn a_message_without_acknowledgement_is_not_owed() {
     let (mut trace, _, publisher) = TestTrace::new().with_clients();
-    trace.client_sends(publisher, &publish(1, "a"));
+    trace.client_sends(publisher, &qos2_publish(1, "a"));
     trace.packet(publisher, In, &Packet::PubRec(id(1).into()), PacketOutcome::Cut);
-    trace.disconnect(publisher);
+    trace.cut(publisher);
     assert!(trace.verdict().is_kept());
     // The client repeats it, and now the broker acknowledges it, but does not deliver it.
-    let publisher = trace.client("pub", true);
+    let publisher = trace.resumed_client("pub");
     trace.client_sends(publisher, &repeated_publish(1, "a"));
     trace.broker_sends(publisher, &Packet::PubRec(id(1).into()));
     assert_eq!(trace.breach_kinds(), [BreachKind::Lost]);
@@ -382,16 +407,16 @@ fn a_message_without_acknowledgement_is_not_owed() {
 #[test]
 fn messages_wait_for_a_kept_session_but_not_for_an_ended_one() {
     let mut trace = TestTrace::new();
-    let kept = trace.subscriber("sub", "t");
+    let kept = trace.persistent_subscriber("sub", "t");
     let clean = trace.clean_subscriber("clean-sub", "t");
-    trace.disconnect(kept);
-    let publisher = trace.client("pub", false);
+    trace.cut(kept);
+    let publisher = trace.persistent_client("pub");
     trace.publish(publisher, 1, "a");
-    trace.disconnect(clean);
+    trace.cut(clean);
     let verdict = trace.verdict();
     assert!(verdict.is_kept());
     assert_eq!(verdict.counts.waiting, 1);
-    let kept = trace.client("sub", true);
+    let kept = trace.resumed_client("sub");
     assert_eq!(trace.breach_kinds(), [BreachKind::Lost], "it is there, and nothing came");
     trace.deliver(kept, 1, "a");
     assert!(trace.verdict().is_kept());
@@ -401,9 +426,9 @@ fn messages_wait_for_a_kept_session_but_not_for_an_ended_one() {
 fn a_repeated_packet_is_no_duplicate() {
     let (mut trace, subscriber, publisher) = TestTrace::new().with_clients();
     trace.publish(publisher, 1, "a");
-    trace.broker_sends(subscriber, &publish(1, "a"));
-    trace.disconnect(subscriber);
-    let subscriber = trace.client("sub", true);
+    trace.broker_sends(subscriber, &qos2_publish(1, "a"));
+    trace.cut(subscriber);
+    let subscriber = trace.resumed_client("sub");
     trace.broker_sends(subscriber, &repeated_publish(1, "a"));
     trace.finish_delivery(subscriber, 1);
     assert!(trace.verdict().is_kept(), "the same packet, sent again");
@@ -425,13 +450,13 @@ fn a_repeated_packet_is_no_duplicate() {
 fn a_client_that_lost_its_state_publishes_new_messages() {
     let (mut trace, subscriber, publisher) = TestTrace::new().with_clients();
     for (number, payload) in [(1, "a"), (2, "b")] {
-        trace.client_sends(publisher, &publish(number, payload));
+        trace.client_sends(publisher, &qos2_publish(number, payload));
         trace.broker_sends(publisher, &Packet::PubRec(id(number).into()));
         trace.deliver(subscriber, number, payload);
     }
-    trace.disconnect(publisher);
+    trace.cut(publisher);
     // Unfinished messages would be repeated first, with DUP. So these are new.
-    let publisher = trace.client("pub", true);
+    let publisher = trace.resumed_client("pub");
     for (number, payload) in [(1, "c"), (2, "b")] {
         trace.publish(publisher, number, payload);
         trace.deliver(subscriber, 2 + number, payload);
@@ -444,11 +469,12 @@ fn a_client_that_lost_its_state_publishes_new_messages() {
 fn the_broker_may_not_know_a_message_without_acknowledgement() {
     // The broker loses its power after the first PUBLISH. The client loses its state, and publishes
     // the same payload again.
+    // `middle` has the payloads that it publishes between the two `a`.
     let begun = |middle: &[&str]| {
         let (mut trace, subscriber, publisher) = TestTrace::new().with_clients();
-        trace.client_sends(publisher, &publish(4, "a"));
-        trace.disconnect(publisher);
-        let publisher = trace.client("pub", true);
+        trace.client_sends(publisher, &qos2_publish(4, "a"));
+        trace.cut(publisher);
+        let publisher = trace.resumed_client("pub");
         for (number, payload) in (1..).zip(middle.iter().chain(&["a"])) {
             trace.publish(publisher, number, payload);
         }
@@ -464,7 +490,7 @@ fn the_broker_may_not_know_a_message_without_acknowledgement() {
         for (number, payload) in (1..).zip(received) {
             trace.deliver(subscriber, number, payload);
         }
-        let verdict = judge(&trace.ledger, false);
+        let verdict = trace.verdict_so_far();
         let counts = verdict.counts;
         assert!(verdict.is_kept(), "{received:?}: {verdict:?}");
         assert_eq!((counts.under_way, counts.unexplained), (0, 0), "{received:?}");
@@ -483,10 +509,10 @@ fn a_will_that_equals_an_earlier_message_is_no_duplicate() {
     trace.client_sends(publisher, &Packet::Connect(Box::new(connect)));
     trace.publish(publisher, 1, "gone");
     trace.deliver(subscriber, 1, "gone");
-    trace.disconnect(publisher);
+    trace.cut(publisher);
     trace.deliver(subscriber, 2, "gone");
     // A copy with another QoS is no duplicate either.
-    let publisher = trace.client("pub", true);
+    let publisher = trace.resumed_client("pub");
     trace.publish(publisher, 2, "away");
     trace.deliver(subscriber, 3, "away");
     let away = Message { qos: QoS::AtMostOnce, ..message("away") };
@@ -508,7 +534,7 @@ fn a_message_from_before_the_trace_may_equal_a_new_one() {
     let report = |trace: &mut TestTrace, event| {
         trace.add_event(Event::Broker { board: HostName::new("one"), event });
     };
-    trace.client_sends(publisher, &publish(2, "a"));
+    trace.client_sends(publisher, &qos2_publish(2, "a"));
     report(&mut trace, published(2, "pub"));
     for number in [1, 2] {
         report(&mut trace, sent(number, &ClientId::new("sub")));
@@ -523,11 +549,11 @@ fn a_message_from_before_the_trace_may_equal_a_new_one() {
 #[test]
 fn a_retained_message_that_is_sent_again_is_no_duplicate() {
     let mut trace = TestTrace::new();
-    let publisher = trace.client("pub", false);
+    let publisher = trace.persistent_client("pub");
     trace.client_sends(publisher, &retained("a"));
     trace.broker_sends(publisher, &Packet::PubRec(id(50).into()));
     trace.client_sends(publisher, &Packet::PubRel(id(50).into()));
-    let subscriber = trace.subscriber("sub", "t");
+    let subscriber = trace.persistent_subscriber("sub", "t");
     for _ in 0..3 {
         trace.broker_sends(subscriber, &retained("a"));
         trace.finish_delivery(subscriber, 50);
@@ -554,11 +580,11 @@ fn a_message_after_a_newer_one_is_out_of_order() {
 #[test]
 fn a_forgotten_session_is_a_breach_and_its_messages_are_lost() {
     let mut trace = TestTrace::new();
-    let subscriber = trace.subscriber("sub", "t");
-    trace.disconnect(subscriber);
-    let publisher = trace.client("pub", false);
+    let subscriber = trace.persistent_subscriber("sub", "t");
+    trace.cut(subscriber);
+    let publisher = trace.persistent_client("pub");
     trace.publish(publisher, 1, "a");
-    trace.client("sub", false);
+    trace.persistent_client("sub");
     assert_eq!(trace.breach_kinds(), [BreachKind::Lost, BreachKind::Forgot]);
     let description = trace.verdict().breaches[1].description.clone();
     assert!(
@@ -569,7 +595,7 @@ fn a_forgotten_session_is_a_breach_and_its_messages_are_lost() {
     // A client that asks for a clean session gets one. This is no breach.
     let mut trace = TestTrace::new();
     let subscriber = trace.clean_subscriber("clean-sub", "t");
-    trace.disconnect(subscriber);
+    trace.cut(subscriber);
     trace.clean_client("clean-sub");
     assert!(trace.verdict().is_kept());
 }
@@ -578,14 +604,14 @@ fn a_forgotten_session_is_a_breach_and_its_messages_are_lost() {
 fn a_dropped_packet_stalls_until_the_connection_ends() {
     let (mut trace, subscriber, publisher) = TestTrace::new().with_clients();
     trace.publish(publisher, 1, "a");
-    trace.packet(subscriber, In, &publish(1, "a"), PacketOutcome::Dropped);
+    trace.packet(subscriber, In, &qos2_publish(1, "a"), PacketOutcome::Dropped);
     let verdict = trace.verdict();
     assert!(verdict.is_kept());
     assert_eq!(verdict.counts.stalled, 1);
     assert_eq!(trace.ledger.stalled().count(), 1);
-    trace.disconnect(subscriber);
+    trace.cut(subscriber);
     assert_eq!(trace.verdict().counts.waiting, 1);
-    let subscriber = trace.client("sub", true);
+    let subscriber = trace.resumed_client("sub");
     assert_eq!(trace.breach_kinds(), [BreachKind::Lost], "now it should have come");
     trace.broker_sends(subscriber, &repeated_publish(1, "a"));
     assert!(trace.verdict().is_kept());
@@ -594,11 +620,11 @@ fn a_dropped_packet_stalls_until_the_connection_ends() {
 #[test]
 fn messages_may_arrive_while_a_subscription_begins_or_ends() {
     let mut trace = TestTrace::new();
-    let subscriber = trace.client("sub", false);
+    let subscriber = trace.persistent_client("sub");
     let filter = Filter::parse("t").expect("a filter");
     let requested = vec![(filter.clone(), QoS::ExactlyOnce.into())];
     trace.client_sends(subscriber, &Packet::Subscribe(Subscribe::new(id(900), requested)));
-    let publisher = trace.client("pub", false);
+    let publisher = trace.persistent_client("pub");
     trace.publish(publisher, 1, "a");
     trace.broker_sends(
         subscriber,
@@ -620,13 +646,13 @@ fn nothing_is_owed_after_expiry() {
     let mut trace = TestTrace::new();
     trace.level = ProtocolLevel::V5;
     trace.properties = expiry.clone();
-    let subscriber = trace.subscriber("sub", "t");
-    trace.disconnect(subscriber);
-    let publisher = trace.client("pub", false);
+    let subscriber = trace.persistent_subscriber("sub", "t");
+    trace.cut(subscriber);
+    let publisher = trace.persistent_client("pub");
     trace.publish(publisher, 1, "a");
     let breaches_after = |trace: &mut TestTrace, seconds| {
         trace.now = Duration::from_secs(seconds);
-        trace.client("sub", false);
+        trace.persistent_client("sub");
         trace.breach_kinds()
     };
     let mut early = trace.clone();
@@ -635,8 +661,8 @@ fn nothing_is_owed_after_expiry() {
     let mut trace = TestTrace::new();
     trace.level = ProtocolLevel::V5;
     trace.properties = expiry.clone();
-    trace.subscriber("sub", "t");
-    let publisher = trace.client("pub", false);
+    trace.persistent_subscriber("sub", "t");
+    let publisher = trace.persistent_client("pub");
     let mut short = Publish::of(&message("a"), Some(id(1)));
     short.properties = Properties::of(&[Property::MessageExpiryInterval(10)]);
     trace.client_sends(publisher, &Packet::Publish(short));
@@ -679,7 +705,7 @@ impl TestTrace {
 fn over_a_bridge_both_brokers_owe_the_message() {
     let mut trace = TestTrace::with_bridges(vec![bridge("two", "one", rule(mqtt::Direction::Out))]);
     let up = trace.bridge("two", "one");
-    let subscriber = trace.subscriber("sub", "t");
+    let subscriber = trace.persistent_subscriber("sub", "t");
     let publisher = trace.connect("front two", None, board("two"), "pub", false);
     trace.publish(publisher, 1, "a");
     assert_eq!(trace.breach_kinds(), [BreachKind::Lost], "two owes it to one");
@@ -697,13 +723,14 @@ fn over_a_bridge_both_brokers_owe_the_message() {
     assert!(packets_shown >= 8, "{packets_shown}");
     trace.deliver(subscriber, 1, "a");
     assert!(trace.verdict().is_kept());
-    trace.disconnect(up);
+    trace.cut(up);
     trace.publish(publisher, 2, "b");
     assert_eq!(trace.verdict().counts.waiting, 1, "the bridge is away");
 }
 
 #[test]
 fn a_remote_broker_that_lost_the_session_gets_the_messages_again() {
+    // With `exact`, the broker `two` also reports which message each packet carries.
     for exact in [false, true] {
         let mut trace =
             TestTrace::with_bridges(vec![bridge("two", "one", rule(mqtt::Direction::Out))]);
@@ -716,7 +743,7 @@ fn a_remote_broker_that_lost_the_session_gets_the_messages_again() {
             }
         };
         for (number, payload) in [(1, "a"), (2, "b")] {
-            trace.client_sends(publisher, &publish(number, payload));
+            trace.client_sends(publisher, &qos2_publish(number, payload));
             report(&mut trace, published(number, "pub"));
             trace.broker_sends(publisher, &Packet::PubRec(id(number).into()));
         }
@@ -724,10 +751,10 @@ fn a_remote_broker_that_lost_the_session_gets_the_messages_again() {
         for again in [false, true] {
             for (number, payload) in [(1, "a"), (2, "b")] {
                 report(&mut trace, sent(number, &session));
-                trace.client_sends(connection, &publish(number, payload));
+                trace.client_sends(connection, &qos2_publish(number, payload));
             }
             if !again {
-                trace.disconnect(connection);
+                trace.cut(connection);
                 connection = trace.bridge("two", "one");
             }
         }
@@ -741,7 +768,7 @@ fn a_loop_of_three_bridges_is_found() {
     let bridges = ring.map(|(from, to)| bridge(from, to, rule(mqtt::Direction::Out)));
     let mut trace = TestTrace::with_bridges(bridges.to_vec());
     let connections = ring.map(|(from, to)| trace.bridge(from, to));
-    let publisher = trace.client("pub", false);
+    let publisher = trace.persistent_client("pub");
     trace.publish(publisher, 1, "a");
     for round in 0..3 {
         for connection in connections {
@@ -767,29 +794,33 @@ fn the_ends_of_a_bridge_agree_or_the_difference_is_explained() {
         let topic = Topic::parse("t").expect("a topic");
         [(topic, Bytes::from(payload.to_owned()))].into_iter().collect()
     };
+    // What the brokers `one` and `two` retain on `t`.
     let inspection = |one: &str, two: &str| -> RetainedTopics {
         [(board("one"), topics(one)), (board("two"), topics(two))].into_iter().collect()
     };
     let mut trace =
         TestTrace::with_bridges(vec![bridge("two", "one", rule(mqtt::Direction::Both))]);
     let up = trace.bridge("two", "one");
-    let publisher = trace.client("pub", false);
+    let publisher = trace.persistent_client("pub");
     trace.client_sends(publisher, &retained("a"));
     let differ = |trace: &TestTrace, one: &str, two: &str| {
         let (breaches, notes) = disagreements(&trace.ledger, &inspection(one, two));
         (breaches.len(), notes.len())
     };
-    assert_eq!(differ(&trace, "a", "a"), (0, 0));
-    assert_eq!(differ(&trace, "a", "b"), (1, 0), "written on one side alone");
+    let nothing = (0, 0);
+    let one_breach = (1, 0);
+    let one_note = (0, 1);
+    assert_eq!(differ(&trace, "a", "a"), nothing);
+    assert_eq!(differ(&trace, "a", "b"), one_breach, "written on one side alone");
     let other = trace.connect("front two", None, board("two"), "other", false);
     trace.client_sends(other, &retained("b"));
-    assert_eq!(differ(&trace, "a", "b"), (0, 1), "written on both sides");
+    assert_eq!(differ(&trace, "a", "b"), one_note, "written on both sides");
     let mut trace =
         TestTrace::with_bridges(vec![bridge("two", "one", rule(mqtt::Direction::Both))]);
-    let publisher = trace.client("pub", false);
+    let publisher = trace.persistent_client("pub");
     trace.client_sends(publisher, &retained("a"));
-    assert_eq!(differ(&trace, "a", "b"), (0, 1), "not connected");
-    trace.disconnect(up);
+    assert_eq!(differ(&trace, "a", "b"), one_note, "not connected");
+    trace.cut(up);
 }
 
 #[test]
@@ -804,8 +835,8 @@ fn deliveries_that_missing_packets_may_contain_are_not_judged() {
     trace.deliver(subscriber, 1, "a");
     trace.deliver(subscriber, 2, "a");
     trace.publish(publisher, 2, "b");
-    trace.disconnect(subscriber);
-    trace.client("sub", false);
+    trace.cut(subscriber);
+    trace.persistent_client("sub");
     assert_eq!(trace.verdict().ruling(), Ruling::Incomplete, "{:?}", trace.verdict());
 }
 
@@ -880,7 +911,7 @@ fn wrong_deliveries_are_found() {
 fn disconnect_removes_the_will() {
     let wrong_deliveries = |disconnects: bool| {
         let mut trace = TestTrace::new();
-        let subscriber = trace.subscriber("sub", "t");
+        let subscriber = trace.persistent_subscriber("sub", "t");
         let will = Some(Will::from(message("gone")));
         let client_id = ClientId::new("pub");
         let connect = Connect { client_id, will, ..Connect::unknown(trace.level) };
@@ -889,7 +920,7 @@ fn disconnect_removes_the_will() {
         if disconnects {
             trace.client_sends(connection, &Packet::Disconnect(Notice::default()));
         }
-        trace.disconnect(connection);
+        trace.cut(connection);
         trace.deliver(subscriber, 1, "gone");
         trace.ledger.anomalies().wrong_deliveries.count
     };
@@ -899,7 +930,7 @@ fn disconnect_removes_the_will() {
 #[test]
 fn a_broker_retains_the_last_acknowledged_message() {
     let mut trace = TestTrace::new();
-    let publisher = trace.client("pub", false);
+    let publisher = trace.persistent_client("pub");
     let mut retain = |number: u16, payload: &str| {
         let publish = Publish { retain: true, ..Publish::of(&message(payload), Some(id(number))) };
         trace.client_sends(publisher, &Packet::Publish(publish));
@@ -910,6 +941,7 @@ fn a_broker_retains_the_last_acknowledged_message() {
     // Later than the time within which a broker's answer may be outdated.
     trace.now = Duration::from_mins(1);
     trace.client_sends(publisher, &Packet::PingReq);
+    // The breaches if the broker retains this payload. A `durable` broker must never lose one.
     let found = |retained: Option<&str>, durable: bool| {
         let retained = retained.map(|payload| (message("").topic, Bytes::from(payload.to_owned())));
         let inspection = BTreeMap::from([(board("one"), retained.into_iter().collect())]);

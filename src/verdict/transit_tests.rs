@@ -1,10 +1,12 @@
 //! Tests whether the final verdict calls a missing message lost or still in flight. That depends on
 //! the faults on its way, such as a delay on the subscriber's cable (the lab's proxy on a
 //! connection). No broker runs here: the traces are made packet by packet.
+//!
+//! Messages have the topic `t` and QoS 2; the number beside a payload is the packet id.
 
 use std::time::Duration;
 
-use super::tests::{ConnectionNumber, TestTrace, board, id, publish};
+use super::tests::{ConnectionNumber, TestTrace, board, id, qos2_publish};
 use super::*;
 use crate::cable::{CableCommand, Direction};
 use crate::mqtt::packet::Publish;
@@ -46,9 +48,15 @@ impl Scene {
     }
 }
 
+// Whether the cables still hold packets when the run ends.
+const PACKETS_HELD: bool = true;
+const NONE_HELD: bool = false;
+
+// The results of `ends_after` for one missing message.
 const IN_FLIGHT: (u64, u64) = (1, 0);
 const LOST: (u64, u64) = (0, 1);
 
+/// The event that sets a fault on a cable. The fault is written as in `scenario.toml`.
 fn fault(cable: &str, fault: &str) -> Event {
     let command = CableCommand::Set(toml::from_str(fault).expect(fault));
     Event::Cable { cable: CableName::new(cable), command }
@@ -62,6 +70,7 @@ fn freeze(node: &str) -> Event {
     Event::Node { node: NodeName::new(node), action: Action::Freeze }
 }
 
+/// Faults that can keep a packet back for longer than the 10 s that the tests wait.
 const LONG_FAULTS: [&str; 6] = [
     "silent = {}",
     "silent = {}\ndirection = 'in'",
@@ -76,7 +85,7 @@ fn a_fault_excuses_a_missing_message_only_on_its_own_way() {
     for text in LONG_FAULTS {
         for (cable, expected) in [("sub", IN_FLIGHT), ("pub", LOST), ("other", LOST)] {
             let scene = Scene::with_missing_message(fault(cable, text));
-            assert_eq!(scene.ends_after(10, true), expected, "{text} on {cable}");
+            assert_eq!(scene.ends_after(10, PACKETS_HELD), expected, "{text} on {cable}");
         }
     }
     for (event, expected) in [
@@ -86,7 +95,7 @@ fn a_fault_excuses_a_missing_message_only_on_its_own_way() {
         (slow_disk("two", 20_000), LOST),
     ] {
         let scene = Scene::with_missing_message(event.clone());
-        assert_eq!(scene.ends_after(10, false), expected, "{event:?}");
+        assert_eq!(scene.ends_after(10, NONE_HELD), expected, "{event:?}");
     }
 }
 
@@ -100,8 +109,8 @@ fn a_fault_that_cannot_have_kept_a_message_so_long_does_not_excuse_it() {
         slow_disk("one", 5),
     ] {
         let scene = || Scene::with_missing_message(event.clone());
-        assert_eq!(scene().ends_after(1, false), IN_FLIGHT, "{event:?}");
-        assert_eq!(scene().ends_after(10, false), LOST, "{event:?}");
+        assert_eq!(scene().ends_after(1, NONE_HELD), IN_FLIGHT, "{event:?}");
+        assert_eq!(scene().ends_after(10, NONE_HELD), LOST, "{event:?}");
     }
 }
 
@@ -111,10 +120,12 @@ fn a_message_is_lost_behind_any_fault_if_a_later_one_has_arrived() {
         let mut scene = Scene::with_missing_message(fault("sub", text));
         scene.trace.publish(scene.publisher, 2, "b");
         scene.trace.deliver(scene.subscriber, 1, "b");
-        assert_eq!(scene.ends_after(10, true), LOST, "{text}");
+        assert_eq!(scene.ends_after(10, PACKETS_HELD), LOST, "{text}");
     }
 }
 
+/// The broker `two` gets `a` over its bridge and does not acknowledge it, so `b` is not sent. That
+/// is excused only if `two` may be waiting for its own client `slow`.
 #[test]
 fn a_message_waits_behind_an_unacknowledged_one_only_while_something_is_held_up() {
     for (is_held_up, expected) in [(true, IN_FLIGHT), (false, LOST)] {
@@ -127,21 +138,22 @@ fn a_message_waits_behind_an_unacknowledged_one_only_while_something_is_held_up(
             scene.trace.add_event(fault("slow", "silent = {}"));
         }
         scene.trace.publish(scene.publisher, 1, "a");
-        scene.trace.broker_sends(bridge, &publish(1, "a"));
+        scene.trace.broker_sends(bridge, &qos2_publish(1, "a"));
         scene.trace.publish(scene.publisher, 2, "b");
-        assert_eq!(scene.ends_after(10, false), expected);
+        assert_eq!(scene.ends_after(10, NONE_HELD), expected);
     }
 }
 
 #[test]
 fn a_broker_may_wait_for_a_pubrel_that_a_cable_keeps_back() {
     let mut scene = Scene::new();
-    scene.trace.client_sends(scene.publisher, &publish(1, "a"));
+    scene.trace.client_sends(scene.publisher, &qos2_publish(1, "a"));
     scene.trace.broker_sends(scene.publisher, &Packet::PubRec(id(1).into()));
     scene.trace.add_event(fault("pub", "silent = {}"));
-    assert_eq!(scene.ends_after(10, false), IN_FLIGHT);
+    assert_eq!(scene.ends_after(10, NONE_HELD), IN_FLIGHT);
 }
 
+/// The topics with a count of 0 are those that brokers and built-in programs use for themselves.
 #[test]
 fn only_the_messages_of_users_count_as_lost_on_the_way() {
     for (topic, expected) in [

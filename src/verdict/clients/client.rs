@@ -2,6 +2,9 @@
 //! last messages, and what it has not acknowledged. A [`Client`] lasts over reconnections.
 //!
 //! This file only records. The other modules of `clients` read it to find the client's mistakes.
+//!
+//! A client either belongs to a *program*, a process that the lab has started, or connects from
+//! outside. Its *cable* is the lab's proxy on its connection.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;

@@ -13,6 +13,10 @@
 //! `takeovers` and `unseen_twin`; this file passes each event on to them. A client is not blamed
 //! for missing packets while it is *disturbed*: its cable (the lab's proxy on its connection) has a
 //! fault, or its broker is frozen.
+//!
+//! [`Clients::record`] is the entry point. A connection is known by its number, a `u64`. A
+//! *command* is something that the user or a script does on purpose, such as cutting a cable or
+//! killing a broker.
 
 mod client;
 mod presence;
@@ -110,6 +114,7 @@ pub(super) struct Accepted<'a> {
 }
 
 impl Clients {
+    /// Follows a *fact*: a trace entry for something that no packet shows.
     pub(super) fn record_fact(&mut self, fact: &Fact, causes: &mut Causes) {
         if let Fact::ClosedByClient { connection } = fact {
             self.twins.forget(*connection);
@@ -303,6 +308,7 @@ impl Clients {
         }
     }
 
+    /// Records that a broker has ended or restarts, which may cost its retained messages.
     fn restart(&mut self, at: Duration, broker: Endpoint) {
         let has_persistence =
             broker.as_board().is_none_or(|board| !self.lab.without_persistence.contains(board));
@@ -368,6 +374,8 @@ impl Clients {
             self.takeovers.note_end(number);
         }
         match (packet, transition) {
+            // Packets between CONNECT and CONNACK are put aside, and replayed if the client is
+            // accepted.
             (Packet::Connect(_), Some(Transition::Connect)) if tracked.connack.is_none() => {
                 self.early.insert(number, Vec::new());
             }
@@ -423,6 +431,7 @@ impl Clients {
         if let Some(old) = followed.client.connection
             && old != connection.number
         {
+            // This is a takeover. If it ends the old session, the broker publishes its will.
             self.accepted.remove(&old);
             if !answer.session_present && !followed.client.has_left {
                 self.wills.publish(&followed.client);

@@ -5,6 +5,9 @@
 //! - Its broker disconnects it, for example because it has missed its keep-alive.
 //! - It stops acknowledging messages.
 //! - It comes back with another client id, and leaves a persistent session behind.
+//!
+//! A *program* is a process that the lab has started, so its clients are known to belong together.
+//! A client has [`LOST_AFTER`] (2 s) for what is expected of it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -105,6 +108,7 @@ pub(super) fn report_drop(
 ) {
     let keep_alive = client.keep_alive();
     // A broker waits for one and a half times the keep-alive, by its own clock.
+    // The factor 1.4 leaves a margin for that clock.
     if !keep_alive.is_zero() && at >= client.last_sent + keep_alive.mul_f32(1.4) {
         client.report(causes, Cause::KeepAlive, || {
             let seconds = keep_alive.as_secs();

@@ -87,6 +87,7 @@ impl Publishing {
         self.doubtful = None;
     }
 
+    /// Follows a packet: `Out` is from the client, and `In` from its broker.
     pub(super) fn packet(
         &mut self,
         client: &Client,
@@ -104,6 +105,8 @@ impl Publishing {
                 {
                     self.unreleased.insert(id, Unreleased { topic: topic.clone(), answered: None });
                 }
+                // This PUBLISH becomes the doubtful one if it is larger, or if the broker would
+                // have refused the earlier one by now.
                 let size = event.bytes.len();
                 if self
                     .doubtful
@@ -154,7 +157,9 @@ impl Publishing {
         causes: &mut Causes,
     ) {
         if let Some(sent) = self.doubtful.take() {
-            // Only MQTT 5 says why a broker closes a connection.
+            // If no limit is known, the size is the likely reason when nothing else explains the
+            // end, and it follows soon on an unacknowledged packet that is larger than all accepted
+            // ones.
             let is_likely = !is_by_lab
                 && !client.has_left
                 && sent.id.is_some()

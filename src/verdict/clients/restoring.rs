@@ -80,8 +80,8 @@ struct Received {
     /// Since when the broker has retained it, if that is known.
     retained_since: Option<Duration>,
     /// Whether the client has subscribed to this very topic. With a wildcard, it may get its own
-    /// messages by the way.
-    is_named: bool,
+    /// messages without wanting to restore them.
+    has_exact_filter: bool,
 }
 
 /// A message of the client that may contain its defaults. It is reported once a received message
@@ -101,6 +101,7 @@ struct Suspect {
 }
 
 impl Restoring {
+    /// Notes that the lab has started the client's program as a new process.
     pub(super) fn started(&mut self) {
         self.is_restarted = true;
         self.is_clicked = false;
@@ -137,6 +138,7 @@ impl Restoring {
         self.defaults.entry(topic.clone()).or_insert_with(|| state.clone());
         start.published.insert(topic.clone(), None);
         let is_will = client.connect.will.as_ref().is_some_and(|will| will.message.topic == *topic);
+        // Of a client that the lab has not started, any connection may be a restart.
         let is_restart = start.is_new_process || client.program.is_none();
         if is_will || !is_restart || self.is_clicked || at > start.at + START_TIME {
             return;
@@ -187,7 +189,9 @@ impl Restoring {
             state,
             is_retained: publish.retain,
             retained_since: retained.map(|message| message.since),
-            is_named: client.matching(topic).any(|(filter, _)| filter.as_str() == topic.as_str()),
+            has_exact_filter: client
+                .matching(topic)
+                .any(|(filter, _)| filter.as_str() == topic.as_str()),
         };
         for (published_topic, suspect) in &mut start.published {
             if suspect.take_if(|suspect| suspect.is_proven_by(&received)).is_some() {
@@ -261,7 +265,8 @@ impl Suspect {
     fn is_proven_by(&self, received: &Received) -> bool {
         let differs =
             received.is_retained && changes(&received.state, &self.state).next().is_some();
-        let is_default = if received.is_named {
+        // A wildcard is weaker evidence, so only the strongest sign counts then.
+        let is_default = if received.has_exact_filter {
             self.is_reverted || self.is_blind && (self.is_change || differs)
         } else {
             self.is_switch_reverted

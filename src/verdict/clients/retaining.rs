@@ -175,6 +175,8 @@ impl Retaining {
         }
     }
 
+    /// Ticks off a message that the client receives, and reports a retained command that it has had
+    /// on an earlier connection.
     pub(super) fn receive(
         &mut self,
         client: &Client,

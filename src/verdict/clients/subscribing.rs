@@ -107,6 +107,7 @@ impl Subscribing {
         self.has_only_read_state = None;
     }
 
+    /// Its connection has ended, so the counts of missed messages begin anew.
     pub(super) fn end(&mut self) {
         self.missed.clear();
         if let Some(forgotten) = &mut self.forgotten {
@@ -114,6 +115,7 @@ impl Subscribing {
         }
     }
 
+    /// The client sends SUBSCRIBE, so the filters in it are no longer forgotten.
     pub(super) fn subscribe(&mut self, request: &Subscribe) {
         let Some(forgotten) = &mut self.forgotten else { return };
         forgotten.filters.retain(|old| request.filters.iter().all(|(new, _)| new != old));
@@ -182,6 +184,8 @@ impl Subscribing {
         }
     }
 
+    /// Records a message to the client. It may be one that counted as missed, or a second copy
+    /// because of overlapping filters.
     pub(super) fn receive(
         &mut self,
         client: &Client,
@@ -201,6 +205,7 @@ impl Subscribing {
             return;
         }
         let arrival = Arrival { topic: topic.clone(), payload: publish.payload.clone(), at };
+        // Each accepted message explains one arrival. An equal one right behind it is a copy.
         let last = self.last.replace(arrival);
         if !publish.retain
             && let Some(owed) = self.owed.get_mut(topic)
@@ -232,6 +237,8 @@ impl Subscribing {
         self.report_missed(client, connected_for, causes);
     }
 
+    /// Reports forgotten filters if the client has subscribed to nothing for [`LOST_AFTER`], or has
+    /// missed a message for lack of them.
     fn report_forgotten(&self, client: &Client, connected_for: Duration, causes: &mut Causes) {
         if let Some(ForgottenSubscriptions { filters, missed, is_partial, .. }) = &self.forgotten
             && (connected_for >= LOST_AFTER && !is_partial
@@ -252,6 +259,8 @@ impl Subscribing {
         }
     }
 
+    /// Reports what the client has missed while offline, and blames its clean session, the QoS of
+    /// its subscription, or the publisher's QoS.
     fn report_missed(&self, client: &Client, connected_for: Duration, causes: &mut Causes) {
         // A client that is awake only for a moment has had its time when it leaves.
         if connected_for < SUBSCRIBE_TIME && !client.has_left {

@@ -1,6 +1,11 @@
 //! Tests that each usual mistake of an MQTT client is diagnosed, and that the correct clients which
 //! look most like it are not blamed. No broker runs here: each test writes the packets of both
 //! sides into a [`TestTrace`], and then expects one [`Cause`] or none.
+//!
+//! `TestTrace::outside()` has a broker of which only packets are known. Its helpers, such as
+//! `clean_subscriber(client_id, filter)`, return a connection; `cut` ends one without DISCONNECT. A
+//! *cable* is the lab's proxy on a connection, where faults are set. Most clients use the cable
+//! `front`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +19,11 @@ use crate::system::{CableName, NodeName};
 use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Event};
 use crate::verdict::causes::Cause;
-use crate::verdict::tests::{ConnectionNumber, TestTrace, board, id, publish};
+use crate::verdict::tests::{ConnectionNumber, TestTrace, board, id, qos2_publish};
+
+// The retain flag of a PUBLISH.
+pub(super) const RETAINED: bool = true;
+pub(super) const NOT_RETAINED: bool = false;
 
 impl TestTrace {
     pub(super) fn wait(&mut self, seconds: u64) {
@@ -49,13 +58,13 @@ impl TestTrace {
     /// Ends a connection with DISCONNECT.
     pub(super) fn leave(&mut self, connection: ConnectionNumber) {
         self.client_sends(connection, &Packet::Disconnect(Notice::default()));
-        self.disconnect(connection);
+        self.cut(connection);
     }
 
-    /// Expects this mistake and no other, when the clients have had time for all that they still
-    /// may do.
+    /// Lets 10 s pass, so that the clients have had time for all that they still may do. Then
+    /// expects no diagnosis, or exactly one with this cause and with these words in its text.
     #[track_caller]
-    pub(super) fn expect(&mut self, mistake: Option<(Cause, &str)>) {
+    pub(super) fn assert_mistake(&mut self, mistake: Option<(Cause, &str)>) {
         self.wait(10);
         let found = self.ledger.diagnoses();
         let causes: Vec<_> = found.iter().map(|diagnosis| diagnosis.cause).collect();
@@ -83,30 +92,32 @@ fn a_clean_session_needs_a_new_subscription() {
     for (subscribes_again, name) in [(false, "lamp"), (true, "lamp"), (false, ""), (true, "")] {
         let mut trace = TestTrace::outside();
         let first = trace.clean_subscriber(name, "lamp/#");
-        trace.disconnect(first);
+        trace.cut(first);
         let second = trace.clean_client(name);
         if subscribes_again {
             trace.subscribe(second, "lamp/#");
         }
         let words = "did not subscribe to `lamp/#` again";
-        trace.expect((!subscribes_again).then_some((Cause::NoSubscribe, words)));
+        trace.assert_mistake((!subscribes_again).then_some((Cause::NoSubscribe, words)));
     }
 }
 
 #[test]
 fn a_resumed_session_and_a_publisher_with_the_same_id_need_no_subscription() {
     let mut trace = TestTrace::outside();
-    let first = trace.subscriber("lamp", "t");
-    trace.disconnect(first);
-    trace.client("lamp", true);
+    let first = trace.persistent_subscriber("lamp", "t");
+    trace.cut(first);
+    trace.resumed_client("lamp");
 
     let subscriber = trace.clean_subscriber("tool", "other");
     trace.leave(subscriber);
     let publisher = trace.clean_client("tool");
-    trace.publish_qos1(publisher, "a", "1", false);
-    trace.expect(None);
+    trace.publish_qos1(publisher, "a", "1", NOT_RETAINED);
+    trace.assert_mistake(None);
 }
 
+/// Each case has the code in SUBACK (`Success` grants QoS 0), the QoS of the message, and the
+/// expected mistake.
 #[test]
 fn a_client_that_sleeps_misses_qos_0() {
     let cases = [
@@ -124,21 +135,21 @@ fn a_client_that_sleeps_misses_qos_0() {
     ];
     for (granted, qos, mistake) in cases {
         let mut trace = TestTrace::outside();
-        let sleeper = trace.client("sleeper", false);
+        let sleeper = trace.persistent_client("sleeper");
         let filters = vec![(Filter::parse("t").expect("a filter"), QoS::AtLeastOnce.into())];
         trace.client_sends(sleeper, &Packet::Subscribe(Subscribe::new(id(9), filters)));
         trace.broker_sends(sleeper, &Packet::SubAck(FilterAck::new(id(9), vec![granted])));
         trace.leave(sleeper);
-        let publisher = trace.client("pub", false);
+        let publisher = trace.persistent_client("pub");
         trace.client_sends(publisher, &message("t", "on", qos, false));
         if qos == QoS::AtLeastOnce {
             trace.broker_sends(publisher, &Packet::PubAck(id(1).into()));
         }
-        let sleeper = trace.client("sleeper", true);
+        let sleeper = trace.resumed_client("sleeper");
         if mistake.is_none() {
-            trace.deliver_qos1(sleeper, "t", "on", false);
+            trace.deliver_qos1(sleeper, "t", "on", NOT_RETAINED);
         }
-        trace.expect(mistake);
+        trace.assert_mistake(mistake);
     }
 }
 
@@ -146,55 +157,59 @@ fn a_client_that_sleeps_misses_qos_0() {
 fn qos_2_needs_pubrel() {
     let unreleased = || {
         let mut trace = TestTrace::outside();
-        let publisher = trace.client("pub", false);
-        trace.client_sends(publisher, &publish(1, "a"));
+        let publisher = trace.persistent_client("pub");
+        trace.client_sends(publisher, &qos2_publish(1, "a"));
         trace.broker_sends(publisher, &Packet::PubRec(id(1).into()));
         (trace, publisher)
     };
     let mistake = Some((Cause::NoPubrel, "`pub` published 1 message on t with QoS 2"));
-    unreleased().0.expect(mistake);
+    unreleased().0.assert_mistake(mistake);
 
     let (mut trace, publisher) = unreleased();
     trace.leave(publisher);
-    trace.expect(mistake);
-    let publisher = trace.client("pub", true);
+    trace.assert_mistake(mistake);
+    let publisher = trace.resumed_client("pub");
     trace.client_sends(publisher, &Packet::PubRel(id(1).into()));
-    trace.expect(None);
+    trace.assert_mistake(None);
 
     // Its broker ends in the middle of the second handshake.
     let (mut trace, publisher) = unreleased();
     trace.client_sends(publisher, &Packet::PubRel(id(1).into()));
-    trace.client_sends(publisher, &publish(2, "b"));
-    trace.disconnect(publisher);
-    trace.expect(None);
+    trace.client_sends(publisher, &qos2_publish(2, "b"));
+    trace.cut(publisher);
+    trace.assert_mistake(None);
 
     let (mut trace, publisher) = unreleased();
+    // A fault, and not the client, prevents the PUBREL.
     trace.add_event(Event::Cable { cable: CableName::new("front"), command: CableCommand::cut() });
-    trace.disconnect(publisher);
+    trace.cut(publisher);
     trace.add_event(Event::Cable { cable: CableName::new("front"), command: CableCommand::Mend });
-    trace.expect(None);
+    trace.assert_mistake(None);
 }
 
 #[test]
 fn a_client_is_not_blamed_while_its_cable_has_another_fault() {
     let mut trace = TestTrace::outside();
     let first = trace.clean_subscriber("lamp", "lamp/#");
-    trace.disconnect(first);
+    trace.cut(first);
     trace.clean_client("lamp");
     let cable = trace.ledger.clients.iter().next().expect("the lamp").cable.clone();
     let on_cable = |command| Event::Cable { cable: cable.clone(), command };
     trace.add_event(on_cable(CableCommand::cut_silently()));
     trace.add_event(on_cable(CableCommand::Clear("delay".to_owned())));
-    trace.expect(None);
+    trace.assert_mistake(None);
 
     trace.add_event(on_cable(CableCommand::Clear("silent".to_owned())));
-    trace.expect(Some((Cause::NoSubscribe, "did not subscribe to `lamp/#` again")));
+    trace.assert_mistake(Some((Cause::NoSubscribe, "did not subscribe to `lamp/#` again")));
 }
 
 #[test]
 fn two_clients_with_one_id_are_named_with_their_addresses() {
-    for (connections, leaves, is_mistake) in [(2, false, false), (5, false, true), (5, true, false)]
-    {
+    for (connections, leaves, is_mistake) in [
+        (2, false, false), // One takeover may be an ordinary reconnection.
+        (5, false, true),  // The session is taken over again and again.
+        (5, true, false),  // Each old connection ends with DISCONNECT.
+    ] {
         let mut trace = TestTrace::outside();
         let mut old = None;
         for number in 1..=connections {
@@ -203,12 +218,12 @@ fn two_clients_with_one_id_are_named_with_their_addresses() {
             match old.replace(trace.clean_client("twin")) {
                 // Its DISCONNECT was slower than its next CONNECT.
                 Some(old) if leaves => trace.leave(old),
-                Some(old) => trace.disconnect(old),
+                Some(old) => trace.cut(old),
                 None => {}
             }
         }
-        trace.clone().expect(is_mistake.then_some((Cause::SameId, "127.0.0.1:4000")));
-        trace.expect(is_mistake.then_some((Cause::SameId, "127.0.0.2:4000")));
+        trace.clone().assert_mistake(is_mistake.then_some((Cause::SameId, "127.0.0.1:4000")));
+        trace.assert_mistake(is_mistake.then_some((Cause::SameId, "127.0.0.2:4000")));
     }
 }
 
@@ -217,9 +232,11 @@ fn overlapping_subscriptions_are_a_mistake_only_if_a_message_comes_twice() {
     for (published, delivered) in [(1, 1), (2, 2), (1, 2)] {
         let (mut trace, subscriber, publisher) = TestTrace::outside().with_clients();
         trace.subscribe(subscriber, "#");
-        (0..published).for_each(|_| trace.publish_qos1(publisher, "t", "on", false));
-        (0..delivered).for_each(|_| trace.deliver_qos1(subscriber, "t", "on", false));
-        trace.expect((delivered > published).then_some((Cause::Overlap, "`#` and `t` overlap")));
+        (0..published).for_each(|_| trace.publish_qos1(publisher, "t", "on", NOT_RETAINED));
+        (0..delivered).for_each(|_| trace.deliver_qos1(subscriber, "t", "on", NOT_RETAINED));
+        trace.assert_mistake(
+            (delivered > published).then_some((Cause::Overlap, "`#` and `t` overlap")),
+        );
     }
 }
 
@@ -238,14 +255,16 @@ fn a_retained_command_comes_again_but_a_retained_state_should() {
         ("cmd/+", "cmd/hub", "Offline", false),
     ] {
         let mut trace = TestTrace::outside();
-        let publisher = trace.client("pub", false);
-        trace.publish_qos1(publisher, topic, payload, true);
+        let publisher = trace.persistent_client("pub");
+        trace.publish_qos1(publisher, topic, payload, RETAINED);
         for _ in 0..2 {
             let device = trace.clean_subscriber("device", filter);
-            trace.deliver_qos1(device, topic, payload, true);
-            trace.disconnect(device);
+            trace.deliver_qos1(device, topic, payload, RETAINED);
+            trace.cut(device);
         }
-        trace.expect(is_command.then_some((Cause::RetainedCommand, "again when it reconnected")));
+        trace.assert_mistake(
+            is_command.then_some((Cause::RetainedCommand, "again when it reconnected")),
+        );
     }
 }
 
@@ -263,10 +282,10 @@ fn the_will_of_a_client_is_no_command_for_it() {
             let device = trace.open("front", None, Endpoint::Outside("broker".to_owned()), connect);
             trace.accept(device, false);
             trace.subscribe(device, topic);
-            trace.deliver_qos1(device, topic, payload, true);
-            trace.disconnect(device);
+            trace.deliver_qos1(device, topic, payload, RETAINED);
+            trace.cut(device);
         }
-        trace.expect(None);
+        trace.assert_mistake(None);
     }
 }
 
@@ -279,7 +298,7 @@ fn a_subscription_counts_from_its_suback_until_its_unsubscribe_or_the_end_of_its
         client.subscriptions.iter().map(|(filter, qos)| format!("{filter} {qos}")).collect()
     };
     let mut trace = TestTrace::outside();
-    let lamp = trace.client("lamp", false);
+    let lamp = trace.persistent_client("lamp");
     let filters = ["a", "b", "c"].map(|text| (filter(text), QoS::ExactlyOnce.into()));
     trace.client_sends(lamp, &Packet::Subscribe(Subscribe::new(id(1), filters.to_vec())));
     trace.client_sends(lamp, &Packet::Unsubscribe(Unsubscribe::new(id(2), vec![filter("c")])));
@@ -288,11 +307,11 @@ fn a_subscription_counts_from_its_suback_until_its_unsubscribe_or_the_end_of_its
     trace.broker_sends(lamp, &Packet::SubAck(FilterAck::new(id(1), reasons)));
     trace.broker_sends(lamp, &Packet::UnsubAck(FilterAck::new(id(2), Vec::new())));
     assert_eq!(subscriptions(&trace), ["a QoS 1"]);
-    trace.disconnect(lamp);
-    let lamp = trace.client("lamp", true);
+    trace.cut(lamp);
+    let lamp = trace.resumed_client("lamp");
     assert_eq!(subscriptions(&trace), ["a QoS 1"]);
-    trace.disconnect(lamp);
-    trace.client("lamp", false);
+    trace.cut(lamp);
+    trace.persistent_client("lamp");
     assert!(subscriptions(&trace).is_empty());
 }
 
@@ -302,17 +321,20 @@ fn retained_messages_that_never_come_are_counted() {
         [(0, Some(Cause::RetainedGone)), (2, Some(Cause::RetainedMissing)), (5, None)]
     {
         let mut trace = TestTrace::outside();
-        let publisher = trace.client("pub", false);
-        (0..6).for_each(|number| trace.publish_qos1(publisher, &format!("s/{number}"), "1", true));
-        trace.publish_qos1(publisher, "s/5", "", true);
-        let subscriber = trace.subscriber("sub", "s/+");
-        (0..delivered)
-            .for_each(|number| trace.deliver_qos1(subscriber, &format!("s/{number}"), "1", true));
+        let publisher = trace.persistent_client("pub");
+        for number in 0..6 {
+            trace.publish_qos1(publisher, &format!("s/{number}"), "1", RETAINED);
+        }
+        trace.publish_qos1(publisher, "s/5", "", RETAINED);
+        let subscriber = trace.persistent_subscriber("sub", "s/+");
+        for number in 0..delivered {
+            trace.deliver_qos1(subscriber, &format!("s/{number}"), "1", RETAINED);
+        }
         let words = format!(
             "{} of the 5 retained messages that it subscribed to, such as s/{delivered}",
             5 - delivered
         );
-        trace.expect(cause.map(|cause| (cause, &*words)));
+        trace.assert_mistake(cause.map(|cause| (cause, &*words)));
     }
 }
 
@@ -321,13 +343,14 @@ fn a_large_packet_that_ends_the_connection_is_probably_too_large() {
     for (size, is_acknowledged) in [(5_000, false), (5_000, true), (10, false)] {
         let mut trace = TestTrace::outside();
         let camera = trace.clean_client("camera");
-        trace.client_sends(camera, &qos1("picture", &"x".repeat(size), false));
+        trace.client_sends(camera, &qos1("picture", &"x".repeat(size), NOT_RETAINED));
         if is_acknowledged {
             trace.broker_sends(camera, &Packet::PubAck(id(1).into()));
         }
-        trace.disconnect(camera);
+        trace.cut(camera);
         let is_refused = size > 10 && !is_acknowledged;
-        trace.expect(is_refused.then_some((Cause::TooLarge, "sent 5,014 bytes on picture")));
+        trace
+            .assert_mistake(is_refused.then_some((Cause::TooLarge, "sent 5,014 bytes on picture")));
     }
 }
 
@@ -335,31 +358,38 @@ fn a_large_packet_that_ends_the_connection_is_probably_too_large() {
 fn defaults_must_not_replace_the_retained_state() {
     const DEFAULT: &str = r#"{"a": true, "time": 1}"#;
     const CHANGED: &str = r#"{"a": false, "time": 2}"#;
-    // What it does after its restart: it publishes a payload, or gets the retained one.
+    // The steps of the client after its restart: it publishes a payload, or gets the retained one.
+    const PUBLISHES: bool = true;
+    const GETS: bool = false;
+    // Each case has such steps, and whether they are a mistake.
     let cases: [(&[(bool, &str)], bool); 5] = [
-        (&[(true, DEFAULT), (false, CHANGED)], true),
-        (&[(true, DEFAULT), (false, DEFAULT)], true),
-        (&[(false, CHANGED), (true, DEFAULT)], true),
-        (&[(false, CHANGED), (true, r#"{"a": false, "time": 3}"#)], false),
+        (&[(PUBLISHES, DEFAULT), (GETS, CHANGED)], true),
+        (&[(PUBLISHES, DEFAULT), (GETS, DEFAULT)], true),
+        (&[(GETS, CHANGED), (PUBLISHES, DEFAULT)], true),
+        (&[(GETS, CHANGED), (PUBLISHES, r#"{"a": false, "time": 3}"#)], false),
         // It keeps its state in memory or in a file.
-        (&[(true, CHANGED), (false, CHANGED)], false),
+        (&[(PUBLISHES, CHANGED), (GETS, CHANGED)], false),
     ];
     for (restart, is_mistake) in cases {
         let mut trace = TestTrace::outside();
         let card = trace.clean_client("card");
-        trace.publish_qos1(card, "state", DEFAULT, true);
+        trace.publish_qos1(card, "state", DEFAULT, RETAINED);
         trace.wait(5);
-        trace.publish_qos1(card, "state", CHANGED, true);
-        trace.disconnect(card);
+        trace.publish_qos1(card, "state", CHANGED, RETAINED);
+        trace.cut(card);
         let card = trace.clean_subscriber("card", "state");
         for (publishes, payload) in restart {
             let step = if *publishes { TestTrace::publish_qos1 } else { TestTrace::deliver_qos1 };
             step(&mut trace, card, "state", payload, true);
         }
-        trace.expect(is_mistake.then_some((Cause::Defaults, "published its defaults on state")));
+        trace.assert_mistake(
+            is_mistake.then_some((Cause::Defaults, "published its defaults on state")),
+        );
     }
 }
 
+/// A sensor measures 20, 21 and 20 at three starts, so it returns to its first value by chance.
+/// Each case has its filter, the form of its payload, and the seconds before it publishes.
 #[test]
 fn new_values_at_a_start_are_not_defaults() {
     let cases = [
@@ -377,16 +407,17 @@ fn new_values_at_a_start_are_not_defaults() {
             if let Some(last) = last.replace(value.clone())
                 && filter != "other"
             {
-                trace.deliver_qos1(sensor, "room/air", &last, true);
+                trace.deliver_qos1(sensor, "room/air", &last, RETAINED);
             }
             trace.wait(wait);
-            trace.publish_qos1(sensor, "room/air", &value, true);
+            trace.publish_qos1(sensor, "room/air", &value, RETAINED);
             trace.leave(sensor);
         }
-        trace.expect(None);
+        trace.assert_mistake(None);
     }
 }
 
+/// `card` publishes its state on `own`, but restores it from the copy that `relay` keeps on `all`.
 #[test]
 fn an_older_copy_must_not_replace_the_retained_state() {
     for is_copy_older in [true, false] {
@@ -398,13 +429,14 @@ fn an_older_copy_must_not_replace_the_retained_state() {
             messages.reverse();
         }
         for (from, topic, payload) in messages {
-            trace.publish_qos1(from, topic, payload, true);
+            trace.publish_qos1(from, topic, payload, RETAINED);
         }
-        trace.disconnect(card);
+        trace.cut(card);
         let card = trace.clean_subscriber("card", "all");
-        trace.deliver_qos1(card, "all", r#"{"a": 1, "b": 5}"#, true);
-        trace.publish_qos1(card, "own", r#"{"a": 1}"#, true);
-        trace.expect(is_copy_older.then_some((Cause::OldCopy, "from all, which was older")));
+        trace.deliver_qos1(card, "all", r#"{"a": 1, "b": 5}"#, RETAINED);
+        trace.publish_qos1(card, "own", r#"{"a": 1}"#, RETAINED);
+        trace
+            .assert_mistake(is_copy_older.then_some((Cause::OldCopy, "from all, which was older")));
     }
 }
 
@@ -412,14 +444,14 @@ fn an_older_copy_must_not_replace_the_retained_state() {
 fn a_subscription_that_is_not_renewed_is_named_when_a_message_is_missed() {
     for topic in ["once", "always"] {
         let mut trace = TestTrace::outside();
-        let publisher = trace.client("pub", false);
+        let publisher = trace.persistent_client("pub");
         let first = trace.clean_subscriber("lamp", "always");
         trace.subscribe(first, "once");
-        trace.disconnect(first);
+        trace.cut(first);
         trace.clean_subscriber("lamp", "always");
         trace.wait(1);
-        trace.publish_qos1(publisher, topic, "1", false);
-        trace.expect(
+        trace.publish_qos1(publisher, topic, "1", NOT_RETAINED);
+        trace.assert_mistake(
             (topic == "once").then_some((Cause::NoSubscribe, "to `once` again, so it missed 1")),
         );
     }
@@ -432,10 +464,12 @@ fn a_session_without_expiry_is_a_mistake_unless_the_client_began_with_a_clean_on
         trace.level = ProtocolLevel::V5;
         if begins_clean {
             let first = trace.clean_client("paho");
-            trace.disconnect(first);
+            trace.cut(first);
         }
-        trace.client("paho", false);
-        trace.expect((!begins_clean).then_some((Cause::NoExpiry, "without an expiry interval")));
+        trace.persistent_client("paho");
+        trace.assert_mistake(
+            (!begins_clean).then_some((Cause::NoExpiry, "without an expiry interval")),
+        );
     }
 }
 
@@ -463,11 +497,13 @@ fn the_mistake_of_a_program_is_outdated_when_a_new_process_does_not_make_it() {
         let dialer = Some(Endpoint::Program(program.clone()));
         let card = trace.connect(program.as_str(), dialer, board("board1"), "card", false);
         trace.subscribe(card, "state");
-        trace.publish_qos1(card, "state", first_payload, true);
-        trace.deliver_qos1(card, "state", first_payload, true);
-        trace.publish_qos1(card, "state", "changed", true);
-        trace.disconnect(card);
+        trace.publish_qos1(card, "state", first_payload, RETAINED);
+        trace.deliver_qos1(card, "state", first_payload, RETAINED);
+        trace.publish_qos1(card, "state", "changed", RETAINED);
+        trace.cut(card);
         outdated.push(trace.ledger.diagnoses().first().map(|diagnosis| diagnosis.is_outdated));
     }
+    // The first process has no state to replace. The second makes the mistake, the third does not,
+    // and the fourth makes it again.
     assert_eq!(outdated, [None, Some(false), Some(true), Some(false)]);
 }

@@ -10,6 +10,10 @@
 //!
 //! The ledger makes journeys ([`Journeys`]), the world adds what no packet shows
 //! (`world::reading::follower`), and only [`text`] puts them into words.
+//!
+//! An *entry* is one packet or event in the trace of a run, from which the *ledger* keeps account
+//! of all messages. A *cable* is the lab's proxy on a connection, which can hold or drop packets. A
+//! *native* broker is Twinboard's own.
 
 pub(crate) mod text;
 

@@ -1,6 +1,9 @@
 //! The ledger's table of all brokers: the state and the sessions of each, an index of its
 //! subscribers, and its ACL. The rest of the ledger looks sessions up here, and adds subscriptions
 //! here so that the index stays complete. The messages themselves are in `message.rs`.
+//!
+//! The *ledger* is the account of which broker owes which message to whom. An [`Endpoint`] names a
+//! broker here, and a [`SessionKey`] is a broker with a client id.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -7,6 +7,12 @@
 //! The connection of a client has a session only at its broker. The connection of a bridge has one
 //! at each end. The *tracker* has seen each packet first, and its [`Transition`] says what the
 //! packet has meant for the connection.
+//!
+//! The *ledger* is the account of which broker owes which *delivery* (one message to one session).
+//! It sees packets at *cables*, the lab's proxies; a *native* broker, Twinboard's own, also reports
+//! events. *Peers* are brokers that share all messages, and a broker has *diverged* if its primary
+//! and its standby have different states. `number` is that of a connection, and `Direction::Out` is
+//! from the side that has opened it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -167,6 +173,7 @@ impl Ledger {
     fn update_queues(&mut self, number: u64) {
         let Some(connection) = self.protocol.tracker.connection(number) else { return };
         let ends = [Some(&connection.session), connection.bridge.as_ref()];
+        // A broker can be expected to send only while no fault holds up the connection.
         let open = !connection.dropped
             && !self.protocol.may_be_delayed(&connection.ends)
             && !ends.iter().flatten().any(|key| self.awaits_standby(&key.broker));
@@ -252,6 +259,8 @@ impl Ledger {
         // a message.
         let is_new_peer = is_peer && lost_messages == Some(0) && self.is_in_memory(&key.broker);
         let session = self.session(key);
+        // The broker has forgotten a session if the client asks for one that should still exist,
+        // and does not get it.
         let is_missing = !connect.clean_start
             && !was_unused
             && !is_new_peer
@@ -273,6 +282,7 @@ impl Ledger {
                 }
             }
         }
+        // The session takes over what CONNECT and CONNACK have agreed.
         let max_packet_size = connect.properties.maximum_packet_size();
         let expires_s = answer.properties.session_expiry_s();
         let expires_s = expires_s.or_else(|| connect.properties.session_expiry_s());
@@ -441,6 +451,7 @@ impl Ledger {
         }
     }
 
+    /// Marks the sessions of a connection as offline, and ends those that do not outlive it.
     pub(super) fn connection_ended(&mut self, connection: &TrackedConnection, at: Duration) {
         let number = connection.ends.number;
         self.end_will(&connection.session, will_of(&connection.connect), number, None);
@@ -522,6 +533,8 @@ impl Ledger {
         }
     }
 
+    /// Records a SUBACK. For each granted filter, messages are owed from this trace entry on
+    /// (`since`).
     fn suback(
         &mut self,
         key: &SessionKey,

@@ -2,6 +2,10 @@
 //! must know and no packet shows: a broker has restored its state or has crashed, a disk was
 //! erased, the run has ended. Because facts are in the trace, a saved trace gives the same verdict
 //! as its run.
+//!
+//! The *trace* lists the packets and events of a run, and the *ledger* keeps account of its
+//! messages. [`Ledger::record_fact`] passes each fact on to the part that needs it, or adds a
+//! [`Cause`], an explanation for the user.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -68,6 +72,8 @@ impl Ledger {
                 let total = Arc::make_mut(&mut self.totals).dropped_lines.entry(board).or_default();
                 *total = total.saturating_add(count);
             }
+            // A relay, the pair of clients that runs a bridge for rumqttd, may have left messages
+            // out.
             Fact::RelayGap { board, bridge, gap } => {
                 let limit = match gap {
                     RelayGap::Message(_) => RumqttdLimit::RelayMessage,
@@ -93,6 +99,7 @@ impl Ledger {
                 verdict.notes.extend(notes);
                 self.conclusion = Some((entry.number, Arc::new(verdict)));
             }
+            // These concern at most `clients`, which has seen them above.
             Fact::System(_)
             | Fact::Address { .. }
             | Fact::ClosedByClient { .. }

@@ -4,6 +4,10 @@
 //! and the end of the handshake makes its deliveries *due*. For a message that a broker sends, the
 //! end of the handshake finishes that delivery. On a bridge both ends are brokers, so one packet
 //! has both meanings.
+//!
+//! A *delivery* is one message to one session; once it is due, it can be late. A session lists its
+//! open handshakes by packet id: `incoming` to the broker, `released` between their PUBREL and
+//! PUBCOMP, and `outgoing` from the broker.
 
 use std::sync::Arc;
 
@@ -129,6 +133,7 @@ impl Ledger {
                 delivery.qos == QoS::ExactlyOnce && delivery.progress.arrived()
             })
         };
+        // An acknowledged incoming message may now be lost, and a delivered one may be sent again.
         if !promised.is_empty() || session.persistent && session.outgoing.values().any(has_arrived)
         {
             let broker = SessionKey::of_whole_broker(&key.broker);

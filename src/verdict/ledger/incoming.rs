@@ -7,6 +7,11 @@
 //!
 //! A message that a bridge brings is linked to its *parent* at the previous broker. That is how
 //! loops are found.
+//!
+//! [`Ledger::publish_arrived`], [`Ledger::record_number`], [`Ledger::acknowledged`] and
+//! [`Ledger::mark_due`] are the four steps. A [`DeliveryKey`] is a message with the index of one of
+//! its deliveries. `passed_on` counts how often the broker may forward a message, and is 0 if it
+//! has refused it. [`Recorder`] only takes notes for display.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -82,6 +87,7 @@ impl Ledger {
             self.add_packet(message, entry);
             return Recorder::of(self).follow_arrival(&end.session, packet, message);
         }
+        // At the broker that owns a bridge, an `in` rule must match, and may rename the topic.
         let (topic, rule) = if end.is_bridge {
             let bridge = self.bridges.local(&end.session);
             let Some((rule, topic)) =
@@ -178,6 +184,7 @@ impl Ledger {
             self.counts.published += 1;
         }
         let key = self.messages.add(Message {
+            // `add` assigns the real key.
             key: MessageKey(0),
             broker: from.broker.clone(),
             topic: topic.clone(),
@@ -340,6 +347,7 @@ impl Ledger {
         }
     }
 
+    /// Notes what the broker should now retain on this topic, and who has written it.
     fn record_retained(&mut self, from: &SessionKey, topic: &Topic, publish: &Publish) {
         // Only the check of bridges needs this: both ends must retain the same.
         if !self.bridges.locals.contains(&from.broker)

@@ -9,6 +9,10 @@
 //! [`JourneyLog`] is the data, [`RecordedJourneys`] owns it, and [`Recorder`] makes the changes
 //! that need other parts of the ledger. A *native* broker is Twinboard's own, which numbers its
 //! messages and reports what it does with them.
+//!
+//! A message has three kinds of ids: a [`MessageKey`] is the ledger's at one broker, a
+//! [`MessageId`] ("number") is a native broker's, and a [`JourneyKey`] is the number of its first
+//! entry in the trace. A *delivery* is one message to one session.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -153,6 +157,7 @@ pub(super) struct SentCopy {
     /// The message at that broker, if it has one.
     pub message: Option<MessageKey>,
     pub to: SessionKey,
+    /// Whether the broker has reported which message this is. Otherwise its content has decided.
     pub is_exact: bool,
 }
 
@@ -314,7 +319,7 @@ impl RecordedJourneys {
 /// Adds to the journeys what depends on other parts of the ledger. It can only read those, so it
 /// changes no verdict.
 pub(super) struct Recorder<'a> {
-    journeys: &'a mut JourneyLog,
+    log: &'a mut JourneyLog,
     pending: &'a mut Pending,
     brokers: &'a Brokers,
     bridges: &'a Arc<Bridges>,
@@ -327,7 +332,7 @@ pub(super) struct Recorder<'a> {
 impl<'a> Recorder<'a> {
     pub(super) fn of(ledger: &'a mut Ledger) -> Self {
         Self {
-            journeys: &mut ledger.journeys.log,
+            log: &mut ledger.journeys.log,
             pending: &mut ledger.journeys.pending,
             brokers: &ledger.brokers,
             bridges: &ledger.bridges,
@@ -339,8 +344,8 @@ impl<'a> Recorder<'a> {
     }
 
     fn begin_journey(&mut self, entry: &Entry, origin: Origin, topic: &Topic) -> JourneyKey {
-        if matches!(origin, Origin::Will(_)) && self.journeys.will_topics.len() < MAX_WAITING {
-            Arc::make_mut(&mut self.journeys.will_topics).insert(topic.clone());
+        if matches!(origin, Origin::Will(_)) && self.log.will_topics.len() < MAX_WAITING {
+            Arc::make_mut(&mut self.log.will_topics).insert(topic.clone());
         }
         let record = JourneyRecord {
             origin,
@@ -357,7 +362,7 @@ impl<'a> Recorder<'a> {
             uncertain: Vec::new(),
             is_complete: true,
         };
-        self.journeys.records.insert(entry.number, Arc::new(record));
+        self.log.records.insert(entry.number, Arc::new(record));
         JourneyKey(entry.number)
     }
 
@@ -375,8 +380,8 @@ impl<'a> Recorder<'a> {
         entry: &Entry,
         key: MessageKey,
     ) -> Option<JourneyKey> {
-        let journey = *self.journeys.of_message.get(key.0)?;
-        self.journeys.tag(entry, journey, self.messages.get(key)?.accepted_between().0);
+        let journey = *self.log.of_message.get(key.0)?;
+        self.log.tag(entry, journey, self.messages.get(key)?.first_entry());
         Some(journey)
     }
 
@@ -388,22 +393,22 @@ impl<'a> Recorder<'a> {
         key: MessageKey,
     ) {
         let entry = packet.entry;
-        let of_entry = self.journeys.tags.get(entry.number).map(|tag| tag.journey);
-        let of_message = self.journeys.of_message.get(key.0).copied();
+        let of_entry = self.log.tags.get(entry.number).map(|tag| tag.journey);
+        let of_message = self.log.of_message.get(key.0).copied();
         let journey = match of_message.or(of_entry).or_else(|| self.take_unsent(from, packet)) {
-            Some(journey) if self.journeys.has_record(journey) => journey,
+            Some(journey) if self.log.has_record(journey) => journey,
             _ => self.begin_journey(entry, origin_of(entry), packet.topic),
         };
         if of_entry != Some(journey) {
-            self.journeys.tag(entry, journey, 0);
+            self.log.tag(entry, journey, 0);
         }
         if of_message.is_some() {
             return;
         }
         let Some(message) = self.messages.get(key) else { return };
         let delays: Vec<_> = self.delays(Some(key), &message.deliveries).collect();
-        self.journeys.of_message.insert(key.0, journey);
-        let Some(record) = self.journeys.record_mut(journey) else { return };
+        self.log.of_message.insert(key.0, journey);
+        let Some(record) = self.log.record_mut(journey) else { return };
         if record.messages.len() < MAX_PER_JOURNEY {
             record.messages.push(key);
             record.delays.extend(delays);
@@ -478,14 +483,14 @@ impl<'a> Recorder<'a> {
             && let Some(id) = id
             && let Some(session) = session
             && let Some(earlier) = session.incoming.get(&id)
-            && let Some(journey) = self.journeys.of_message.get(earlier.message.0)
+            && let Some(journey) = self.log.of_message.get(earlier.message.0)
         {
             *journey
         } else {
             self.remember_unsent(from, packet)
         };
-        self.journeys.tag(entry, journey, 0);
-        if let Some(record) = self.journeys.record_mut(journey) {
+        self.log.tag(entry, journey, 0);
+        if let Some(record) = self.log.record_mut(journey) {
             push_bounded(&mut record.lost_attempts, entry.number);
             record.is_resent = is_resent;
         }
@@ -525,7 +530,7 @@ impl<'a> Recorder<'a> {
             .unwrap_or_else(|| self.tag_without_message(to, packet, number));
         let copy =
             SentCopy { entry: entry.number, message, to: to.clone(), is_exact: number.is_some() };
-        if let Some(record) = self.journeys.record_mut(journey) {
+        if let Some(record) = self.log.record_mut(journey) {
             push_bounded(&mut record.copies, copy);
         }
     }
@@ -540,15 +545,15 @@ impl<'a> Recorder<'a> {
     ) -> JourneyKey {
         let journey = if let Some(number) = number
             && let Some(&will) = self.pending.wills.get(&(number, to.broker.clone()))
-            && self.journeys.has_record(will)
+            && self.log.has_record(will)
         {
             will
         } else {
             self.journey_by_content(to, packet, number)
         };
-        let record = self.journeys.records.get(journey.0);
+        let record = self.log.records.get(journey.0);
         let is_will = record.is_some_and(|record| matches!(record.origin, Origin::Will(_)));
-        self.journeys.tag(packet.entry, journey, if is_will { journey.0 } else { 0 });
+        self.log.tag(packet.entry, journey, if is_will { journey.0 } else { 0 });
         journey
     }
 
@@ -591,7 +596,7 @@ impl<'a> Recorder<'a> {
         }
         // The broker may just have sent the same will message to other subscribers.
         if let Some(&last) = self.pending.loose.back()
-            && let Some(record) = self.journeys.records.get(last.0)
+            && let Some(record) = self.log.records.get(last.0)
             && record.origin == Origin::Will(None)
             && record.topic == *packet.topic
             && record.copies.iter().all(|copy| copy.to.broker == to.broker && copy.to != *to)
@@ -610,6 +615,7 @@ impl<'a> Recorder<'a> {
         entry: &Entry,
     ) {
         match event {
+            // A bridge's rule has renamed the message, which gives it a further number.
             BrokerEvent::TakenOut { message, becomes, .. } if !self.pending.wills.is_empty() => {
                 if let Some(&journey) = self.pending.wills.get(&(*message, broker.clone())) {
                     self.pending.wills.insert((*becomes, broker.clone()), journey);
@@ -690,8 +696,8 @@ impl<'a> Recorder<'a> {
         };
         let journey =
             self.begin_loose_journey(entry, Origin::Will(Some(owner.client.clone())), topic);
-        self.journeys.tag(entry, journey, entry.number);
-        if let Some(record) = self.journeys.record_mut(journey) {
+        self.log.tag(entry, journey, entry.number);
+        if let Some(record) = self.log.record_mut(journey) {
             record.will = Some(Box::new(will));
             record.delays = delays;
         }
@@ -701,6 +707,7 @@ impl<'a> Recorder<'a> {
         self.pending.wills.insert((*message, owner.broker.clone()), journey);
     }
 
+    /// Notes why a client does not get the message or the will with this number at once.
     fn note_delay(
         &mut self,
         broker: &Endpoint,
@@ -710,17 +717,14 @@ impl<'a> Recorder<'a> {
     ) {
         let message = self.messages.key_by_number(broker, number);
         let journey = match message {
-            Some(key) => self.journeys.of_message.get(key.0),
+            Some(key) => self.log.of_message.get(key.0),
             None => self.pending.wills.get(&(number, broker.clone())),
         };
         let Some(&journey) = journey else { return };
         let delay = Delay { message, client: client.clone(), state };
-        let is_new = self
-            .journeys
-            .records
-            .get(journey.0)
-            .is_some_and(|record| !record.delays.contains(&delay));
-        if is_new && let Some(record) = self.journeys.record_mut(journey) {
+        let is_new =
+            self.log.records.get(journey.0).is_some_and(|record| !record.delays.contains(&delay));
+        if is_new && let Some(record) = self.log.record_mut(journey) {
             record.delays.push(delay);
         }
     }
@@ -728,15 +732,15 @@ impl<'a> Recorder<'a> {
     /// A message from before the trace gets its journey when it is first sent.
     pub(super) fn follow_restored(&mut self, key: MessageKey, sent: &PublishPacket<'_>) {
         let journey = self.begin_journey(sent.entry, Origin::Restored, sent.topic);
-        self.journeys.of_message.insert(key.0, journey);
-        if let Some(record) = self.journeys.record_mut(journey) {
+        self.log.of_message.insert(key.0, journey);
+        if let Some(record) = self.log.record_mut(journey) {
             record.messages.push(key);
         }
     }
 
     pub(super) fn note_refusal(&mut self, key: MessageKey, refusal: Refusal, entry: &Entry) {
         let journey = self.tag_with_message(entry, key);
-        if let Some(record) = journey.and_then(|journey| self.journeys.record_mut(journey)) {
+        if let Some(record) = journey.and_then(|journey| self.log.record_mut(journey)) {
             push_bounded(&mut record.refusals, (key, refusal));
         }
     }

@@ -4,6 +4,11 @@
 //!
 //! [`Journeys`] is a cheap copy of the parts of the ledger that this needs, so each snapshot of a
 //! running system has one. A journey is built only when somebody calls [`Journeys::get`].
+//!
+//! Most hops come from a *delivery*, the ledger's record of one message to one session. A *copy* is
+//! a PUBLISH without a delivery, as of a retained message. A message is *promised* once its
+//! publisher has the acknowledgement. A *cable* is the lab's proxy on a connection, which is
+//! *stalled* after the cable has dropped a packet.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -67,6 +72,7 @@ impl JourneyLog {
     /// repeated PUBLISH, and for the copies that brokers pass on.
     pub(super) fn publication<'a>(&'a self, entry: &'a Entry) -> Option<Publication<'a>> {
         let record = self.records.get(entry.number)?;
+        // The PUBLISH in this entry, and its payload.
         let carried = || {
             let packet = packet(entry)?;
             Some((packet, &packet.publish()?.payload))
@@ -191,7 +197,7 @@ impl Journeys {
         let message = newest.find(|message| {
             message.topic == *topic && message.broker == *broker && message.refused.is_none()
         });
-        let since = message.map_or(0, |message| message.accepted_between().0);
+        let since = message.map_or(0, |message| message.first_entry());
         let is_will = |(_, record): &(u64, &Arc<JourneyRecord>)| {
             record.topic == *topic
                 && record.will.as_ref().is_some_and(|will| will.broker == *broker)
@@ -222,6 +228,7 @@ impl Journeys {
             record.lost_attempts.iter().chain(record.copies.iter().map(|copy| &copy.entry));
         let mut packets =
             numbers.filter_map(|number| packet(self.entries.get(*number)?)?.publish());
+        // The payload comes from whatever is still remembered: a message, a packet, or the will.
         let payload = (messages.first().map(|message| &message.payload))
             .or_else(|| packets.next().map(|publish| &publish.payload))
             .or(record.will.as_ref().map(|will| &will.payload))?;
@@ -565,6 +572,7 @@ impl JourneyBuilder<'_> {
         let Some(session) = session else {
             return if is_sent { HopState::Lost(Loss::OnCable) } else { HopState::Unknown };
         };
+        // Whether the broker keeps the message for this session beyond the end of a connection.
         let is_kept = delivery.qos > QoS::AtMostOnce && session.persistent;
         let Journeys { doubts, connecting, awaiting_standby, now, .. } = self.journeys;
         if is_sent && !is_kept {
@@ -752,7 +760,7 @@ impl JourneyBuilder<'_> {
     }
 }
 
-/// The broker that a visit's broker counts as: see [`SameBrokers`](super::SameBrokers).
+/// The broker of a visit as the ledger knows it, where a primary and its standby count as one.
 fn counted_broker(visit: &Visit) -> &Endpoint {
     visit.message.as_ref().map_or(&visit.broker, |message| &message.broker)
 }

@@ -97,6 +97,7 @@ pub struct Delivery {
     pub owed: bool,
     /// When the publisher's handshake was finished; none before that.
     pub due: Option<Duration>,
+    /// Its place in the ledger's estimate of the session's queue, from 1; 0 if it has none.
     pub queue_position: u64,
     /// How often it arrived with a new packet id, including the first time.
     pub arrivals: usize,
@@ -212,10 +213,15 @@ impl Message {
         self.incoming_packets.first().map_or(self.payload.len(), |entry| entry.event.size())
     }
 
+    /// The number of the trace entry with which it first came to its broker.
+    pub(in crate::verdict) fn first_entry(&self) -> u64 {
+        self.incoming_packets.first().map_or(0, |entry| entry.number)
+    }
+
     /// The numbers of the entries between which the broker accepted the message: its first PUBLISH,
     /// and its last acknowledgement. The second is none if no acknowledgement arrived.
     pub fn accepted_between(&self) -> (u64, Option<u64>) {
-        let first = self.incoming_packets.first().map_or(0, |entry| entry.number);
+        let first = self.first_entry();
         let last = self.incoming_packets.iter().map(|entry| entry.number).max();
         (first, if self.promised { last } else { None })
     }
@@ -391,6 +397,7 @@ impl Messages {
         if !exceeds_limit_times(1) {
             return None;
         }
+        // This runs for each new message, so only the oldest few are searched.
         let finished = self.by_key.values().take(16).find(|message| message.is_finished());
         let key = match finished {
             Some(message) => message.key,

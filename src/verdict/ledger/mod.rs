@@ -100,13 +100,20 @@ pub struct Ledger {
     bridges: Arc<Bridges>,
     messages: Messages,
     journeys: RecordedJourneys,
+    /// The starts and ends of brokers, and what they have lost.
     restarts: RestartLog,
+    /// The brokers that run on two machines, a primary and a standby.
     pairs: PairLog,
+    /// The packets that have passed their cable, but that the receiver has not read.
     unread: UnreadPackets,
+    /// The messages that a broker may or may not still have.
     doubts: Doubts,
     rumqttd: RumqttdLog,
+    /// The user's own clients. Its field `lab` describes the system and its brokers.
     pub(crate) clients: Clients,
+    /// Duplicates, loops, forgotten sessions and the like.
     anomalies: Anomalies,
+    /// The explanations for the user, such as "two clients have the same id".
     causes: Causes,
     counts: Counts,
     pub(crate) totals: Arc<Totals>,
@@ -165,6 +172,7 @@ impl Ledger {
                     self.follow_freezing(node, *action);
                 }
             }
+            // The whole system starts again without its data.
             Event::Fresh => {
                 let Self { bridges, brokers, protocol, clients, .. } = std::mem::take(self);
                 *self =
@@ -326,7 +334,7 @@ impl Ledger {
     fn record_broker_event(&mut self, board: &Endpoint, event: &BrokerEvent, entry: &Arc<Entry>) {
         let broker = self.brokers.get_or_add(board);
         broker.reports_refusals = true;
-        let session =
+        let key_of =
             |client: &ClientId| SessionKey { broker: board.clone(), client: client.clone() };
         match event {
             BrokerEvent::StoreFails { reason } => {
@@ -341,7 +349,7 @@ impl Ledger {
                     .connections()
                     .any(|connection| connection.ends.client.as_ref() == Some(client)) =>
             {
-                self.causes.refused(&session(client), reason);
+                self.causes.refused(&key_of(client), reason);
             }
             BrokerEvent::TakenOut { message, becomes, .. } => {
                 self.messages.add_number(board, *message, *becomes);
@@ -364,14 +372,14 @@ impl Ledger {
                 ..
             } => {
                 if let Some(key) = self.messages.key_by_number(board, *message) {
-                    self.add_unforeseen_delivery(key, &session(client));
+                    self.add_unforeseen_delivery(key, &key_of(client));
                 }
             }
             BrokerEvent::Subscribed { client, .. } => {
-                self.unread.clear_subscriptions(&session(client));
+                self.unread.clear_subscriptions(&key_of(client));
             }
             BrokerEvent::Unsubscribed { client, filter } => {
-                self.unsubscribed(&session(client), filter);
+                self.unsubscribed(&key_of(client), filter);
             }
             BrokerEvent::Connected { client, .. } => {
                 // The last PUBLISH of the connection before may not have been sent.
@@ -383,7 +391,7 @@ impl Ledger {
                 broker.first_number.get_or_insert(*message);
                 // A message of a client that has come without a packet is its will.
                 if let (None, Some(client)) = (packet, client) {
-                    let owner = session(client);
+                    let owner = key_of(client);
                     let deliveries = self.deliveries_for(&owner, topic, *qos, *retain);
                     Recorder::of(self).follow_will(&owner, event, deliveries, entry);
                 }
@@ -442,6 +450,7 @@ impl Ledger {
     /// Counts a message with QoS 0 that has not arrived, unless brokers or programs have sent it
     /// for their own purposes.
     fn count_lost_on_the_way(&mut self, topic: &Topic) {
+        // A fence is a marker that a built-in program publishes to itself.
         let is_internal = is_brokers_own(topic) || is_fence(topic.as_str());
         if !is_internal || is_for_bridge(topic) {
             self.counts.lost_on_the_way += 1;

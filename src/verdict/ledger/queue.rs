@@ -49,7 +49,7 @@ pub struct Queue {
     /// The highest number in flight on this connection. The window has at least this size.
     window: usize,
     /// The number in flight with which the window may be full.
-    busy: usize,
+    busy_threshold: usize,
     /// When the window was last full, or the session could not receive.
     busy_at: Option<Duration>,
     /// The bytes that were sent since the client's last packet. The client may not have read them.
@@ -87,7 +87,8 @@ impl Queue {
             self.mark_full(position.min(self.sent + 1));
         }
         self.sent = self.sent.max(position);
-        // Messages that waited for room are sent within this time.
+        // After a connection or a full window, the broker needs `EMPTY_AFTER` to catch up. Only a
+        // message that came later proves that all older ones have had their turn.
         let empty_since = self.connected_at.max(self.busy_at.unwrap_or_default()) + EMPTY_AFTER;
         if empty_since <= received_at && !self.is_disturbed {
             self.sent_until = self.sent_until.max(received_at);
@@ -138,7 +139,7 @@ impl Queue {
 
     /// Begins a new connection. `receive_maximum` is what the client said, if it did.
     pub fn connect(&mut self, receive_maximum: Option<u16>, now: Duration) {
-        self.busy = receive_maximum
+        self.busy_threshold = receive_maximum
             .map_or(MIN_FULL_WINDOW, |receive_maximum| MIN_FULL_WINDOW.min(receive_maximum.into()));
         self.connected_at = now;
         self.free_since = None;
@@ -174,10 +175,12 @@ impl Queue {
     /// that no fault delays its packets.
     pub fn update(&mut self, open: bool, now: Duration) {
         self.is_disturbed = !open;
-        let is_busy = !open || self.in_flight.len() >= self.busy;
+        let is_busy = !open || self.in_flight.len() >= self.busy_threshold;
         if is_busy {
             self.busy_at = Some(now);
         }
+        // The broker surely has room if it has had more in flight before, and the client is
+        // reading.
         if !is_busy && self.in_flight.len() < self.window && self.unread < BUFFER_BYTES {
             self.free_since.get_or_insert(now);
         } else {

@@ -5,6 +5,10 @@
 //! QoS 1 or 2, for a subscription that was acknowledged before. A broker may read packets in
 //! another order than the trace has them, so the prediction is corrected when a broker reports that
 //! it accepts or queues the message.
+//!
+//! [`Ledger::deliveries_for`] makes the prediction. A session has `rules` if it belongs to a bridge
+//! of this broker. *Peers*, such as the nodes of a cluster, are brokers that each have a bridge to
+//! all others. A *group* is a shared subscription, which gets a session named after its filter.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -42,6 +46,7 @@ impl Ledger {
         {
             let has_ended =
                 !session.persistent && session.rules.is_none() && session.away_since.is_some();
+            // A peer sends its messages to all other peers itself.
             if from_peer && session.peer || has_ended {
                 continue;
             }
@@ -56,6 +61,7 @@ impl Ledger {
                 routes.push((topic.clone(), qos, None, None));
             }
             let reachable = session.persistent || session.connection.is_some();
+            // `since` is the trace entry from which on messages are owed; none if they are not.
             for (sent_topic, qos, rule, since) in routes {
                 let to = SessionKey { broker: from.broker.clone(), client: client.clone() };
                 let owed = since.is_some() && reachable && self.saw_all_packets();
@@ -181,13 +187,15 @@ impl Ledger {
             let Some(message) = self.messages.get_mut(key) else { return };
             let to = new.to.clone();
             let index = match message.deliveries.iter().position(|old| old.to == to) {
-                // It counts as lost when the broker acknowledges the message.
+                // The broker has lost this session meanwhile. The delivery counts as lost when the
+                // broker acknowledges the message.
                 Some(index) if has_ended(&new) && message.deliveries[index].progress.is_open() => {
                     message.deliveries[index].owed &= new.owed;
                     self.doubts.set_unsaved((key, index), Loss::SessionLost);
                     continue;
                 }
                 _ if has_ended(&new) => continue,
+                // The client has a session again, so its ended delivery is reopened.
                 Some(index) if has_ended(&message.deliveries[index]) => index,
                 Some(_) => continue,
                 None => {
@@ -210,6 +218,8 @@ impl Ledger {
             let broker = self.brokers.get_or_add(&delivery.to.broker);
             let session = broker.sessions.entry(delivery.to.client.clone()).or_default();
             session.add_pending((key, index), (delivery.topic.clone(), message.payload.clone()));
+            // The queue is estimated only for QoS 1 and 2, at brokers that do not report a full
+            // one.
             if delivery.qos == QoS::AtMostOnce || broker.reports_refusals {
                 continue;
             }

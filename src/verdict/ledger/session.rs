@@ -5,6 +5,10 @@
 //! A bridge has two sessions: an ordinary one at the remote broker, and one at its own broker,
 //! where [`OutgoingRules`] take the place of subscriptions. A point in time of the type `u64` is
 //! the number of a trace entry.
+//!
+//! A *delivery* is one message to this session, and is *owed* if the broker must send it. Packets
+//! are seen at a *cable*, the lab's proxy on the connection. A *native* broker is Twinboard's own,
+//! which also reports what it does.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -172,6 +176,7 @@ impl Session {
         let is_same_period = |period: &&mut SubscriptionPeriod| {
             period.filter == *filter && period.requested == requested && period.until.is_none()
         };
+        // With a simple history, a new filter has no period yet, which spares the search.
         let has_simple_history = self.has_one_period_per_subscription();
         let is_new = has_simple_history && !self.subscriptions.contains_key(filter);
         if !is_new && let Some(period) = self.history.iter_mut().rev().find(is_same_period) {

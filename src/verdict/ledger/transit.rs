@@ -5,6 +5,10 @@
 //! Only a fault on the message's own way counts, and a delay counts only for as long as it can
 //! last. After 10 s, for example, a delay of 20 s on the subscriber's cable excuses a missing
 //! message, but a delay of 50 ms does not.
+//!
+//! [`Transit::final_status`] gives that answer for a *delivery*, one message to one session. The
+//! *ledger* is the account of all messages of the run. A message has a `number` if Twinboard's own
+//! broker has reported that it accepts it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -179,6 +183,8 @@ impl<'a> Transit<'a> {
     /// Whether a connection has not been quiet for long enough to be sure that a packet which was
     /// ready at `ready_at` will not come.
     fn may_deliver(&self, connection: &TrackedConnection, ready_at: Duration) -> bool {
+        // From the last activity on, the packet gets the longest delay that the faults can cause,
+        // plus the time that any broker has for sending.
         let quiet_since = self.last_packet(&connection.ends).max(ready_at).max(self.last_command);
         self.ledger.now.saturating_sub(quiet_since)
             < self.longest_delay(connection).saturating_add(LOST_AFTER)

@@ -10,6 +10,10 @@
 //! session state without a sign, so its earlier connections do not count; a broker that sends
 //! "session present" still has the state. Only the brokers and the clients of the system are
 //! checked, not other clients.
+//!
+//! The [`Tracker`] finds the broken rules. This file decides which are reported, and follows the
+//! faults that excuse a late packet. [`Direction::Out`] is from the client (the *dialer*) to the
+//! broker (the *target*).
 
 #[cfg(test)]
 mod tests;

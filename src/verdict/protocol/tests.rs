@@ -1,9 +1,13 @@
 //! Tests that the protocol checker finds each violation of MQTT, and accepts correct traffic. Most
 //! cases list the packets between one client and its broker as [`Step`]s, with the rules that they
 //! break.
+//!
+//! The client is a *program*, one that the lab runs, because outside clients are not checked. The
+//! number in `publish(1, "a")` or `pubrec(1)` is the packet id. `publish` has QoS 2, and `resend`
+//! is the same packet with DUP.
 
 use Direction::{In, Out};
-use Step::{Broker, Client, Dial, Lost};
+use Step::{Broker, Client, Lost, NewSession, ResumedSession};
 
 use super::*;
 use crate::mqtt::packet::{ConnAck, Connect, FilterAck, ProtocolLevel, Publish, Subscribe};
@@ -28,13 +32,15 @@ fn program() -> Endpoint {
 /// A step of a trace.
 #[derive(Clone)]
 enum Step {
-    /// A new connection, with this session present flag.
-    Dial(bool),
+    /// The program connects, and gets a new session. An earlier connection is cut first.
+    NewSession,
+    /// Like `NewSession`, but CONNACK says "session present".
+    ResumedSession,
     /// A packet from the program arrives.
     Client(Packet),
     /// A packet from the broker arrives.
     Broker(Packet),
-    /// A packet is sent but lost.
+    /// A packet is sent but lost: `Out` from the program, `In` from the broker.
     Lost(Direction, Packet),
 }
 
@@ -86,16 +92,17 @@ fn suback(reasons: &[Reason]) -> Packet {
 }
 
 /// The rules that these steps break, including the packets that are still missing after a minute.
-fn rules(level: ProtocolLevel, steps: &[Step]) -> Vec<ProtocolRule> {
+fn broken_rules(level: ProtocolLevel, steps: &[Step]) -> Vec<ProtocolRule> {
     let mut trace = TestTrace::new();
     trace.level = level;
     trace.properties = vec![Property::ReceiveMaximum(2), Property::SessionExpiryInterval(60)];
     let mut connection = None;
     for step in steps.iter().cloned() {
         let (direction, packet, outcome) = match step {
-            Dial(present) => {
+            NewSession | ResumedSession => {
+                let present = matches!(step, ResumedSession);
                 if let Some(old) = connection {
-                    trace.disconnect(old);
+                    trace.cut(old);
                 }
                 let dialer = Some(program());
                 connection =
@@ -117,7 +124,7 @@ fn rules(level: ProtocolLevel, steps: &[Step]) -> Vec<ProtocolRule> {
 #[track_caller]
 fn check(steps: &[Step], expected: &[ProtocolRule]) {
     for level in [ProtocolLevel::V311, ProtocolLevel::V5] {
-        assert_eq!(rules(level, steps), expected, "{level:?}");
+        assert_eq!(broken_rules(level, steps), expected, "{level:?}");
     }
 }
 
@@ -125,7 +132,7 @@ fn check(steps: &[Step], expected: &[ProtocolRule]) {
 fn correct_packets_are_no_violation() {
     check(
         &[
-            Dial(false),
+            NewSession,
             Client(subscribe(&["t", "u"])),
             Broker(suback(&[Reason::GrantedQos1, Reason::Success])),
             Broker(publish(1, "a")),
@@ -133,7 +140,7 @@ fn correct_packets_are_no_violation() {
             Broker(pubrel(1)),
             Broker(publish(2, "b")),
             Lost(Out, pubrec(2)),
-            Dial(true),
+            ResumedSession,
             Broker(pubrel(1)),
             Broker(resend(2, "b")),
             Client(pubcomp(1)),
@@ -154,102 +161,104 @@ fn correct_packets_are_no_violation() {
     // even if the broker has lost the session.
     check(
         &[
-            Dial(false),
+            NewSession,
             Client(publish(1, "a")),
-            Dial(true),
+            ResumedSession,
             Client(publish(1, "b")),
-            Dial(false),
+            NewSession,
             Client(resend(1, "b")),
             Broker(pubrec(1)),
         ],
         &[],
     );
     // A broker that lost the session uses packet id 1 again.
-    check(&[Dial(false), Broker(publish(1, "a")), Dial(false), Broker(publish(1, "b"))], &[]);
+    check(&[NewSession, Broker(publish(1, "a")), NewSession, Broker(publish(1, "b"))], &[]);
     // Nothing is known of a session that began before the trace.
-    check(&[Dial(true), Broker(resend(4, "a")), Broker(pubrel(3)), Client(pubcomp(9))], &[]);
+    check(&[ResumedSession, Broker(resend(4, "a")), Broker(pubrel(3)), Client(pubcomp(9))], &[]);
 }
 
 #[test]
 fn repeated_messages_have_dup_and_keep_their_order() {
     check(
-        &[Dial(false), Broker(publish(1, "a")), Dial(true), Broker(publish(1, "a"))],
+        &[NewSession, Broker(publish(1, "a")), ResumedSession, Broker(publish(1, "a"))],
         &[ProtocolRule::DupMissing],
     );
-    check(&[Dial(false), Broker(resend(1, "a"))], &[ProtocolRule::DupUnexpected]);
-    let begun = [Dial(false), Broker(publish(1, "a")), Broker(publish(2, "b")), Dial(true)];
+    check(&[NewSession, Broker(resend(1, "a"))], &[ProtocolRule::DupUnexpected]);
+    let begun = [NewSession, Broker(publish(1, "a")), Broker(publish(2, "b")), ResumedSession];
     let disorder = [&begun[..], &[Broker(resend(2, "b")), Broker(resend(1, "a"))]].concat();
     check(&disorder, &[ProtocolRule::ResendOrder]);
     // The broker does not store the first acknowledgement, because its disk is full.
     let twice = [resend_qos1(1), resend_qos1(2)].map(Broker);
-    let begun = [Dial(false), Broker(publish_qos1(1)), Broker(publish_qos1(2))];
-    let begun = [&begun[..], &[Client(puback(1)), Dial(true)], &twice, &[Dial(true)], &twice];
+    let begun = [NewSession, Broker(publish_qos1(1)), Broker(publish_qos1(2))];
+    let begun =
+        [&begun[..], &[Client(puback(1)), ResumedSession], &twice, &[ResumedSession], &twice];
     check(&begun.concat(), &[]);
     // A message that was lost the first time counts as sent, too.
-    let lost = [Dial(false), Lost(In, publish(1, "a")), Dial(true), Broker(publish(1, "a"))];
+    let lost = [NewSession, Lost(In, publish(1, "a")), ResumedSession, Broker(publish(1, "a"))];
     check(&lost, &[ProtocolRule::DupMissing]);
-    let twice = [Dial(false), Broker(publish(1, "a")), Broker(resend(1, "a"))];
-    assert_eq!(rules(ProtocolLevel::V311, &twice), []);
-    assert_eq!(rules(ProtocolLevel::V5, &twice), [ProtocolRule::ResentOnSameConnection]);
+    let twice = [NewSession, Broker(publish(1, "a")), Broker(resend(1, "a"))];
+    assert_eq!(broken_rules(ProtocolLevel::V311, &twice), []);
+    assert_eq!(broken_rules(ProtocolLevel::V5, &twice), [ProtocolRule::ResentOnSameConnection]);
 }
 
 #[test]
 fn a_packet_id_in_use_must_not_be_used_again() {
     check(
-        &[Dial(false), Broker(publish(1, "a")), Broker(publish(1, "b"))],
+        &[NewSession, Broker(publish(1, "a")), Broker(publish(1, "b"))],
         &[ProtocolRule::IdInUse],
     );
     check(
-        &[Dial(false), Client(publish(1, "a")), Client(publish(1, "b"))],
+        &[NewSession, Client(publish(1, "a")), Client(publish(1, "b"))],
         &[ProtocolRule::IdInUse],
     );
-    let before = [Dial(false), Broker(publish(1, "a")), Dial(true), Broker(publish(1, "b"))];
+    let before = [NewSession, Broker(publish(1, "a")), ResumedSession, Broker(publish(1, "b"))];
     check(&before, &[ProtocolRule::IdInUse]);
 }
 
 #[test]
 fn handshake_packets_have_an_order() {
     check(
-        &[Dial(false), Broker(publish(1, "a")), Broker(pubrel(1))],
+        &[NewSession, Broker(publish(1, "a")), Broker(pubrel(1))],
         &[ProtocolRule::PubrelBeforePubrec],
     );
-    let released = [Dial(false), Broker(publish(1, "a")), Client(pubrec(1)), Broker(pubrel(1))];
-    let back = [&released[..], &[Dial(true), Broker(resend(1, "a"))]].concat();
+    let released = [NewSession, Broker(publish(1, "a")), Client(pubrec(1)), Broker(pubrel(1))];
+    let back = [&released[..], &[ResumedSession, Broker(resend(1, "a"))]].concat();
     check(&back, &[ProtocolRule::PublishAfterPubrel, ProtocolRule::PubrelNotResent]);
-    let dropped = [&released[..], &[Dial(true)]].concat();
+    let dropped = [&released[..], &[ResumedSession]].concat();
     check(&dropped, &[ProtocolRule::PubrelNotResent]);
-    check(&[Dial(false), Broker(puback(1))], &[ProtocolRule::UnexpectedAck]);
+    check(&[NewSession, Broker(puback(1))], &[ProtocolRule::UnexpectedAck]);
     check(
-        &[Dial(false), Client(publish_qos1(1)), Broker(puback(1)), Broker(puback(1))],
+        &[NewSession, Client(publish_qos1(1)), Broker(puback(1)), Broker(puback(1))],
         &[ProtocolRule::UnexpectedAck],
     );
     check(
-        &[Dial(false), Client(publish_qos1(1)), Broker(pubrec(1))],
+        &[NewSession, Client(publish_qos1(1)), Broker(pubrec(1))],
         &[ProtocolRule::UnexpectedAck],
     );
-    check(&[Dial(false), Client(pubcomp(1))], &[ProtocolRule::UnexpectedAck]);
+    check(&[NewSession, Client(pubcomp(1))], &[ProtocolRule::UnexpectedAck]);
 }
 
 #[test]
 fn suback_must_match_subscribe() {
-    let requested = [Dial(false), Client(subscribe(&["t", "u"]))];
+    let requested = [NewSession, Client(subscribe(&["t", "u"]))];
     let check_answer = |reasons: &[Reason], expected: &[ProtocolRule]| {
         check(&[&requested[..], &[Broker(suback(reasons))]].concat(), expected);
     };
     check_answer(&[Reason::GrantedQos1], &[ProtocolRule::WrongReasonCount]);
     check_answer(&[Reason::GrantedQos1, Reason::GrantedQos2], &[ProtocolRule::GrantedHigherQos]);
-    check(&[Dial(false), Broker(suback(&[Reason::Success]))], &[ProtocolRule::UnexpectedSuback]);
-    let forgotten =
-        [&requested[..], &[Broker(suback(&[Reason::Success; 2])), Dial(false)]].concat();
+    check(&[NewSession, Broker(suback(&[Reason::Success]))], &[ProtocolRule::UnexpectedSuback]);
+    let forgotten = [&requested[..], &[Broker(suback(&[Reason::Success; 2])), NewSession]].concat();
     check(&forgotten, &[ProtocolRule::NotResubscribed]);
+    // Three messages in flight exceed the Receive Maximum of 2 that `broken_rules` sets.
     let three =
-        [Dial(false), Broker(publish_qos1(1)), Broker(publish_qos1(2)), Broker(publish_qos1(3))];
-    assert_eq!(rules(ProtocolLevel::V311, &three), []);
-    assert_eq!(rules(ProtocolLevel::V5, &three), [ProtocolRule::ReceiveMaximum]);
+        [NewSession, Broker(publish_qos1(1)), Broker(publish_qos1(2)), Broker(publish_qos1(3))];
+    assert_eq!(broken_rules(ProtocolLevel::V311, &three), []);
+    assert_eq!(broken_rules(ProtocolLevel::V5, &three), [ProtocolRule::ReceiveMaximum]);
 }
 
 #[test]
 fn connack_comes_first_and_only_once() {
+    // The broker answers a CONNECT with `answer`, if any, and then sends `packets`.
     let violated_rules = |clean_start, answer: Option<ConnAck>, packets: &[Packet]| {
         let connect = Connect { clean_start, ..Connect::unknown(ProtocolLevel::V5) };
         let (mut trace, connection) = program_connects(connect);
@@ -273,7 +282,7 @@ fn connack_comes_first_and_only_once() {
 #[test]
 fn clients_outside_the_system_are_not_checked() {
     let mut trace = TestTrace::new();
-    let client = trace.client("x", false);
+    let client = trace.persistent_client("x");
     trace.client_sends(client, &publish(1, "a"));
     trace.client_sends(client, &publish(1, "b"));
     assert!(trace.ledger.protocol().violations().is_empty());

@@ -5,6 +5,9 @@
 //!
 //! [`Direction::Out`] is from the client to the broker, and [`Direction::In`] is back. Arrays of
 //! two are indexed by the direction.
+//!
+//! Packets are seen at a *cable*, the lab's proxy on the connection, which may drop or repeat them.
+//! So a packet that was sent need not have arrived.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,12 +30,14 @@ pub(crate) type Subscriptions = BTreeMap<Filter, QoS>;
 
 #[derive(Debug, Clone)]
 pub(crate) struct TrackedConnection {
+    /// Its number, its cable, and who is at each end.
     pub ends: Arc<Connection>,
     /// The client's session at the target broker.
     pub session: Arc<SessionKey>,
     /// If a bridge dialled: its session at its own broker.
     pub bridge: Option<Arc<SessionKey>>,
     pub connect: Arc<Connect>,
+    /// The number of the trace entry with its CONNECT.
     pub connect_entry: u64,
     /// The time of its CONNECT.
     pub began: Duration,
@@ -145,12 +150,17 @@ impl TrackedConnection {
         let from_broker = Direction::In as usize;
         self.receive_maximum[to_broker] = answer.properties.receive_maximum();
         let mut handshakes = self.earlier_handshakes.take().unwrap_or_default();
+        // An acknowledgement of nothing is a violation only if all that its sender has received is
+        // known. That is so with `of_new_session`, and not with `default`.
         if !answer.session_present {
             handshakes.sending[from_broker] = Sending::default();
-            handshakes.receiving[to_broker] =
-                if self.is_new_session() { Receiving::new() } else { Receiving::default() };
+            handshakes.receiving[to_broker] = if self.is_new_session() {
+                Receiving::of_new_session()
+            } else {
+                Receiving::default()
+            };
             if is_first {
-                handshakes.receiving[from_broker] = Receiving::new();
+                handshakes.receiving[from_broker] = Receiving::of_new_session();
             }
         }
         handshakes.receiving[to_broker].complete &= !self.sent_before_connack;

@@ -45,6 +45,7 @@ impl Handshakes {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Sending {
     open: BTreeMap<PacketId, Handshake>,
+    /// The `order` of the handshake that began last.
     next: u64,
 }
 
@@ -237,7 +238,7 @@ pub(super) struct Receiving {
 
 impl Receiving {
     /// A session that has received nothing yet.
-    pub(super) fn new() -> Self {
+    pub(super) fn of_new_session() -> Self {
         Self { complete: true, ..Self::default() }
     }
 

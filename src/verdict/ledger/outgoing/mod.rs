@@ -5,6 +5,11 @@
 //! Twinboard's own, reports that in an event, and then the match is *exact*. For other brokers, it
 //! is the oldest pending delivery with the same topic and payload. The match shows whether the
 //! packet is a first delivery, a repeat or a retained copy, and whether it is out of order.
+//!
+//! [`Ledger::sent_publish`] is the entry point. A [`DeliveryKey`] is a message with the index of
+//! one of its deliveries. A session has `rules` if it belongs to a bridge of this broker.
+//! [`Cause::Live`] says that a message is sent because it was published, and not because it is
+//! retained.
 
 pub(super) mod duplicates;
 pub(super) mod wrong_delivery;
@@ -28,10 +33,10 @@ use crate::program::count::CountMessage;
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::tracker::SessionKey;
 
-/// The number of deliveries that are searched if the broker may not know the first one.
+/// A search among equal messages looks at no more than this many deliveries or messages.
 const MAX_SEARCHED_DELIVERIES: usize = 100;
 
-/// A PUBLISH as the trace has recorded it.
+/// A PUBLISH as the trace, the record of a run's packets and events, has it.
 #[derive(Clone, Copy)]
 pub(super) struct PublishPacket<'a> {
     pub(super) publish: &'a Publish,
@@ -91,6 +96,8 @@ impl Ledger {
             }
             found => found,
         };
+        // A wrong delivery is certain only if the trace has no gap, and the broker's primary and
+        // standby do not differ.
         if let Some(kind) = self.check_publish(to, sent, &found, report)
             && self.saw_all_packets()
             && !self.is_diverged(&to.broker)
@@ -208,6 +215,8 @@ impl Ledger {
             Some(ReportedPublish { cause: Cause::Live, message }) => message?,
             Some(_) => return None,
             None => {
+                // Takes the oldest equal message after the last one that this session has a
+                // delivery of.
                 let recent = self.messages.iter().rev().take(MAX_SEARCHED_DELIVERIES);
                 let equal = recent.filter(|message| {
                     message.topic == *sent.topic
@@ -278,6 +287,7 @@ impl Ledger {
     /// Records that a session got a message more than once.
     fn add_duplicate(&mut self, message: MessageKey, to: &SessionKey, entry: &Arc<Entry>) {
         // An unseen client may have published the same. Only the numbers of a counter are unique.
+        // A counter is the lab's test publisher.
         let is_number = |message: &Message| CountMessage::parse(&message.payload).is_ok();
         let may_be_another = self.clients.lab.is_remote(&to.broker)
             && !self.messages.get(message).is_some_and(is_number);
@@ -326,6 +336,7 @@ impl Ledger {
         sent: &PublishPacket<'_>,
     ) -> Option<PublishMatch> {
         let Some(message) = self.messages.key_by_number(&to.broker, expected.number) else {
+            // The ledger does not know this number. The message may be older than the trace.
             let first = self.brokers.get(&to.broker)?.first_number;
             let is_from_before = first.is_none_or(|first| expected.number < first);
             let is_live = expected.cause == Cause::Live && !sent.publish.retain;
@@ -391,6 +402,7 @@ impl Ledger {
         if let Some(delivery) = find_pending(session) {
             return PublishMatch::Pending(delivery);
         }
+        // The group of a shared subscription has a session of its own, named after its filter.
         let groups = session.subscriptions.keys().filter(|filter| filter.group().is_some());
         let mut groups =
             groups.filter_map(|filter| broker.sessions.get(&ClientId::new(filter.as_str())));

@@ -7,6 +7,10 @@
 //! The ledger calls [`Ledger::check_publish`] for each new PUBLISH of a broker. Some checks need
 //! the report of a *native* broker, Twinboard's own, which says why it sends which message. *Peers*
 //! are brokers that share all messages over bridges between each two of them.
+//!
+//! `found` says which expected message the ledger has matched the PUBLISH with. A *period* is the
+//! time from a SUBSCRIBE to its UNSUBACK, in numbers of trace entries. Each check returns `None` if
+//! nothing is certainly wrong.
 
 use super::{PublishMatch, PublishPacket};
 use crate::broker::cluster::all_retained;
@@ -73,6 +77,8 @@ impl Ledger {
         {
             return None; // A node of a cluster gets all retained messages.
         }
+        // This session belongs to a bridge of the sending broker: it has rules, and no
+        // subscriptions.
         if session.rules.is_some() {
             // Other brokers' bridges may have their own limits. A message without a PUBLISH, such
             // as a will, may equal another one.
@@ -115,6 +121,8 @@ impl Ledger {
             return Some(flag);
         }
         let lower = self.check_lower_qos(to, sent, found);
+        // The last check is only for a message that the ledger has not expected, and that can be
+        // neither a retained copy nor one for a shared subscription.
         let unknown = matches!(found, PublishMatch::Unknown | PublishMatch::Retained);
         let shared = periods.iter().any(|period| period.filter.group().is_some());
         if lower.is_some() || !unknown || publish.retain || as_published || shared {
@@ -166,11 +174,11 @@ impl Ledger {
             return None;
         }
         let session = self.find_session(to)?;
-        let due = |message: &Message| self.lowest_allowed_qos(session, message);
-        if publish.qos >= due(self.messages.get(*message)?) {
+        let lowest_qos = |message: &Message| self.lowest_allowed_qos(session, message);
+        if publish.qos >= lowest_qos(self.messages.get(*message)?) {
             return None;
         }
-        let due = self.equal_messages(to, sent).map(due).min()?;
+        let due = self.equal_messages(to, sent).map(lowest_qos).min()?;
         let wills = &self.brokers.get(&to.broker)?.wills;
         let may_be_will = wills.keys().any(|(_, payload)| *payload == publish.payload);
         if publish.qos < due && !may_be_will {

@@ -5,6 +5,9 @@
 //! *diverged*. Then nothing is lost or violated for certain, because the other machine may have it.
 //! When one machine has replaced its state with that of the other, the ledger compares what it
 //! expects with the *inventory*, the broker's own list of its sessions and messages.
+//!
+//! `broker` names the pair, and `board` one of its machines. A *delivery* is one message to one
+//! session, and a message is *promised* once its publisher has the acknowledgement.
 
 pub(super) mod log;
 
@@ -45,6 +48,7 @@ impl Ledger {
         };
         let pair = self.pairs.get_or_add(&broker);
         let is_old_start = pair.serves(board, &other);
+        // If the other machine's disk was erased, this state is the only one left.
         if pair.is_empty(&other) {
             if self.is_diverged(&broker) {
                 self.reunite(&broker, board, inventory, Loss::QueueGone);
@@ -79,7 +83,7 @@ impl Ledger {
         inventory: &Inventory,
     ) -> Vec<&Message> {
         let since = self.pairs.get(broker).map_or(0, Pair::copied_at);
-        let recent = self.messages.iter().filter(|message| message.accepted_between().0 > since);
+        let recent = self.messages.iter().filter(|message| message.first_entry() > since);
         let retained = recent.filter(|message| {
             message.broker == *broker && message.retain && !message.topic.is_dollar()
         });
@@ -87,7 +91,7 @@ impl Ledger {
         let listed: BTreeMap<_, _> =
             inventory.retained.items.iter().map(|item| (&item.topic, item)).collect();
         let is_missing = |message: &&Message| match listed.get(&message.topic) {
-            // A newer one may be a will message.
+            // This machine retains another message. If that may be a will, it may be the newer one.
             Some(here) => {
                 Some(here.number) != message.number
                     && here.payload != PayloadDigest::of(&message.payload)
@@ -96,6 +100,8 @@ impl Ledger {
                         .get(broker)
                         .is_some_and(|state| state.has_will_on(&message.topic))
             }
+            // It retains nothing there, although the message is no deletion and cannot have
+            // expired.
             None => {
                 !message.payload.is_empty()
                     && message.expires_at.is_none()
@@ -208,6 +214,7 @@ impl Ledger {
             self.end_unstored_deliveries(&key, board, loss);
         }
         self.reconcile(broker, inventory, loss);
+        // A missing retained message adds to the cost, unless a lost delivery counts it already.
         let lost_after = self.lost_messages();
         let mut retained: Vec<_> =
             self.retained_elsewhere(broker, board, inventory).into_iter().cloned().collect();

@@ -4,6 +4,12 @@
 //! has restored. The ledger takes over the first inventory as it is. It compares each later one
 //! with what it expects, so a broker that forgets something is caught at once. For example, an
 //! acknowledged message for an offline subscriber is lost as soon as an inventory lacks it.
+//!
+//! A *board* is a machine. A broker with a standby has two, which have *diverged* if their states
+//! differ. A *delivery* is one message to one session; it is *promised* once the publisher has the
+//! acknowledgement. A message has a `number` if its broker has reported that it accepts it. A
+//! *cable* is the lab's proxy on a connection, which may still hold packets of a broker that has
+//! ended.
 
 pub(super) mod log;
 pub(super) mod opening;
@@ -33,6 +39,8 @@ pub(super) struct Difference<'a> {
 }
 
 impl Ledger {
+    /// Records a start. What the inventory lacks is lost, unless the broker's other machine may
+    /// have it.
     pub(super) fn broker_started(
         &mut self,
         board: &HostName,
@@ -86,6 +94,8 @@ impl Ledger {
         self.restarts.set_opening(broker, opening);
     }
 
+    /// Records an end. The sessions go offline, unacknowledged messages may be unsaved, and a
+    /// broker without a disk loses everything.
     pub(super) fn broker_stopped(&mut self, board: &HostName) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
         self.restarts.ended(&broker, self.entries.last_number());
@@ -259,8 +269,10 @@ impl Ledger {
             let may_end = std::mem::take(&mut session.may_be_forgotten) || session.has_expired(now);
             match listed {
                 Some(_) => {
+                    // Subscriptions without a SUBACK count only if the inventory has them.
                     session.subscriptions.retain(|_, subscription| subscription.since.is_some());
                 }
+                // The broker's own bridge begins anew, and sends the retained messages again.
                 None if session.rules.is_some() => session.may_resend_retained = true,
                 None if may_end => self.end_session(&key, false),
                 None => self.restarts.lose_session(key, missing.len()),
@@ -356,6 +368,7 @@ impl Ledger {
                     .iter()
                     .chain(&message.other_numbers)
                     .any(|number| in_cable.contains(number));
+            // The publisher repeats neither an acknowledged message nor one with QoS 0.
             let is_final = message.promised || message.packet_id.is_none();
             if is_final && is_forwarded && !may_arrive {
                 gone.push((delivery, loss));

@@ -3,6 +3,10 @@
 //!
 //! When a run meets such a limit, this module adds a [`Cause`], which becomes a note of the verdict
 //! with a fix. It changes no count, and excuses no broken promise.
+//!
+//! The *ledger*, which keeps account of all messages of a run, calls the `follow_rumqttd_*` methods
+//! for every broker; they do nothing at other brokers. A *backlog* is the estimated size of what
+//! rumqttd still has to send to a subscriber.
 
 mod backlog;
 mod keep_alive;
@@ -72,7 +76,8 @@ impl Ledger {
             let what = || format!("`{broker}` closed the connection of `{client}`: {refusal}");
             return self.causes.add(Cause::Rumqttd(limit), session, what);
         }
-        // rumqttd gives no client a message on a topic that begins with `$`.
+        // The remaining limits concern wills. rumqttd delivers none on a topic that begins with
+        // `$`.
         if connect.will.as_ref().is_none_or(|will| will.message.topic.is_dollar()) {
             return;
         }
