@@ -1,10 +1,15 @@
 //! Tests of configuring a broker by environment variables. Values with quotes, blanks and comments
 //! must be read as they are meant, and anything unclear must stop the start without showing a
 //! secret.
+//!
+//! The variables describe a *gateway*: a broker with MQTT on port 1883, HTTP on port 8080, and a
+//! bridge for each `MQTT_NAME_HOST`. Constants such as `KEYS_ENABLED` are names of variables. A
+//! *switch* is a variable that is true or false.
 
 use super::*;
 
-/// Reads `NAME=VALUE|NAME=VALUE`, with a variable that makes it a gateway.
+/// Reads `NAME=VALUE|NAME=VALUE`, with a variable that makes it a gateway. Returns the
+/// configuration and the warnings.
 fn gateway(text: &str) -> Result<(Config, Vec<String>), String> {
     let found = read(&variables(&format!("MQTT_BROKER_PORT=1883|{text}")), "host");
     found.expect("a gateway").map_err(|error| error.to_string())
@@ -33,6 +38,7 @@ fn a_gateway_becomes_a_broker_with_bridges() {
                 MQTT_AUTH_PASSWORD='a #b'|MQTT_TLS_ENABLED=on|WEBHOOK_ENABLED=true";
     let (config, notes) = gateway(text).expect("correct");
     assert_eq!(config.ports(), [1900, 8080]);
+    // The same bridges in a `mosquitto.conf`. `COMMON` stands for the lines that both have.
     let conf = "connection office\naddress office.example:1884\ncleansession true\ntopic # out 2\n\
                 local_clientid local.host.office\nCOMMON\n\
                 connection plant\naddress plant\ntopic # out 2 plant/ \"\"\n\
@@ -55,12 +61,15 @@ fn other_variables_open_no_port() {
     assert_eq!(config.ports(), [8080]);
 }
 
+/// Each of these spellings turns a protection on. An empty or missing switch does so, too, if the
+/// keys, logins or certificates are given.
 #[test]
 fn a_switch_is_read_as_it_is_meant() {
     let values =
         ["true", "\"true\"", "'TRUE'", " Yes\r", "\"1\"\r", "on  # a, b", "\" true \"", ""];
     let switches = values.map(|value| format!("SWITCH={value}"));
     for switch in switches.iter().map(String::as_str).chain([""]) {
+        // Gives the switch its real name, and adds the variables in `rest`.
         let with = |name, rest| format!("{}|{rest}", switch.replace("SWITCH", name));
         assert_accepts_only(&with(KEYS_ENABLED, "API_KEYS=k"), 8080, &[("k", "")]);
         let text = with(AUTH_ENABLED, "MQTT_BROKER_CREDENTIALS=a:1");

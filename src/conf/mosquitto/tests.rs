@@ -1,5 +1,9 @@
 //! Tests of the parser of `mosquitto.conf`: the settings from correct files, and the messages for
 //! mistakes.
+//!
+//! Each text is read as the file `b.conf` on a machine called `host`. A *mistake* makes parsing
+//! fail, and a *note* is only a warning. Peers, standbys and clusters are Twinboard's own
+//! additions.
 
 use std::time::Duration;
 
@@ -17,6 +21,7 @@ use crate::conf::MistakeKind;
 use crate::mqtt::QoS;
 use crate::mqtt::packet::ProtocolLevel;
 
+/// Reads a text for an engine, the broker that is to run it. `Native` is Twinboard's own.
 fn read_for(engine: &Engine, file: &str, text: &str, host: &str) -> (Config, Vec<Mistake>) {
     read_with(engine, file, text, host, &Disk::default())
 }
@@ -37,6 +42,7 @@ fn error(text: &str) -> String {
     }
 }
 
+/// A complete bridge in three lines, so that an added option is in line 4.
 const BRIDGE: &str = "connection far\naddress localhost\ntopic # in\n";
 
 /// The settings of [`BRIDGE`] with these further options.
@@ -137,6 +143,7 @@ fn session_expiry_units() {
 
 #[test]
 fn listeners() {
+    // Each expected listener has its port, its bind address and its line.
     let check = |text: &str, expected: &[(u16, Option<&str>, usize)]| {
         let config = parse(&format!("{text}\nallow_anonymous true"));
         let found = config
@@ -463,6 +470,8 @@ fn mount_points() {
 
 #[test]
 fn limits_belong_to_the_listener_above_them() {
+    // `expected` has the port, `max_qos` and `max_connections` of the listeners with limits of
+    // their own. Returns the limits of the whole broker.
     let check = |text: &str, expected: &[(u16, u8, Option<usize>)]| {
         let settings = parse(&format!("{text}\nallow_anonymous true")).settings;
         let found = settings
@@ -570,6 +579,7 @@ fn every_option_of_the_table_has_a_reader() {
             .options
             .get(option.name)
             .or(config.lines.bridges[0].options.get(option.name));
+        // The option is in line 5, after the listener and the bridge.
         assert!(line == Some(&5) || option.name == "include_dir", "{}", option.name);
     }
 }
@@ -776,6 +786,7 @@ fn mistakes_in_the_tls_of_listeners_and_bridges() {
 
 #[test]
 fn tls_of_a_bridge() {
+    // Returns the bridge's TLS settings, and the number of notes.
     let tls = |options: &str| {
         let config = parse(&format!("connection a\naddress a\ntopic # in\n{options}"));
         (config.settings.bridges[0].tls.clone(), config.notes.len())

@@ -1,6 +1,10 @@
 //! Tests of `scenario.toml`: each kind of step is read, described and written back unchanged, and
 //! each mistake is reported with its line and a help. Most tests add steps to the two boards
 //! (simulated machines) of [`BOARDS`].
+//!
+//! A scenario describes boards, the programs (MQTT clients) on them, and a script of steps. A
+//! *cable* is the proxy on a connection, where a step sets faults; `b` stands for a bridge and its
+//! cable.
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -11,6 +15,9 @@ use crate::cable::{CableCommand, fault};
 use crate::mqtt::{Message, QoS, Topic};
 use crate::random::Random;
 
+/// `c1` has the sensors 1 to 3, `c2` has 4 to 6, and `all` displays them. The counter `n` publishes
+/// numbers, and the tally `t` counts them. The text has 11 lines, so an added `[[step]]` is line
+/// 12.
 const BOARDS: &str = "title = 'T'
 [[board]]
 name = 'one'
@@ -294,6 +301,7 @@ fn mistakes_in_steps_are_reported_with_line_and_help() {
     check("[[step]\n", "s.toml:12: ");
 }
 
+/// A *breach* is a broken promise of a broker, such as a lost message. A scenario may expect one.
 #[test]
 fn expected_breaches_are_read() {
     let parse = |text: &str| Scenario::parse("s.toml", &format!("{BOARDS}{text}"));
@@ -569,6 +577,7 @@ fn many_mistakes_all_have_their_lines_and_the_first_have_help() {
         (0..40).map(|at| format!("[[board]]\nname = 'b{at}'\nconf = 'c'\n")).collect();
     let text = format!("title = 't'\n{boards}{}", "[[step]]\npower_off = 'nowhere'\n".repeat(150));
     let mistakes = Scenario::parse("s", &text).expect_err("no such board").mistakes;
+    // The title and the boards take 121 lines, and each step has its mistake in its second line.
     assert!(mistakes.iter().map(|mistake| mistake.line).eq((0..150).map(|at| Some(123 + 2 * at))));
     let helps: Vec<_> = mistakes.iter().filter_map(|mistake| mistake.help.as_ref()).collect();
     assert_eq!(helps.len(), 100);
