@@ -1,5 +1,8 @@
 //! Tests the search for brokers with folders as people have them, with compose files, examples and
 //! unrelated files: which brokers are found, where their bridges lead, and who can reach them.
+//!
+//! Each test gives [`project`] a folder as pairs of a path and a text. `reach()` has an item for
+//! each listener of a broker, which says from where clients can connect.
 
 use super::*;
 use crate::files::folder::Folder;
@@ -22,10 +25,12 @@ fn project(given: &[(&str, &str)]) -> Project {
     in_memory
 }
 
+/// A config file with an open listener, and a bridge to this address.
 fn bridge(address: &str) -> String {
     format!("{OPEN}connection up\naddress {address}\ntopic # out 1\n")
 }
 
+/// The line of a compose file for a mosquitto container with these further keys.
 fn service(name: &str, keys: &str) -> String {
     format!("  {name}: {{ image: eclipse-mosquitto, {keys} }}\n")
 }
@@ -62,6 +67,8 @@ fn only_the_files_of_brokers_are_taken() {
     assert_eq!(found.left_out, left_out);
 }
 
+/// *Variants* are alternative files for one broker, as for tests and for production. Each case has
+/// the file that is taken by default, another file with its text, and the number of brokers.
 #[test]
 fn variants_are_one_broker_unless_a_bridge_tells_them_apart() {
     for (usual, other, text, brokers) in [
@@ -104,10 +111,13 @@ fn compose_files_name_brokers_files_and_ports() {
         ("north", "south", Some("2"), 0)
     );
     assert_eq!(
+        // The first two addresses lead to `south` (index 1), and the third to no known broker.
         north.addresses().map(|address| north.lead(address).broker()).collect::<Vec<_>>(),
         [Some((1, 1883)), Some((1, 1883)), None]
     );
     assert_eq!(
+        // The port; whether localhost, containers and the network reach it; the login; and the
+        // lines that decide this.
         north.conf.reach()[0].cells(),
         ["1883", "no", "yes", "no", "no password", "1.conf:1,2"]
     );
@@ -122,6 +132,7 @@ fn compose_files_name_brokers_files_and_ports() {
             "2.conf:1,2; compose.override.yaml:3"
         ]
     );
+    // Earlier releases called `south` after its file, `2`. That name must still select it.
     let folder = Folder::from_files("site", &files(&given), &[]).expect("a scenario");
     assert!(folder.without_secrets().files.values().all(|text| !text.contains("41234")));
     let opened = folder
@@ -148,6 +159,7 @@ fn each_image_has_its_own_conf_file() {
 
 #[test]
 fn yaml_without_an_end_is_refused() {
+    // The "billion laughs": each level of aliases doubles the size.
     let laughs: String =
         (1..40).map(|level| format!("a{level}: &a{level} [*a{0}, *a{0}]\n", level - 1)).collect();
     for text in [format!("a0: &a0 x\n{laughs}"), "a: &a [*a]".to_owned(), "- ".repeat(10_000)] {
@@ -169,6 +181,8 @@ fn a_link_that_goes_round_is_left_out() {
     );
 }
 
+/// The scenario that is made from the files keeps `max_qos 1` at the first listener, although an
+/// included listener comes in between. `max_clients` in line 5 is a mistake.
 #[test]
 fn a_copy_means_what_its_files_mean() {
     let main = "per_listener_settings true\nlistener 1\ninclude_dir d\nmax_qos 1\nmax_clients 3\n";
@@ -196,6 +210,7 @@ fn a_copy_means_what_its_files_mean() {
 fn a_port_that_may_be_open_counts_as_open() {
     let prod = "services:\n  mq: { ports: ['1883:1883'] }\n";
     let command = "ports: ['1883'], command: 'sh -c \"chown x /mosquitto && mosquitto_passwd -c pw && mosquitto\"'";
+    // The keys of the service, a second compose file, and whether the network reaches the broker.
     for (keys, other, is_open) in [
         ("tty: true", "", false),
         ("tty: true", prod, true),

@@ -1,6 +1,11 @@
 //! Tests the edits that the window offers: adding, copying and removing boards, sensors and
 //! bridges. The edited system must open without mistakes, and only the lines that an edit is about
 //! may change.
+//!
+//! A [`Folder`] holds the texts of a system in memory: `scenario.toml`, which lists the *boards*
+//! (simulated machines) with their programs and a script of steps, and the brokers' config files.
+//! Each test starts from a built-in one. `change_rule(bridge, old, new)` replaces a `topic` line;
+//! it adds one if `old` is `None`, and removes one if `new` is.
 
 use super::*;
 use crate::conf::builtin;
@@ -12,7 +17,7 @@ fn rule(pattern: &str, direction: Direction, qos: QoS) -> BridgeRule {
 }
 
 /// Opens the folder, so that mistakes are found.
-fn check(folder: &Folder) -> crate::files::folder::CheckedScenario {
+fn open(folder: &Folder) -> crate::files::folder::CheckedScenario {
     folder.open(HOST).unwrap_or_else(|why| panic!("{why}\n{:#?}", folder.files))
 }
 
@@ -41,13 +46,13 @@ fn two_boards_and_a_bridge_are_built_by_hand() {
     assert_eq!(folder.sensors("garden_sensors"), [door, air]);
     let bridge = folder.add_bridge(&house, &garden, Some(("ann", "pw"))).expect("a bridge");
     // The new bridge has a rule for each topic that the garden publishes.
-    let air = rule("garden/air", Direction::In, QoS::ExactlyOnce);
-    folder.change_rule(&bridge, Some(&air), None).expect("a rule");
+    let air_rule = rule("garden/air", Direction::In, QoS::ExactlyOnce);
+    folder.change_rule(&bridge, Some(&air_rule), None).expect("a rule");
     let door_rule = rule("garden/door", Direction::In, QoS::ExactlyOnce);
     assert!(
         folder.scenario().starts_with("title = \"New system\"\n\n[[board]]\nname = \"garden\"\n")
     );
-    let opened = check(&folder);
+    let opened = open(&folder);
     assert_eq!(
         opened.confs.iter().map(|conf| conf.listeners[0].port).collect::<Vec<_>>(),
         [1883, 1884]
@@ -58,11 +63,11 @@ fn two_boards_and_a_bridge_are_built_by_hand() {
     assert_eq!(settings.remote_username.as_deref(), Some("ann"));
     // The bridge to a board goes with it.
     folder.remove_board(&garden).expect("it is there");
-    let opened = check(&folder);
+    let opened = open(&folder);
     assert!(opened.confs[0].settings.bridges.is_empty() && opened.scenario.boards.len() == 1);
     assert_eq!(folder.files.len(), 2);
     folder.remove_board(&house).expect("it is there");
-    assert!(check(&folder).scenario.boards.is_empty());
+    assert!(open(&folder).scenario.boards.is_empty());
 }
 
 /// As people really save files: with CRLF, a mark at the beginning, and without a last line end.
@@ -77,20 +82,22 @@ fn everything_else_stays_byte_for_byte() {
     for save in variants {
         let files = plain.files.iter().map(|(name, text)| (name.clone(), save(text)));
         let old = Folder::of("greenhouse", files.collect());
+        // Applies an edit, checks that no other file than `file` changes, and returns the removed
+        // and the added lines.
         let changed = |change: &dyn Fn(&mut Folder) -> Result<(), String>, file: &str| {
             let mut new = old.clone();
             change(&mut new).expect("it can be changed");
-            check(&new);
+            open(&new);
             let others = |folder: &Folder| {
                 let others = folder.files.iter().filter(|(name, _)| *name != file);
                 others.map(|(name, text)| (name.clone(), text.clone())).collect::<Vec<_>>()
             };
             assert_eq!(others(&old), others(&new));
             let (removed, added) = difference(&old.files[file], &new.files[file]);
-            let plain = |lines: Vec<&str>| {
+            let trimmed = |lines: Vec<&str>| {
                 lines.iter().map(|line| line.trim_end().to_owned()).collect::<Vec<_>>()
             };
-            (plain(removed), plain(added))
+            (trimmed(removed), trimmed(added))
         };
         let sensor = SensorText { name: "pump".to_owned(), values: "on, off".to_owned() };
         assert_eq!(
@@ -125,7 +132,7 @@ fn everything_else_stays_byte_for_byte() {
 fn a_removed_part_takes_its_steps_with_it() {
     for name in builtin::NAMES {
         let folder = Folder::builtin(name).expect("a built-in scenario");
-        for board in check(&folder).scenario.boards {
+        for board in open(&folder).scenario.boards {
             let mut smaller = folder.clone();
             // The boards that are left may need each other: then there is a mistake that names it.
             if let Err(why) = smaller.remove_board(&board.name) {
@@ -136,6 +143,7 @@ fn a_removed_part_takes_its_steps_with_it() {
     }
 }
 
+/// The template has the boards `door` and `porter`, so their copies get the indexes 2 and 3.
 #[test]
 fn a_copy_has_names_and_ports_of_its_own() {
     let mut folder = Folder::builtin("new").expect("a template");
@@ -143,7 +151,7 @@ fn a_copy_has_names_and_ports_of_its_own() {
     assert_eq!(folder.paste(&text), Ok("door_2".to_owned()));
     let text = folder.copy_board("porter").expect("a board");
     assert_eq!(folder.paste(&text), Ok("porter_2".to_owned()));
-    let opened = check(&folder);
+    let opened = open(&folder);
     let copy = &opened.scenario.boards[2];
     assert_eq!(copy.conf.as_deref(), Some("door_2.conf"));
     let topic = &copy.programs[0].setup.facts.publishes[0].0;
@@ -156,7 +164,7 @@ fn a_copy_has_names_and_ports_of_its_own() {
 
     let conf = "listener 1883\nallow_anonymous true\n";
     assert_eq!(folder.paste(conf), Ok("pasted".to_owned()));
-    check(&folder);
+    open(&folder);
     assert!(folder.paste("a letter to a friend").is_err());
 }
 
@@ -169,7 +177,7 @@ fn each_built_in_program_can_be_replaced_by_a_command_with_its_id_and_sensors() 
         let scenario = folder.files.get_mut("scenario.toml").expect("a scenario");
         scenario.truncate(scenario.find("[[step]]").expect("a script"));
         let programs = |folder: &Folder| {
-            check(folder).scenario.boards.into_iter().flat_map(|board| board.programs)
+            open(folder).scenario.boards.into_iter().flat_map(|board| board.programs)
         };
         for old in programs(&folder) {
             let mut changed = folder.clone();

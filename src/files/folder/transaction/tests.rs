@@ -1,5 +1,9 @@
 //! Tests that saving several files leaves all of them old or all of them new, also after an error
 //! or a kill, and that it respects later edits, read-only files and links.
+//!
+//! A [`Transaction`] first *stages* each new text in a hidden file, then lists the targets in a
+//! *journal*, and then replaces them one by one. After a kill, `Folder::read` already sees the
+//! staged texts, and `finish` puts them in place.
 
 use std::time::{Duration, SystemTime};
 
@@ -71,6 +75,7 @@ fn after_a_kill_all_files_are_new() {
 fn what_a_kill_leaves_behind_replaces_no_later_edit() {
     let edits = [("b.conf", "mine"), ("z.conf", "mine")];
     let expected: BTreeMap<String, _> = texts(&[&NEW[..], &edits].concat());
+    // The journal of an older release lists only paths. Then an edit is recognized by its time.
     for is_old_journal in [false, true] {
         let (root, change) = prepared();
         kill_after(&change, 1);
@@ -82,7 +87,7 @@ fn what_a_kill_leaves_behind_replaces_no_later_edit() {
         for (name, text) in edits {
             fs::write(path(name), text).expect("an edit");
         }
-        // An edit may bring an old time with it, which only an older release's journal depends on.
+        // With today's journal, an edit must survive even if its file has an old time.
         let earlier = SystemTime::UNIX_EPOCH;
         let later = SystemTime::now() + Duration::from_mins(1);
         let edited_at = if is_old_journal { later } else { earlier };
@@ -132,6 +137,7 @@ fn a_first_secret_makes_only_twinboards_own_files_private() {
     use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 
     let root = tempfile::tempdir().expect("a folder");
+    // The first file is the user's. Twinboard generates those in `machines/`.
     let files = ["a.conf", "machines/a/mosquitto.conf"];
     let all = |text| texts(&files.map(|name| (name, text)));
     let write = |old, new| Transaction { folder: root.path().to_owned(), old, new }.write();
