@@ -1,4 +1,9 @@
-//! Tests of all checks together: ids, explanations and the order of findings.
+//! Tests all checks of the linter (`twinboard check`) together: their ids and explanations, the
+//! order of findings, and that the proposed fixes work.
+//!
+//! A *system* has one broker for each config file. A *finding* has the id of its check, such as
+//! `loop`, or `dead-rule` for a bridge's `topic` line whose messages the remote broker refuses.
+//! Most tests use [`two_brokers`].
 
 use std::collections::BTreeSet;
 
@@ -35,8 +40,10 @@ fn serious_findings_come_first() {
     );
 }
 
-/// Two brokers like mosquitto. The bridge of `a` has `rules`, from line 7 on.
-fn two_brokers(rules: &str, of_b: &str) -> [(&'static str, String); 2] {
+/// The config files of two brokers that behave like mosquitto: `a` on port 1, and `b` on port 2.
+/// `a` has a bridge to `b` in line 5, with `rules` from line 7 on. `lines_of_b` begin in line 5 of
+/// `b.conf`.
+fn two_brokers(rules: &str, lines_of_b: &str) -> [(&'static str, String); 2] {
     let start = |port| {
         format!(
             "listener {port} localhost\nallow_anonymous true\nlike_mosquitto true\npersistence true\n"
@@ -44,7 +51,7 @@ fn two_brokers(rules: &str, of_b: &str) -> [(&'static str, String); 2] {
     };
     [
         ("a.conf", format!("{}connection up\naddress localhost:2\n{rules}\n", start(1))),
-        ("b.conf", format!("{}{of_b}\n", start(2))),
+        ("b.conf", format!("{}{lines_of_b}\n", start(2))),
     ]
 }
 
@@ -52,6 +59,7 @@ fn read(files: &[(&str, String); 2]) -> super::System {
     system(&files.each_ref().map(|(name, text)| (*name, text.as_str())))
 }
 
+/// Makes the edits of a fix in these files.
 fn apply(fix: &super::Fix, files: &mut [(&str, String)]) {
     for edits in fix.edits.chunk_by(|edit, next| edit.file == next.file) {
         let (_, text) = files.iter_mut().find(|(name, _)| *name == edits[0].file).expect("a file");
@@ -59,10 +67,12 @@ fn apply(fix: &super::Fix, files: &mut [(&str, String)]) {
     }
 }
 
+/// In each case, the check `id` must give this advice. With its fix applied, only notes of other
+/// checks may be left.
 #[test]
-fn a_cure_is_the_changed_lines_and_works_in_the_file() {
+fn a_fix_is_the_changed_lines_and_works_in_the_file() {
     let back = |rule| format!("connection back\naddress localhost:1\n{rule}");
-    for (id, rules, of_b, advice) in [
+    for (id, rules, lines_of_b, advice) in [
         (
             "loop",
             "topic # both 1",
@@ -139,7 +149,7 @@ fn a_cure_is_the_changed_lines_and_works_in_the_file() {
             "write `topic # out 1 home/ far/` in line 7 (verified by simulation)",
         ),
     ] {
-        let mut files = two_brokers(rules, &of_b);
+        let mut files = two_brokers(rules, &lines_of_b);
         let (finding, fix) = super::check_with_fixes(&read(&files))
             .into_iter()
             .find(|(finding, _)| finding.id == id)
@@ -159,6 +169,7 @@ fn logins_access_lists_and_groups_decide() {
     use crate::broker::acl::{Acl, Permission, Rule};
     use crate::mqtt::{Filter, QoS, Topic};
     let filter = |text| Filter::parse(text).expect("a filter");
+    // The id and the line of each warning or error, except those about losses.
     let mistakes = |system: &super::System| {
         check(system)
             .iter()
@@ -166,15 +177,18 @@ fn logins_access_lists_and_groups_decide() {
             .map(|finding| (finding.id, finding.line))
             .collect::<Vec<_>>()
     };
+    // Where a message on this topic goes if it is published at `a`.
     let route = |system: &super::System, topic| {
         super::routes_of(system, &Topic::parse(topic).expect("a topic")).remove(0)
     };
     let mut system = read(&two_brokers("topic a/# out 1\ntopic b/# out 1\ntopic c/# in 1", ""));
+    // `b` (node 1) gets an ACL that allows nothing of the rules in lines 8 and 9.
     let anonymous = vec![Rule { permission: Permission::ReadWrite, filter: filter("a/only/this") }];
     std::sync::Arc::make_mut(&mut system.nodes[1].conf.settings.access).common.acl =
         Some(Acl { anonymous, ..Acl::default() });
     assert_eq!(mistakes(&system), [("dead-rule", Some(8)), ("dead-rule", Some(9))]);
     assert_eq!(route(&system, "a/other").ends[0].why, "the acl_file does not allow it");
+    // A shared subscription has members at both brokers, so each broker delivers to one of its own.
     for (node, id) in [(0, "one"), (0, "two"), (1, "three")] {
         let subscribes = vec![(filter("$share/g/a/#"), QoS::AtLeastOnce)];
         system.nodes[node].clients.push(super::Client {
@@ -192,6 +206,7 @@ fn logins_access_lists_and_groups_decide() {
             .collect::<Vec<_>>()
     };
     assert_eq!(readers(&system), ["one or two", "three"]);
+    // Now `b` refuses the bridge, so only the group at `a` gets the message.
     std::sync::Arc::make_mut(&mut system.nodes[1].conf.settings.access).common.allow_anonymous =
         false;
     assert_eq!((mistakes(&system)[0], readers(&system).len()), (("refused", Some(5)), 1));
@@ -200,19 +215,23 @@ fn logins_access_lists_and_groups_decide() {
 #[test]
 fn a_refused_qos_does_not_hide_what_a_lower_one_does() {
     let back = "max_qos 1\nconnection back\naddress localhost:1\ntopic t out 2";
-    for (rules, of_b, id) in [
+    for (rules, lines_of_b, id) in [
         ("topic t out 2", back, "loop"),
         ("topic t out 2\ncleansession true", "max_qos 1", "no-session"),
         ("topic a/+ out 2\ntopic +/b out 2", "max_qos 1", "overlap"),
     ] {
-        let ids: Vec<_> =
-            check(&read(&two_brokers(rules, of_b))).iter().map(|finding| finding.id).collect();
+        let ids: Vec<_> = check(&read(&two_brokers(rules, lines_of_b)))
+            .iter()
+            .map(|finding| finding.id)
+            .collect();
         assert!(ids.contains(&id) && ids.contains(&"dead-rule"), "{rules}: {ids:?}");
     }
 }
 
 #[test]
 fn ten_times_as_many_rules_need_ten_times_as_many_hops() {
+    // How often the linter's test messages arrive if the bridge has so many rules, and whether it
+    // has followed them all.
     let hops = |count| {
         let rules: Vec<_> =
             (0..count).map(|number| format!("topic line/{number}/state both 1")).collect();
