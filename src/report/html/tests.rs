@@ -1,4 +1,8 @@
-//! Checks the content of a page, that its tags match, and that it needs no other file.
+//! Tests the HTML report of a run: its content is escaped, its tags match, and it needs no other
+//! file.
+//!
+//! The page has a timeline with a bar for each disturbance, such as a killed process or a fault on
+//! a *cable* (the lab's proxy on a connection). Nothing runs here: the tests make up the events.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,6 +17,7 @@ use crate::report::{ExpectationReport, fixtures, junit};
 use crate::system::{Action, CableName, NodeName};
 use crate::trace::{Entry, Event};
 
+/// The report of a failed run with a lost message. Its texts have characters that HTML must escape.
 fn report() -> Report {
     let mut history = RunHistory::default();
     let entries = fixtures::both_versions();
@@ -36,6 +41,7 @@ fn report() -> Report {
     let mut report = fixtures::report(false);
     report.steps = vec![fixtures::step(1, "cut & mend", 0.5, Some("too \"late\""))];
     let what = "board1 acknowledged <script>alert(1)</script>";
+    // The end of the trace, which has a dropped packet, serves as the evidence of the loss.
     let part = &entries[entries.len() - 9..];
     report.verdict.breaches.push(fixtures::breach(BreachKind::Lost, what, part));
     report.verdict.kept = false;
@@ -108,7 +114,7 @@ fn page_of(events: impl IntoIterator<Item = Event>) -> String {
     page(&Report { detail, seconds: 0.0, ..fixtures::report(true) }, UtcOffset::UTC)
 }
 
-/// The tips of the timeline's bars.
+/// The tooltips of the timeline's bars.
 fn bars(page: &str) -> Vec<&str> {
     let bars = page.lines().filter(|line| line.starts_with("<rect class=\"fault\""));
     bars.filter_map(|line| line.split_once("<title>")?.1.strip_suffix("</title></rect>")).collect()
@@ -142,11 +148,13 @@ fn a_bar_lasts_as_long_as_its_disturbance() {
     );
     check(&[set("hold = {}"), release, mend()], &["hold every packet from 0.00 s to 2.00 s"]);
     check(&[act(Action::Kill), mend(), act(Action::Restart)], &["kill from 0.00 s to 2.00 s"]);
+    // Starting the process does not end the cut, but a fresh start of the whole system does.
     check(&[cut(), act(Action::Start), Event::Fresh], &["cut from 0.00 s to 2.00 s"]);
 }
 
 #[test]
 fn a_late_cut_is_drawn_and_the_page_says_what_it_leaves_out() {
+    // The timeline has room for 2,000 effects on packets, and for 24 rows. This exceeds both.
     let missed = std::iter::repeat_n(Event::Missed { packets: 1 }, 2_003);
     let cut = [CableCommand::cut(), CableCommand::Mend].map(|command| on_cable("lamp", command));
     let others = (0..24).map(|number| on_cable(&number.to_string(), CableCommand::Reset));

@@ -1,4 +1,9 @@
-//! Traces are the same after writing and reading, and errors say what is wrong with a file.
+//! Tests the file format of a *trace*, the record of all packets and events of a run: a header
+//! line, and then one JSON line for each entry. A trace must be the same after writing and reading,
+//! and an error must say what is wrong with a file.
+//!
+//! `fixtures` has the sample traces; `both_versions` means MQTT 3.1.1 and 5. A header is made of
+//! the scenario's name and the offset from UTC in seconds.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -70,17 +75,20 @@ fn packets_of_both_versions_come_back_decoded() {
 /// Two brokers and a bridge. The bridge's connection is cut while it forwards a message.
 fn bridged() -> Sim {
     let rule = BridgeRule::new("#", Direction::Out, QoS::ExactlyOnce, "a/", "b c/");
-    let (mut sim, _, [_, paper]) = fixtures::bridged(rule.expect("a rule"));
+    let (mut sim, _, [_, publisher]) = fixtures::bridged(rule.expect("a rule"));
+    // The cut comes after the sixth packet from now.
     sim.fault_at(sim.crossed() + 6, PacketFault::CutAfter);
     for payload in ["1", "2", "3"] {
         let topic = Topic::parse("a/x").expect("a topic");
-        sim.client(paper).publish(Message::new(topic, payload, QoS::ExactlyOnce, true));
+        sim.client(publisher).publish(Message::new(topic, payload, QoS::ExactlyOnce, true));
     }
-    sim.send_pending(paper);
+    sim.send_pending(publisher);
     sim.run_for(Duration::from_secs(30));
     sim
 }
 
+/// The *verdict* says whether messages were lost or duplicated. It is made from a *ledger*, which
+/// reads nothing but the trace.
 #[test]
 fn a_trace_that_was_read_gives_the_same_verdict() {
     let sim = bridged();
@@ -112,6 +120,7 @@ fn a_trace_that_was_read_gives_the_same_verdict() {
 fn files_that_are_no_traces() {
     let header = String::from_utf8(written(Header::new("x", 0), &[])).expect("text");
     let entry = "{\"number\":1,\"at\":{\"secs\":1,\"nanos\":2},\"note\":\"x\"}\n";
+    // Reading `text` must give `good` entries, and then an error with these words.
     let check = |text: &str, good: usize, expected: &str| {
         let error = match Reader::new(text.as_bytes()) {
             Err(error) => error,

@@ -1,5 +1,10 @@
-//! Reads a file again, checks the sequence numbers of its streams, and lets tshark decode it if
-//! tshark is installed.
+//! Tests the export of a run's packets as a `.pcapng` file for Wireshark. The writer invents the
+//! TCP and IP headers around each MQTT packet, so the tests read the file with independent parsers:
+//! the crates `pcap-file` and `etherparse`, and tshark.
+//!
+//! In the sample `both_versions`, the clients `old` (MQTT 3.1.1) and `new` (MQTT 5) talk to
+//! `board1`. The *cable* of `old`, the lab's proxy on its connection, drops, delays and repeats a
+//! packet, and is then cut.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -19,6 +24,7 @@ use pcap_file::pcapng::{Block, PcapNgReader};
 use super::{PcapNg, *};
 use crate::report::fixtures;
 
+/// The bytes of the `.pcapng` file for these trace entries.
 fn file(entries: &[Arc<Entry>]) -> Vec<u8> {
     let mut bytes = Vec::new();
     let mut format = PcapNg::new("a test");
@@ -135,6 +141,7 @@ fn names_times_and_comments() {
     ];
     assert_eq!(comments.len(), expected.len(), "{comments:?}");
     for (comment, expected) in comments.iter().zip(expected) {
+        // The comment with the delay is not compared.
         let same = *comment == expected || expected.starts_with("arrived after");
         assert!(same, "{comment}, not {expected}");
     }
@@ -143,6 +150,7 @@ fn names_times_and_comments() {
 #[test]
 fn long_texts_are_cut() {
     let mut writer = fixtures::TraceWriter::new();
+    // 65,534 bytes: with any text around them, they exceed the 16-bit length of an option.
     let name = "é".repeat(32_767);
     writer.add(Event::Note(name.clone()));
     writer.connect(1, &name, crate::mqtt::packet::ProtocolLevel::V5);
