@@ -186,7 +186,7 @@ impl Page {
             ..Source::new(folder, HOST)
         });
         if let Some(running) = running {
-            app.lab.rules.set_running(&running);
+            app.lab.editor.set_running(&running);
         }
         if let Some(lesson) = lesson {
             app.teach(lesson);
@@ -351,7 +351,7 @@ impl Page {
             self.drafts.discard(label);
         }
         if !lab.is_teaching()
-            && let Some((folder, is_changed)) = lab.rules.folder()
+            && let Some((folder, is_changed)) = lab.editor.folder()
         {
             self.drafts.update(folder, is_changed);
         }
@@ -402,7 +402,7 @@ impl eframe::App for Page {
     fn ui(&mut self, ui: &mut Ui, frame: &mut Frame) {
         self.show(ui);
         // A page can end at any time, and it saves by itself only while it paints frames.
-        let current = (self.app.lab.rules.edits(), ui.ctx().zoom_factor());
+        let current = (self.app.lab.editor.edits(), ui.ctx().zoom_factor());
         // An edit is saved only when the simulation has carried out its command, so that the stored
         // run has it.
         let is_settled = self.requests.is_empty() && !self.controller.is_busy();

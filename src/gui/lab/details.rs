@@ -86,7 +86,7 @@ impl Lab {
         } else {
             controls::remark(ui, "Click a board, a broker, a program or a bridge on the map.");
         }
-        match self.rules.show_details(ui, cx, selected, outbox) {
+        match self.editor.show_details(ui, cx, selected, outbox) {
             Ok(None) => {}
             Ok(Some(bridge)) => next = Some(Selection::Cable(CableName::new(bridge.as_str()))),
             Err(why) => self.line.failure = Some(why),

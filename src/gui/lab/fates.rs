@@ -207,7 +207,7 @@ impl Lab {
         match self.map.carry_out(ui, request, outbox) {
             Some(Request::Switch(bridge, index, switch)) => {
                 self.line.failure =
-                    self.rules.switch_rule(bridge.as_str(), index, switch, outbox).err();
+                    self.editor.switch_rule(bridge.as_str(), index, switch, outbox).err();
             }
             Some(Request::ReplayLoop) => self.map.replay(ui, cx, None),
             Some(Request::Close(began)) => self.fates.closed.push(began),

@@ -205,7 +205,7 @@ impl Lab {
             let hint = "Return to the original files, state and layout. This can be undone.";
             add(Entry::Reset, Icon::RotateCcw, "Reset", hint);
         }
-        if !is_lesson && self.rules.can_build() {
+        if !is_lesson && self.editor.can_build() {
             add(Entry::AddBoard, Icon::Plus, "Add board", "");
         }
         if can_open {
@@ -239,7 +239,7 @@ impl Lab {
             Item::new(Entry::UndoOrRedo(Step::Undo), Icon::Undo2, "Undo", "Ctrl+Z"),
             Item::new(Entry::UndoOrRedo(Step::Redo), Icon::Redo2, "Redo", "Ctrl+Y"),
         ];
-        if self.rules.can_build() {
+        if self.editor.can_build() {
             let share = if frame.cx.run_status.is_some() { "Save run…" } else { "Copy link" };
             items.extend([
                 Item::new(Entry::Save(SaveAction::Save), Icon::Save, "Save", "Ctrl+S"),
@@ -323,15 +323,15 @@ impl Lab {
         match entry {
             Entry::Demo => self.play_demo(frame),
             Entry::Reset => self.reset(ui, frame),
-            Entry::AddBoard => self.rules.open_new_board(),
+            Entry::AddBoard => self.editor.open_new_board(),
             Entry::Open => self.chooser.open(),
             Entry::Export => self.export.open(outbox),
             Entry::Lessons => self.chooser.open_lessons(),
             Entry::Enlarge => theme::toggle_enlarged(ui.ctx()),
             Entry::UndoOrRedo(step) => self.step(ui, step, frame),
-            Entry::Save(action) => self.rules.save(action),
+            Entry::Save(action) => self.editor.save(action),
             Entry::Share if cx.run_status.is_some() => self.save_run.open(outbox),
-            Entry::Share => match self.rules.link() {
+            Entry::Share => match self.editor.link() {
                 Ok(link) => {
                     ui.ctx().copy_text(link);
                     let text = "Copied a link that opens this system in a browser, \

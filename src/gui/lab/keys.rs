@@ -37,9 +37,9 @@ impl Lab {
                 Some("Select a broker or a program on the map, and then press R.".to_owned());
         }
         if ui.input_mut(|input| input.consume_key(Modifiers::COMMAND, Key::S)) {
-            self.rules.save(SaveAction::Save);
+            self.editor.save(SaveAction::Save);
         }
-        if !ui.ctx().text_edit_focused() && self.rules.can_build() {
+        if !ui.ctx().text_edit_focused() && self.editor.can_build() {
             self.editing_keys(ui, frame);
         }
     }
@@ -58,8 +58,8 @@ impl Lab {
         }
         for event in ui.input(|input| input.events.clone()) {
             let result = match (event, &self.map.selected) {
-                (Event::Paste(text), _) => self.rules.paste(&text, frame.outbox),
-                (Event::Copy, Some(Selection::Host(host))) => self.rules.copy(host).map(|text| {
+                (Event::Paste(text), _) => self.editor.paste(&text, frame.outbox),
+                (Event::Copy, Some(Selection::Host(host))) => self.editor.copy(host).map(|text| {
                     ui.ctx().copy_text(text);
                     let name = names::board(&frame.cx.system, host.as_str());
                     self.line.confirm(ui, format!("Copied {name}. Ctrl+V adds the copy."));

@@ -82,8 +82,7 @@ pub(crate) struct Lab {
     /// The tab *Packets*, a sequence diagram.
     ladder: LadderView,
     console: Console,
-    /// The editor of the system's files: of its bridge rules, and of everything else.
-    pub rules: SystemEditor,
+    pub editor: SystemEditor,
     map: Map,
     /// The line at the bottom, for hints and errors.
     line: Line,
@@ -171,7 +170,7 @@ impl Lab {
     /// Lets the user open one of these scenarios, and offers the newest unsaved work on this system.
     pub(crate) fn offer(&mut self, scenarios: Scenarios) {
         self.chooser.offer(scenarios);
-        self.hints.draft = match self.rules.files() {
+        self.hints.draft = match self.editor.files() {
             None => None,
             Some(files) if files.is_resumed => {
                 // The unsaved work is open already. If the user changes it further, the next start offers it again.
@@ -199,14 +198,14 @@ impl Lab {
 
     /// Adds a client to the broker of a host, while the system runs.
     pub(crate) fn add_client(&mut self, host: &HostName, outbox: &Outbox) {
-        self.line.failure = self.rules.add_client(host, outbox).err();
+        self.line.failure = self.editor.add_client(host, outbox).err();
     }
 
     /// Lets the user edit these files.
     pub(crate) fn edit_rules(&mut self, source: Source) {
         // For copies of the user's files, a hint says what was found, and how the lab differs from the real system.
         self.hints.has_copies = source.folder.project.is_some();
-        self.rules = SystemEditor::new(source);
+        self.editor = SystemEditor::new(source);
     }
 
     /// Shows the Lab in all of `ui`. Its parts come in reading order, which is the order of the Tab key.
@@ -275,13 +274,13 @@ impl Lab {
                 self.why_restore = None;
             }
         }
-        if let Some(board) = self.rules.show_dialogs(ui, outbox) {
+        if let Some(board) = self.editor.show_dialogs(ui, outbox) {
             self.select(Selection::Host(board));
         }
-        if let Some(why) = self.rules.take_error() {
+        if let Some(why) = self.editor.take_error() {
             self.line.failure = Some(why);
         }
-        self.chooser.remember(self.rules.place());
+        self.chooser.remember(self.editor.place());
         self.chooser.open_dropped(ui, cx.run_status.is_some());
         self.chooser.show(ui)
     }
@@ -300,7 +299,7 @@ impl Lab {
         // The picture has the header, too.
         self.export.take_picture(ui, rect.with_min_y(ui.max_rect().top()), cx);
         if let Some((from, to)) = self.map.new_bridge.drawn.take() {
-            match self.rules.add_bridge(cx, &from, &to, outbox) {
+            match self.editor.add_bridge(cx, &from, &to, outbox) {
                 Ok(bridge) => self.select(Selection::Cable(CableName::new(bridge.as_str()))),
                 Err(why) => self.line.failure = Some(why),
             }

@@ -267,7 +267,7 @@ impl Lab {
         }
         let (ports, errors): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|(kind, _)| *kind == Kind::Port);
-        if let Some(message) = self.rules.take_message() {
+        if let Some(message) = self.editor.take_message() {
             self.line.confirm(ui, message.text);
             if let Some(confirmation) = &mut self.line.confirmation {
                 confirmation.suggestion = message.suggestion;
@@ -409,7 +409,7 @@ impl Lab {
                 self.line.dismissed.insert(text);
             }
             Action::Accept(suggestion) => {
-                self.line.failure = self.rules.accept(&suggestion, outbox).err();
+                self.line.failure = self.editor.accept(&suggestion, outbox).err();
             }
             Action::Republish(program) => {
                 outbox.send(Command::Publish { program, count: 1 });
@@ -426,7 +426,7 @@ impl Lab {
             }
             Action::CloseStopped => self.line.closed = None,
             Action::AddRules(rules) => {
-                self.line.failure = self.rules.add_rules(&rules, outbox).err();
+                self.line.failure = self.editor.add_rules(&rules, outbox).err();
             }
             Action::DeclineRule(title) => {
                 self.line.declined_rules.insert(title);

@@ -55,7 +55,7 @@ impl Lab {
         self.map.selected = None;
         self.line.failure = None;
         self.line.closed = None;
-        self.rules.take_message();
+        self.editor.take_message();
         self.line.confirm(ui, "Reset the system to its original files, state and layout.");
     }
 
@@ -71,7 +71,7 @@ impl Lab {
         if is_simulated {
             outbox.send(Command::FreshStart);
         }
-        let has_changed_files = self.rules.reset(outbox)?;
+        let has_changed_files = self.editor.reset(outbox)?;
         if !is_simulated {
             outbox.send(Command::FreshStart);
         }
@@ -80,7 +80,7 @@ impl Lab {
             grid: self.map.custom_grid().cloned(),
             archived: cx.archived_states.first().cloned(),
             has_changed_files,
-            depth: self.rules.files().map_or(0, Files::undo_depth),
+            depth: self.editor.files().map_or(0, Files::undo_depth),
             sent: outbox.sent(),
         });
         Ok(())
@@ -101,7 +101,7 @@ impl Lab {
     /// Whether a reset is the last thing that has changed the system.
     fn is_reset_last(&self) -> bool {
         let Some(before) = &self.before_reset else { return false };
-        let files = self.rules.files();
+        let files = self.editor.files();
         before.depth == files.map_or(0, Files::undo_depth) && !files.is_some_and(Files::is_edited)
     }
 
@@ -110,7 +110,7 @@ impl Lab {
         if step == Step::Undo && self.is_reset_last() {
             return Some("Reset");
         }
-        self.rules.files()?.next_step(step)
+        self.editor.files()?.next_step(step)
     }
 
     /// Undoes the last change of the system, or does it again.
@@ -126,7 +126,7 @@ impl Lab {
             _ => true,
         };
         if changes_files {
-            if let Err(why) = self.rules.step(step, outbox) {
+            if let Err(why) = self.editor.step(step, outbox) {
                 return self.command_failed(why);
             }
             self.line.failure = None;
@@ -141,7 +141,7 @@ impl Lab {
             outbox.send(Command::RestoreState { aside: aside.clone() });
         }
         self.map.rearrange(grid);
-        self.rules.take_message();
+        self.editor.take_message();
         self.line.confirm(ui, "Undid the reset: your files, state and layout are back.");
     }
 }

@@ -113,7 +113,7 @@ impl Lab {
             match self.tab {
                 Tab::Details => self.details(ui, frame),
                 Tab::Topics => {
-                    let folder = match self.rules.folder() {
+                    let folder = match self.editor.folder() {
                         Some((folder, _)) if !self.is_teaching() => Some(folder),
                         _ => None,
                     };
@@ -121,7 +121,7 @@ impl Lab {
                         self.map.show_hops(ui, &hops);
                     }
                     if let Some(tile) = self.topics.new_tile.take() {
-                        self.line.failure = self.rules.add_tile(&tile, outbox).err();
+                        self.line.failure = self.editor.add_tile(&tile, outbox).err();
                     }
                 }
                 Tab::Timeline => {
@@ -133,7 +133,7 @@ impl Lab {
                 Tab::Packets => self.ladder.show(ui, cx),
                 Tab::Console => self.console.show(ui, cx, outbox),
                 Tab::Files => {
-                    self.rules.show_files(ui, cx, self.map.selected.as_ref(), outbox);
+                    self.editor.show_files(ui, cx, self.map.selected.as_ref(), outbox);
                 }
             }
         });

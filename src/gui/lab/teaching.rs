@@ -29,7 +29,7 @@ impl Lab {
         if packets().any(|decisive| HANDSHAKE.contains(&decisive.packet)) {
             self.ladder.show_each_packet();
         }
-        if let Some((folder, _)) = self.rules.folder() {
+        if let Some((folder, _)) = self.editor.folder() {
             let course = crate::run::lesson::course(folder);
             let mut extras = course.map(|course| course.extras).unwrap_or_default();
             extras.resize_with(lesson.parts.len(), Default::default);
@@ -71,7 +71,9 @@ impl Lab {
     }
 
     fn begin_lesson_again(&mut self) {
-        let Some((page, files)) = self.lesson.as_mut().zip(self.rules.folder_mut()) else { return };
+        let Some((page, files)) = self.lesson.as_mut().zip(self.editor.folder_mut()) else {
+            return;
+        };
         files.clone_from(&page.course.folder);
         *page = LessonPage::new(Course::clone(&page.course), Answers::default());
     }
@@ -83,7 +85,7 @@ impl Lab {
         bars: &mut Bars,
         FrameContext { cx, outbox, .. }: FrameContext<'_>,
     ) {
-        let Some((lesson, files)) = self.lesson.as_mut().zip(self.rules.folder_mut()) else {
+        let Some((lesson, files)) = self.lesson.as_mut().zip(self.editor.folder_mut()) else {
             return;
         };
         let clicked = if self.is_selection_new {
@@ -138,7 +140,7 @@ impl Lab {
                 PageRequest::ShowEditor(solution) => {
                     self.tab = Tab::Files;
                     self.covers_map = true;
-                    self.rules.show_file(&solution.file, &solution.old);
+                    self.editor.show_file(&solution.file, &solution.old);
                 }
                 PageRequest::Finished => {
                     self.chooser.finish_lesson(&cx.system.name);

@@ -53,7 +53,7 @@ pub(super) fn click_sensor(app: &mut TestApp, number: u8) {
 
 /// The present text of the config file that defines the bridge.
 fn bridge_conf(app: &mut TestApp) -> String {
-    app.harness.state().lab.rules.folder().expect("files").0.files["board2.conf"].clone()
+    app.harness.state().lab.editor.folder().expect("files").0.files["board2.conf"].clone()
 }
 
 #[test]

@@ -236,4 +236,3 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
         Ok(true)
     }
 }
-
