@@ -94,8 +94,8 @@ differences! {
     RetainedAgain in V2_0 | V2_1 =>
         "Each time a bridge connects, the two brokers exchange all retained messages again, including those that \
          came from the other side. So an old value can overwrite a newer one.",
-        "A bridge exchanges only the retained messages that have changed, and all of them after a change of its \
-         rules.";
+        "A bridge exchanges only the retained messages that have changed, and all that a changed rule \
+         matches.";
     OldSubscriptions in V2_0 | V2_1 =>
         "After you remove an `in` rule, the bridge still receives its topics for as long as the remote broker keeps \
          the bridge's session. A refused subscription is not repeated before the next connection.",
