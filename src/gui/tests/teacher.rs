@@ -11,6 +11,9 @@
 //! window, which comes to rest after each command.
 
 use super::*;
+use crate::cable::fault::Drop;
+use crate::cable::{Fault, PacketSelector};
+use crate::mqtt::PacketKind;
 
 fn dual_board() -> TestApp {
     let mut app = TestApp::playing("dual-board", vec2(1028.0, 724.0));
@@ -107,16 +110,18 @@ fn a_state_that_was_dropped_is_corrected_with_one_click() {
 
 #[test]
 fn a_dropped_message_with_qos_0_comes_back_only_as_the_retained_one() {
-    let mut app = dual_board();
-    app.click_all(&["QoS 0 for sensors/card1 on the map", "Slow motion on bridge_to_broker1"]);
-    app.frames(100);
-    app.click_all(&["Click sensor 2 of *", "Drop this packet", "Slow motion on bridge_to_broker1"]);
-    app.frames(100);
-    app.click("Direction both for sensors/all on the map");
-    assert!((0..100).any(|_| {
-        app.frames(2);
-        app.shows_part("The retained message has brought the state")
-    }));
+    let drop = Fault::both(Drop(PacketSelector::next_of(PacketKind::PUBLISH)));
+    let cable = CableName::new("bridge_to_broker1");
+    let mut lab = SimLab::builtin("dual-board");
+    lab.execute(with_rule("sensors/card1 in 0"));
+    lab.execute(Command::Cable { cable, command: CableCommand::Set(drop) });
+    let mut app = TestApp::new(&lab.click("card1_monitor", 2).snapshot());
+    app.frames(10);
+    app.expect(&["With QoS 0, this packet is not sent again"]);
+    // A new outgoing rule makes the bridge exchange all retained messages again.
+    app.update(&lab.execute(with_rule("sensors/card1 in 0\ntopic other out 0")).snapshot());
+    app.frames(10);
+    app.expect(&["The displays show the truth", "The retained message has brought the state"]);
 }
 
 #[test]
