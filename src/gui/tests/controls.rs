@@ -228,7 +228,7 @@ fn findings_are_collapsed_at_first() {
     };
     Arc::make_mut(&mut snapshot.system).findings = [finding].into();
     let mut app = TestApp::new(&snapshot);
-    assert!(!app.shows_part("it goes round"));
+    assert!(!app.shows_part("it circulates forever"));
     app.click("1 finding in the config files: loop");
     app.expect(&["loop", "board2.conf:31", "it circulates forever", "Fix: take a bridge away"]);
     assert_eq!(app.take_commands(), []);

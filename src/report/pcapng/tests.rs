@@ -141,9 +141,7 @@ fn names_times_and_comments() {
     ];
     assert_eq!(comments.len(), expected.len(), "{comments:?}");
     for (comment, expected) in comments.iter().zip(expected) {
-        // The comment with the delay is not compared.
-        let same = *comment == expected || expected.starts_with("arrived after");
-        assert!(same, "{comment}, not {expected}");
+        assert_eq!(*comment, expected);
     }
 }
 
