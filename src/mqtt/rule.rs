@@ -28,7 +28,6 @@ pub enum Direction {
     Both,
 }
 
-#[cfg(feature = "live")]
 impl Direction {
     pub(crate) fn opposite(self) -> Self {
         match self {
