@@ -1,7 +1,7 @@
 //! Formats the linter's findings for a terminal.
 //!
-//! One mistake often stands in many lines. So like findings become one [`Entry`], which ends with,
-//! for example, "(3 times: also in lines 7 and 9)". The caller decides with a [`Likeness`] which
+//! One mistake often stands in many lines. So like findings become one `Entry`, which ends with,
+//! for example, "(3 times: also in lines 7 and 9)". The caller decides with a `Likeness` which
 //! findings belong together.
 
 use std::collections::{BTreeMap, BTreeSet};

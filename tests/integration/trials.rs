@@ -129,10 +129,10 @@ fn a_program_keeps_the_client_id_of_the_shell_and_is_told_of_the_port() {
         let mut test = Command::new(env!("CARGO_BIN_EXE_twinboard"));
         test.args(["test", "--port", &port, "--", "sh", "-c", "echo id=$MQTT_CLIENT_ID"]);
         test.env_remove("MQTT_CLIENT_ID").envs(shell.map(|id| ("MQTT_CLIENT_ID", id)));
-        let (_, _, text) =
+        let (_, _, report) =
             finish(test.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts"));
         for words in [expected, &format!("port {port}"), "`--port`"] {
-            assert!(text.contains(words), "{words}: {text}");
+            assert!(report.contains(words), "{words}: {report}");
         }
     }
 }

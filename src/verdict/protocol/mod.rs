@@ -11,7 +11,7 @@
 //! "session present" still has the state. Only the brokers and the clients of the system are
 //! checked, not other clients.
 //!
-//! The [`Tracker`] finds the broken rules. This file decides which are reported, and follows the
+//! The `Tracker` finds the broken rules. This file decides which are reported, and follows the
 //! faults that excuse a late packet. [`Direction::Out`] is from the client (the *dialer*) to the
 //! broker (the *target*).
 
