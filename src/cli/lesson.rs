@@ -102,10 +102,10 @@ fn check_translation(
 
 /// Tells the author the result of each "What if…?" variant (`otherwise`) in the lesson.
 fn print_what_ifs(folder: &Folder) -> Result<(), String> {
-    let course = lesson::course(folder)?;
-    for (part, extras) in course.extras.iter().enumerate() {
+    let loaded = lesson::load(folder)?;
+    for (part, extras) in loaded.extras.iter().enumerate() {
         let Some(otherwise) = &extras.otherwise else { continue };
-        outln!("  otherwise ({}): {}", otherwise.say, course.compare(part, otherwise)?);
+        outln!("  otherwise ({}): {}", otherwise.say, loaded.compare(part, otherwise)?);
     }
     Ok(())
 }

@@ -10,7 +10,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::course::Course;
+use super::loaded_lesson::LoadedLesson;
 use super::player::{ScriptPlayer, ScriptTarget};
 use super::spec::{HOST, RunSpec};
 use crate::cable::CableCommand;
@@ -40,11 +40,11 @@ pub fn run(folder: Folder) -> RunSpec {
 /// # Errors
 /// In words, when there is none, or it has mistakes.
 pub fn read(folder: &Folder) -> Result<Lesson, String> {
-    course(folder).map(|course| course.lesson)
+    load(folder).map(|loaded| loaded.lesson)
 }
 
 /// Reads the lesson in a folder, with all that is needed to play it.
-pub(crate) fn course(folder: &Folder) -> Result<Course, String> {
+pub(crate) fn load(folder: &Folder) -> Result<LoadedLesson, String> {
     let text = folder.files.get(LESSON_FILE);
     let text = text.ok_or_else(|| {
         format!("there is no file {}: a lesson needs it", folder.shown_name(LESSON_FILE))
@@ -59,7 +59,7 @@ pub(crate) fn course(folder: &Folder) -> Result<Course, String> {
             return Err(mistake.to_string());
         }
     }
-    Ok(Course { folder: folder.clone(), lesson, extras })
+    Ok(LoadedLesson { folder: folder.clone(), lesson, extras })
 }
 
 /// Everything in a task that names a part of the system. Its conditions and its packet are wrapped
@@ -157,8 +157,8 @@ fn world(folder: &Folder) -> Result<World, String> {
 /// # Errors
 /// When the lesson or its scenario has mistakes.
 pub fn check(folder: &Folder) -> Result<Vec<Mistake>, String> {
-    let course = course(folder)?;
-    let lesson = &course.lesson;
+    let loaded = load(folder)?;
+    let lesson = &loaded.lesson;
     let mut mistakes = Vec::new();
     let mut world = world(folder)?;
     let Ok(mut player) = ScriptPlayer::new(&mut world);
@@ -176,10 +176,10 @@ pub fn check(folder: &Folder) -> Result<Vec<Mistake>, String> {
         }
     }
     // A question's variant for *What if…?* (`otherwise`) must make a difference.
-    for (part, extras) in course.extras.iter().enumerate() {
-        if let Some(task) = course.task(part)
+    for (part, extras) in loaded.extras.iter().enumerate() {
+        if let Some(task) = loaded.task(part)
             && let Some(otherwise) = &extras.otherwise
-            && let Err(why) = course.compare(part, otherwise)
+            && let Err(why) = loaded.compare(part, otherwise)
         {
             Checker { folder, task, mistakes: &mut mistakes }
                 .add(otherwise.line, format!("`otherwise` is not valid: {why}"));

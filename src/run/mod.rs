@@ -5,7 +5,6 @@
 //! Each of these drives a *world*, which runs the system in real or in simulated time, and reads
 //! the *trace* of packets and events that the world records.
 
-pub(crate) mod course;
 #[cfg(test)]
 mod defect_tests;
 #[cfg(test)]
@@ -14,6 +13,7 @@ mod ending_tests;
 mod experiment_tests;
 pub mod explore;
 pub mod lesson;
+pub(crate) mod loaded_lesson;
 pub mod matrix;
 pub mod player;
 pub(crate) mod restore_causes;

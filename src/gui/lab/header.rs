@@ -340,7 +340,7 @@ impl Lab {
                 }
                 Err(why) => self.line.failure = Some(why),
             },
-            Entry::Why => self.act(ui, Action::Why, frame),
+            Entry::Why => self.handle_action(ui, Action::Why, frame),
             Entry::StoredData => self.fresh_start.open(),
             Entry::ArrangeMap => {
                 self.map.rearrange(None);

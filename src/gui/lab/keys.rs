@@ -23,7 +23,7 @@ impl Lab {
             return;
         }
         if is_pressed(ui, Key::S) {
-            self.act(ui, Action::Replay, frame);
+            self.handle_action(ui, Action::Replay, frame);
         }
         let (node, cable) = match &self.map.selected {
             Some(Selection::Node(node)) => (Some(node), None),

@@ -73,11 +73,13 @@ pub(crate) struct Lab {
     has_inspector_pane: bool,
     /// Whether a field, a menu or a dialog was in use in the last frame of the inspector.
     is_inspector_busy: bool,
+    /// How the user has divided the room between the map and the tabs.
     split: Split,
     topics: Topics,
     timeline: Timeline,
+    /// The badge in the header, which says whether the displays show the true sensor states.
     pub verdict: Verdict,
-    /// What has become of the last click, for the callouts on the map.
+    /// The speech bubbles on the map that tell where a message is now, and why.
     fates: Fates,
     /// The tab *Packets*, a sequence diagram.
     ladder: LadderView,
@@ -87,7 +89,9 @@ pub(crate) struct Lab {
     /// The line at the bottom, for hints and errors.
     line: Line,
     pub hints: Hints,
+    /// *Play demo*, which plays the scenario's script step by step.
     demos: Demos,
+    /// The button *Test*, which checks that a user's MQTT client recovers from failures.
     testing: Testing,
     /// `None` unless there is a reset that can be undone.
     before_reset: Option<BeforeReset>,
@@ -96,12 +100,14 @@ pub(crate) struct Lab {
     is_selection_new: bool,
     /// The learner's answers, by the titles of the lessons.
     answers: BTreeMap<String, Answers>,
+    /// The dialog that opens another scenario.
     pub chooser: Chooser,
+    /// The dialog *Stored data*, which can restart everything without its data.
     fresh_start: FreshStart,
     save_run: SaveRun,
     export: Export,
     what_if: WhatIf,
-    /// The dialog about the last restart, while it is open.
+    /// The dialog that explains how the sensors got their states back after a restart, while open.
     why_restore: Option<WhyRestore>,
     shows_help: bool,
 }
@@ -167,13 +173,15 @@ impl Lab {
         eframe::set_value(storage, KEY, &saved);
     }
 
-    /// Lets the user open one of these scenarios, and offers the newest unsaved work on this system.
+    /// Lists these scenarios in the chooser. If an earlier start has left a *draft* (unsaved edits)
+    /// of the open system, a hint offers the newest one, unless the user has declined it before.
     pub(crate) fn offer(&mut self, scenarios: Scenarios) {
         self.chooser.offer(scenarios);
         self.hints.draft = match self.editor.files() {
             None => None,
             Some(files) if files.is_resumed => {
-                // The unsaved work is open already. If the user changes it further, the next start offers it again.
+                // The open system is itself a draft, so there is nothing to offer. An earlier "no"
+                // is forgotten, so that the next start can offer this draft again.
                 self.hints.declined_draft.clear();
                 None
             }
@@ -193,7 +201,9 @@ impl Lab {
 
     /// Says that a program was stopped because the user has closed its window.
     pub(crate) fn window_closed(&mut self, program: NodeName) {
-        self.line.closed = Some((program, false));
+        // A later snapshot will show that the stop has taken effect.
+        let has_stopped = false;
+        self.line.closed = Some((program, has_stopped));
     }
 
     /// Adds a client to the broker of a host, while the system runs.
@@ -216,7 +226,7 @@ impl Lab {
         self.testing.advance(ui, frame);
         // These are the places where a display shows another state than its sensor has.
         let wrong = truth::wrong_tiles(ui, cx);
-        self.judge(ui, cx, &wrong);
+        self.update_verdict(ui, cx, &wrong);
         if !self.is_teaching() {
             self.follow_fates(ui, frame, &wrong);
         }
@@ -238,7 +248,7 @@ impl Lab {
             }
         }
         if let Some(action) = notice.and_then(|notice| notice.show(ui, bars.line)) {
-            self.act(ui, action, frame);
+            self.handle_action(ui, action, frame);
         }
         self.keys(ui, frame);
         let choice = self.show_dialogs(ui, frame);
@@ -280,7 +290,8 @@ impl Lab {
         if let Some(why) = self.editor.take_error() {
             self.line.failure = Some(why);
         }
-        self.chooser.remember(self.editor.place());
+        let saved_in_folder = self.editor.place();
+        self.chooser.remember(saved_in_folder);
         self.chooser.open_dropped(ui, cx.run_status.is_some());
         self.chooser.show(ui)
     }
@@ -291,7 +302,8 @@ impl Lab {
         let FrameContext { cx, outbox, .. } = frame;
         let request = controls::show_in(ui, "map", rect, |ui| {
             ui.set_clip_rect(rect);
-            self.map.show(ui, cx, arranged, self.ladder.way(), outbox)
+            let route_of_selected_message = self.ladder.way();
+            self.map.show(ui, cx, arranged, route_of_selected_message, outbox)
         });
         if let Some(request) = request {
             self.handle_map_request(ui, request, frame);
@@ -300,6 +312,7 @@ impl Lab {
         self.export.take_picture(ui, rect.with_min_y(ui.max_rect().top()), cx);
         if let Some((from, to)) = self.map.new_bridge.drawn.take() {
             match self.editor.add_bridge(cx, &from, &to, outbox) {
+                // The map shows a bridge as its cable: the connection, which has the same name.
                 Ok(bridge) => self.select(Selection::Cable(CableName::new(bridge.as_str()))),
                 Err(why) => self.line.failure = Some(why),
             }

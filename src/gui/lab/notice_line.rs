@@ -402,7 +402,7 @@ impl Lab {
     }
 
     /// Carries out a button of the line.
-    pub(super) fn act(&mut self, ui: &Ui, action: Action, frame: FrameContext<'_>) {
+    pub(super) fn handle_action(&mut self, ui: &Ui, action: Action, frame: FrameContext<'_>) {
         let FrameContext { cx, outbox, .. } = frame;
         match action {
             Action::Dismiss(text) => {

@@ -14,7 +14,7 @@ use crate::gui::map::Selection;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::{NARROW, space};
 use crate::gui::widgets::controls;
-use crate::run::course::Course;
+use crate::run::loaded_lesson::LoadedLesson;
 use crate::run::story::HANDSHAKE;
 
 /// From this width on, the lesson stays beside the map while its messages move; in points.
@@ -30,12 +30,12 @@ impl Lab {
             self.ladder.show_each_packet();
         }
         if let Some((folder, _)) = self.editor.folder() {
-            let course = crate::run::lesson::course(folder);
-            let mut extras = course.map(|course| course.extras).unwrap_or_default();
+            let loaded = crate::run::lesson::load(folder);
+            let mut extras = loaded.map(|loaded| loaded.extras).unwrap_or_default();
             extras.resize_with(lesson.parts.len(), Default::default);
             let answers = self.answers.get(&lesson.title).cloned().unwrap_or_default();
-            let course = Course { folder: folder.clone(), lesson, extras };
-            self.lesson = Some(LessonPage::new(course, answers));
+            let loaded = LoadedLesson { folder: folder.clone(), lesson, extras };
+            self.lesson = Some(LessonPage::new(loaded, answers));
         } else {
             self.line.failure = Some("a lesson needs the files of its scenario".to_owned());
         }
@@ -54,7 +54,7 @@ impl Lab {
 
     /// The files of the lesson, without the learner's changes.
     pub(crate) fn lesson_files(&self) -> Option<&Folder> {
-        Some(&self.lesson.as_ref()?.course.folder)
+        Some(&self.lesson.as_ref()?.loaded.folder)
     }
 
     /// Takes over the answers of the open lesson, and returns whether they have changed. The caller
@@ -66,7 +66,7 @@ impl Lab {
             self.begin_lesson_again();
         }
         let Some(page) = &self.lesson else { return is_afresh };
-        let before = self.answers.insert(page.course.lesson.title.clone(), page.answers.clone());
+        let before = self.answers.insert(page.loaded.lesson.title.clone(), page.answers.clone());
         before.as_ref() != Some(&page.answers)
     }
 
@@ -74,8 +74,8 @@ impl Lab {
         let Some((page, files)) = self.lesson.as_mut().zip(self.editor.folder_mut()) else {
             return;
         };
-        files.clone_from(&page.course.folder);
-        *page = LessonPage::new(Course::clone(&page.course), Answers::default());
+        files.clone_from(&page.loaded.folder);
+        *page = LessonPage::new(LoadedLesson::clone(&page.loaded), Answers::default());
     }
 
     /// Shows the lesson in a part of the body, and leaves the rest to the map.

@@ -447,7 +447,7 @@ fn unfinished(snapshot: &Snapshot) -> Option<String> {
 
 impl Lab {
     /// Brings the verdict up to date. `wrong` are the tiles that are marked as wrong.
-    pub(super) fn judge(&mut self, ui: &Ui, cx: &ViewContext, wrong: &[Tile<'_>]) {
+    pub(super) fn update_verdict(&mut self, ui: &Ui, cx: &ViewContext, wrong: &[Tile<'_>]) {
         let id = ui.scope_id().with("verdict");
         let verdict = if self.map.shows_earlier_states() {
             Verdict::new(Level::Normal, "Replay: the map shows earlier states", "Replay")

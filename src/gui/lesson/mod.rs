@@ -39,9 +39,9 @@ use super::widgets::job::{self, Job};
 use super::widgets::{controls, dialog};
 use crate::conf::scenario::lesson::{Answer, Part, Solution, Task};
 use crate::files::folder::Folder;
-use crate::run::course::Course;
+use crate::run::loaded_lesson::LoadedLesson;
 use crate::run::story::{Scene, Story};
-use crate::run::{course, lesson};
+use crate::run::{lesson, loaded_lesson};
 use crate::system::Command;
 use crate::system::run_control::RunControl;
 use crate::world::Snapshot;
@@ -60,7 +60,7 @@ const SCROLL_FRAMES: u8 = 3;
 #[derive(Debug)]
 pub(crate) struct LessonPage {
     /// The lesson with its files, and with the hint and the *What if…?* of each part (`extras`).
-    pub course: Arc<Course>,
+    pub loaded: Arc<LoadedLesson>,
     pub answers: Answers,
     /// Whether the control bar of the time is shown.
     pub shows_time: bool,
@@ -133,10 +133,10 @@ pub(crate) struct Surroundings<'a> {
 }
 
 impl LessonPage {
-    pub(crate) fn new(course: Course, mut answers: Answers) -> Self {
-        answers.page = answers.page.min(course.lesson.parts.len() + 1);
+    pub(crate) fn new(loaded: LoadedLesson, mut answers: Answers) -> Self {
+        answers.page = answers.page.min(loaded.lesson.parts.len() + 1);
         Self {
-            course: Arc::new(course),
+            loaded: Arc::new(loaded),
             answers,
             shows_time: false,
             page: PageState::default(),
@@ -203,17 +203,17 @@ impl LessonPage {
 
     /// Shows the scene that plays, or else the page: the introduction, a part, or, after the last part, all answers.
     fn show_content(&mut self, ui: &mut Ui, lab: &mut Surroundings<'_>) {
-        let course = Arc::clone(&self.course);
+        let loaded = Arc::clone(&self.loaded);
         let page = self.answers.page;
-        let part = page.checked_sub(1).and_then(|index| course.lesson.parts.get(index));
+        let part = page.checked_sub(1).and_then(|index| loaded.lesson.parts.get(index));
         if let Some((scene, _)) = self.page.playback.as_ref().and_then(Playback::scene) {
             show_scene(ui, part, scene);
         } else if self.is_simulating_task() {
             // The page would tell the result before the story does.
             job::show_progress(ui, "Simulating…");
         } else if page == 0 {
-            ui.heading(&course.lesson.title);
-            show_text(ui, &course.lesson.introduction);
+            ui.heading(&loaded.lesson.title);
+            show_text(ui, &loaded.lesson.introduction);
         } else if let Some(part) = part {
             self.show_part(ui, part, lab);
         } else {
@@ -222,31 +222,31 @@ impl LessonPage {
     }
 
     fn task(&self) -> Option<&Task> {
-        self.course.task(self.answers.page.checked_sub(1)?)
+        self.loaded.task(self.answers.page.checked_sub(1)?)
     }
 
     /// The learner's tries at the task of this page; `None` on a page without a task.
     fn tries(&mut self) -> Option<&mut Tries> {
         let page = self.answers.page;
-        self.answers.of(page, self.course.lesson.parts.get(page.checked_sub(1)?)?)
+        self.answers.of(page, self.loaded.lesson.parts.get(page.checked_sub(1)?)?)
     }
 
     /// Lets the map show the system before the question, or after it if it has an answer. A goal begins with a new system.
     fn open_page(&mut self) {
-        let course = Arc::clone(&self.course);
+        let loaded = Arc::clone(&self.loaded);
         let page = self.answers.page;
         let is_tried = self.tries().is_some_and(|tries| !tries.given.is_empty());
         // How many parts are simulated. A question about another broker (`engine`) cannot be.
         let parts = match self.task() {
             Some(Task { answer: Answer::Change(solution), .. }) => {
-                self.page.programs = task::programs_to_change(&course.folder, solution);
+                self.page.programs = task::programs_to_change(&loaded.folder, solution);
                 0
             }
             Some(Task { engine: None, .. }) if is_tried => page,
             _ => page.saturating_sub(1),
         };
         let is_answered = is_tried && parts == page;
-        self.simulate(Purpose::Opening { is_answered }, course_run(course, parts));
+        self.simulate(Purpose::Opening { is_answered }, lesson_run(loaded, parts));
     }
 
     fn simulate(
@@ -346,7 +346,7 @@ impl LessonPage {
             return show_playback_buttons(ui, playback);
         }
         let page = self.answers.page;
-        let count = self.course.lesson.parts.len();
+        let count = self.loaded.lesson.parts.len();
         let mut next = None;
         if Button::new("Back").enabled(page > 0).clicked(ui) {
             next = Some(page - 1);
@@ -360,7 +360,7 @@ impl LessonPage {
             if page > 0 {
                 ui.weak(format!("Part {page} of {count}"));
             }
-        } else if let Some(unsolved) = self.answers.first_unsolved_page(&self.course.lesson) {
+        } else if let Some(unsolved) = self.answers.first_unsolved_page(&self.loaded.lesson) {
             if Button::primary("Try again").clicked(ui) {
                 next = Some(unsolved);
             }
@@ -382,7 +382,7 @@ impl LessonPage {
 
     /// Shows all answers, for the teacher.
     fn show_answers(&mut self, ui: &mut Ui) {
-        let lesson = &self.course.lesson;
+        let lesson = &self.loaded.lesson;
         ui.heading("Your answers");
         if self.answers.first_unsolved_page(lesson).is_some() {
             ui.colored_label(
@@ -481,7 +481,7 @@ impl LessonPage {
         if let Some((text, colour)) = self.result_text(ui, task, tries, snapshot) {
             ui.add(Label::new(RichText::new(text).color(colour)).wrap());
         }
-        if let Some(hint) = &self.course.extras[self.answers.page - 1].hint
+        if let Some(hint) = &self.loaded.extras[self.answers.page - 1].hint
             && !tries.is_over()
             && (self.page.shows_hint || !tries.given.is_empty() || self.page.error.is_some())
         {
@@ -508,7 +508,7 @@ impl LessonPage {
         self.page.scroll_frames = SCROLL_FRAMES;
         // Another engine cannot run in simulated time, and before a second try the learner has seen the story.
         if task.engine.is_none() && self.page.run.is_none() {
-            self.simulate(Purpose::Answer, course_run(Arc::clone(&self.course), self.answers.page));
+            self.simulate(Purpose::Answer, lesson_run(Arc::clone(&self.loaded), self.answers.page));
         }
     }
 
@@ -548,7 +548,7 @@ impl LessonPage {
             };
             let files = Arc::new(lab.files.clone());
             self.simulate(Purpose::Try, async move {
-                let story = Arc::new(course::play(&files, &[&task]).await?);
+                let story = Arc::new(loaded_lesson::play(&files, &[&task]).await?);
                 Ok(Run { story, files })
             });
         }
@@ -563,9 +563,9 @@ impl LessonPage {
         tries: &mut Tries,
         lab: &mut Surroundings<'_>,
     ) -> Result<(), String> {
-        let course = Arc::clone(&self.course);
+        let loaded = Arc::clone(&self.loaded);
         let page = self.answers.page;
-        let extras = &course.extras[page - 1];
+        let extras = &loaded.extras[page - 1];
         if tries.given.is_empty() && self.page.error.is_none() {
             let offers_hint = extras.hint.is_some() && !self.page.shows_hint;
             if offers_hint && Button::quiet("Hint").icon(Icon::Lightbulb).clicked(ui) {
@@ -584,9 +584,9 @@ impl LessonPage {
             && tries.is_over()
             && Button::new("What if…?").icon(Icon::FlaskConical).clicked(ui)
         {
-            let other = course.otherwise(page - 1, otherwise)?;
+            let other = loaded.variant(page - 1, otherwise)?;
             let title = format!("What if: {}", plain(&otherwise.say));
-            self.simulate(Purpose::Otherwise(title), course_run(Arc::new(other), page));
+            self.simulate(Purpose::Otherwise(title), lesson_run(Arc::new(other), page));
         }
         if Button::quiet("Show again").icon(Icon::Repeat).clicked(ui) {
             self.play(&run, lab.outbox);
@@ -598,7 +598,7 @@ impl LessonPage {
     fn fill_in(&mut self, solution: &Solution, files: &mut Folder) {
         if let Some(line) = solution.console_line() {
             line.clone_into(&mut self.page.typed);
-        } else if let Some(solved) = lesson::change(&self.course.folder, solution) {
+        } else if let Some(solved) = lesson::change(&self.loaded.folder, solution) {
             *files = solved;
             if self.page.programs.is_empty() {
                 // No field shows the change, so the editor does.
@@ -649,9 +649,9 @@ fn at_right<T>(ui: &mut Ui, buttons: impl FnOnce(&mut Ui) -> T) -> T {
 }
 
 /// Simulates the story of the last question among the first `parts` parts.
-async fn course_run(course: Arc<Course>, parts: usize) -> Result<Run, String> {
-    let story = Arc::new(course.story(parts).await?);
-    Ok(Run { story, files: Arc::new(course.folder.clone()) })
+async fn lesson_run(loaded: Arc<LoadedLesson>, parts: usize) -> Result<Run, String> {
+    let story = Arc::new(loaded.story(parts).await?);
+    Ok(Run { story, files: Arc::new(loaded.folder.clone()) })
 }
 
 /// Says what the map shows now, below the question.

@@ -47,24 +47,24 @@ mod tests {
     use crate::conf::scenario::lesson::Answer;
     use crate::files::folder::Folder;
     use crate::run::slices::finish;
-    use crate::run::{course, lesson};
+    use crate::run::{lesson, loaded_lesson};
 
     #[test]
     fn the_lessons_have_the_words_of_the_golden_file() {
         let mut text = String::new();
         for (name, _) in LESSONS {
-            let course =
-                lesson::course(&Folder::builtin_lesson(name).expect("built in")).expect("a lesson");
-            for part in 1..=course.lesson.parts.len() {
-                let task = course.task(part - 1).expect("a task");
+            let loaded =
+                lesson::load(&Folder::builtin_lesson(name).expect("built in")).expect("a lesson");
+            for part in 1..=loaded.lesson.parts.len() {
+                let task = loaded.task(part - 1).expect("a task");
                 let story = match &task.answer {
                     _ if task.engine.is_some() => continue,
                     Answer::Change(solution) => {
                         let (files, task) =
-                            lesson::solved(&course.folder, task, solution).expect("it fits");
-                        finish(course::play(&files, &[&task]))
+                            lesson::solved(&loaded.folder, task, solution).expect("it fits");
+                        finish(loaded_lesson::play(&files, &[&task]))
                     }
-                    _ => finish(course.story(part)),
+                    _ => finish(loaded.story(part)),
                 };
                 let story = story.expect("a run");
                 text += &format!("\n# {name}, part {part}\n");

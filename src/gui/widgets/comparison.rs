@@ -188,12 +188,12 @@ mod tests {
 
     /// Both sides for a part of a lesson, which is counted from 1.
     fn sides(lesson: &str, part: usize) -> [Side; 2] {
-        let course = crate::run::lesson::course(&Folder::builtin_lesson(lesson).expect("built in"))
+        let loaded = crate::run::lesson::load(&Folder::builtin_lesson(lesson).expect("built in"))
             .expect("a lesson");
-        let change = course.extras[part - 1].otherwise.as_ref().expect("another possibility");
-        let other = course.otherwise(part - 1, change).expect("a change");
-        let stories = [&course, &other]
-            .map(|course| crate::run::slices::finish(course.story(part)).expect("a run"));
+        let change = loaded.extras[part - 1].otherwise.as_ref().expect("another possibility");
+        let other = loaded.variant(part - 1, change).expect("a change");
+        let stories = [&loaded, &other]
+            .map(|loaded| crate::run::slices::finish(loaded.story(part)).expect("a run"));
         Comparison::new(["", ""], stories.each_ref(), |_| Vec::new()).sides
     }
 

@@ -9,7 +9,7 @@
 use super::*;
 use crate::conf::builtin::LESSONS;
 use crate::conf::scenario::SCENARIO_FILE;
-use crate::run::course::play;
+use crate::run::loaded_lesson::play;
 use crate::run::slices::finish;
 
 /// The files of a built-in lesson, with mosquitto as each of its brokers.

@@ -232,7 +232,7 @@ impl Pair {
                 if !may_be_alone {
                     self.say("refuses clients until its standby is back");
                     self.stop_serving();
-                    return self.go_on_alone();
+                    return self.stop_awaiting_standby();
                 }
                 if let Some(outstanding) = &mut self.outstanding {
                     outstanding.awaits = Some(NEVER_CONFIRMED);
@@ -244,7 +244,7 @@ impl Pair {
             }
             // The connection ended before CONNACK: the other machine refused it, or is not there.
             _ if !link.is_open => self.not_reached(),
-            _ if self.alone_from.is_none() => self.go_on_alone(),
+            _ if self.alone_from.is_none() => self.stop_awaiting_standby(),
             _ => {}
         }
     }

@@ -6,8 +6,12 @@
 //! takeover loses nothing that was acknowledged. This file has both sides.
 //!
 //! One commit at a time is `outstanding`. At the primary it `awaits` the standby's confirmation of
-//! a numbered message on the link, and at the standby it `confirms` one. `alone_from` is when a
-//! primary stops waiting for a standby that it has lost.
+//! a message on the link, and at the standby it `confirms` one. Three things are numbered
+//! separately: the messages on the link, the commits of this machine's store, and those of its
+//! broker. `alone_from` is when a primary stops waiting for a standby that it has lost.
+//!
+//! After a takeover, the failed primary comes back as the standby, and its state is replaced. It
+//! may have MQTT messages that never reached the other machine; then it keeps a copy of its store.
 
 use std::time::Duration;
 
@@ -31,6 +35,7 @@ impl Pair {
         // Times must not go back when this machine takes over.
         self.ahead = self.ahead.max(at.saturating_sub(self.now));
         match message {
+            // At the standby: the state comes in parts, and `State` completes it.
             LinkMessage::Part(records) => link.parts.extend(records),
             LinkMessage::State(role) => {
                 let parts = std::mem::take(&mut link.parts);
@@ -45,11 +50,12 @@ impl Pair {
                 self.close_link("this machine takes over");
                 self.take_over("the primary hands over");
             }
-            LinkMessage::Stored { number, has_room } => {
-                link.stored = number;
+            // At the primary: the standby has stored everything up to this message on the link.
+            LinkMessage::Stored { number: link_number, has_room } => {
+                link.stored = link_number;
                 link.has_room = has_room;
-                if !link.is_copied && number >= link.state_number {
-                    self.standby_has_state();
+                if !link.is_copied && link_number >= link.state_number {
+                    self.standby_caught_up();
                 }
                 self.finish_commit();
                 self.hand_over_full_disk();
@@ -57,7 +63,7 @@ impl Pair {
         }
     }
 
-    /// Replaces this machine's state by that of the primary.
+    /// At the standby: replaces this machine's state by that of the primary.
     fn replace_state(&mut self, role: StoredRole, parts: Vec<Record>) {
         let topics_only_here = self.topics_only_here(&role);
         let is_old =
@@ -81,7 +87,7 @@ impl Pair {
         self.apply_records(parts);
     }
 
-    /// Applies records of the primary to the copy, and keeps them for this machine's next commit.
+    /// At the standby: applies records of the primary, and keeps them for the next commit.
     fn apply_records(&mut self, records: Vec<Record>) {
         for record in &records {
             self.state.apply(record);
@@ -92,11 +98,16 @@ impl Pair {
         self.records.extend(records);
     }
 
-    /// The topics of the messages that this machine has, and the new primary never had. Message
-    /// numbers only rise, so these are the messages after the last one that both machines shared.
+    /// At the standby: the topics of the MQTT messages that it has, and the primary never had.
+    ///
+    /// A message id begins with the store's `start_count`, which rises with each start and takeover.
+    /// So ids only rise, and these are the messages after the last one that both machines shared.
+    /// A machine that takes over stores that id as `taken_over_after`. `gives_way` is set if this
+    /// machine gives up its state for another reason than an ordinary takeover.
     fn topics_only_here(&self, primary: &StoredRole) -> Vec<Topic> {
         if self.gives_way == Some(GivesWay::OldStore) {
-            // What an old disk has of earlier starts was on the other machine, too.
+            // This machine has started from an empty or older store, such as a backup. What that
+            // has of earlier starts was on the other machine, too.
             let of_this_start =
                 self.state.messages.range(MessageId::first(self.state.role.start_count)..);
             return of_this_start.map(|(_, message)| message.topic.clone()).collect();
@@ -110,16 +121,17 @@ impl Pair {
             }
             // The other machine has taken over from this one.
             Some(newest_shared) if self.state.role.start_count < takeover => newest_shared,
-            // This machine was no standby before.
+            // This machine was not a standby before, so the two have shared nothing.
             None if !self.state.role.is_standby => MessageId(0),
+            // This machine has only a copy of what the primary had.
             _ => return Vec::new(),
         };
         let newer = self.state.messages.iter().filter(|(id, _)| **id > newest_shared);
         newer.map(|(_, message)| message.topic.clone()).collect()
     }
 
-    /// The standby has stored the state. From now on each commit waits for it.
-    fn standby_has_state(&mut self) {
+    /// At the primary: the standby has stored the whole state. Each later commit waits for it.
+    fn standby_caught_up(&mut self) {
         if let Some(link) = &mut self.link {
             link.is_copied = true;
             link.push(LinkMessage::MayTakeOver);
@@ -128,8 +140,9 @@ impl Pair {
         self.has_started_alone = false;
         self.say("has a standby that can take over");
         if self.alone_from.is_some() {
-            // The commit that waited for the lost standby is part of the state that the new one has stored.
-            self.go_on_alone();
+            // A commit may still wait for a confirmation over the previous link. It needs none any
+            // more, because it is part of the state that the standby has just stored.
+            self.stop_awaiting_standby();
         }
         if self.hands_back_until.take_if(|until| self.now < *until).is_some() {
             // Both machines have just started, and the config files make the other one the primary.
@@ -140,8 +153,9 @@ impl Pair {
         }
     }
 
-    /// From now on, acknowledgements do not wait for the other machine.
-    pub(super) fn go_on_alone(&mut self) {
+    /// At the primary: ends the wait for a lost standby, and lets the outstanding commit finish
+    /// without confirmation. Later commits wait only for a standby that has caught up.
+    pub(super) fn stop_awaiting_standby(&mut self) {
         self.alone_from = None;
         if let Some(outstanding) = &mut self.outstanding {
             outstanding.awaits = None;
@@ -149,8 +163,8 @@ impl Pair {
         self.finish_commit();
     }
 
-    /// The next commit for this machine's store. A primary also sends its broker's commit to the
-    /// standby. `None` if nothing has changed, or the last commit is not finished.
+    /// In both roles: the next commit for this machine's store. A primary also sends its broker's
+    /// commit to the standby. `None` if nothing has changed, or the last commit is not finished.
     pub(in crate::standby) fn take_commit(&mut self) -> Option<Commit> {
         if self.outstanding.is_some() {
             return None;
@@ -173,9 +187,9 @@ impl Pair {
             }
             outstanding.of_broker = Some(commit.number);
             if let Some(link) = self.link.as_mut().filter(|link| link.is_open) {
-                let number = link.push(LinkMessage::Commit(commit.records.clone()));
+                let link_number = link.push(LinkMessage::Commit(commit.records.clone()));
                 if link.is_copied {
-                    outstanding.awaits = Some(number);
+                    outstanding.awaits = Some(link_number);
                 }
             }
             if self.alone_from.is_some() {
@@ -191,34 +205,39 @@ impl Pair {
         Some(Commit { number: self.commits, records })
     }
 
-    /// This machine's store has finished a commit.
-    pub(super) fn commit_stored(&mut self, number: u64) {
+    /// In both roles: this machine's store has finished a commit. A standby confirms it.
+    pub(super) fn commit_stored(&mut self, store_commit: u64) {
         self.store_fails = false;
         if let Some(outstanding) = self.outstanding.as_mut()
-            && outstanding.number == number
+            && outstanding.number == store_commit
         {
             outstanding.is_stored = true;
-            if let (Some((conn, number)), Some(link)) = (outstanding.confirms, &mut self.link)
+            if let (Some((conn, link_number)), Some(link)) = (outstanding.confirms, &mut self.link)
                 && link.conn == conn
             {
-                link.push(LinkMessage::Stored { number, has_room: self.disk_full.is_none() });
+                link.push(LinkMessage::Stored {
+                    number: link_number,
+                    has_room: self.disk_full.is_none(),
+                });
             }
         }
         self.finish_commit();
     }
 
-    /// Tells the core that a commit is durable, if both machines have it.
+    /// In both roles: ends the outstanding commit if it is stored here, and awaits no confirmation.
+    /// A primary then tells its broker that the commit is durable.
     fn finish_commit(&mut self) {
         let stored = self.link.as_ref().map_or(0, |link| link.stored);
         let is_finished = |outstanding: &mut Outstanding| {
-            let is_confirmed = outstanding.awaits.is_none_or(|number| stored >= number)
+            // `is_planted` is true only in tests that inject this bug to see that it is detected.
+            let is_confirmed = outstanding.awaits.is_none_or(|link_number| stored >= link_number)
                 || defect::is_planted(Defect::AcksBeforeStandby);
             outstanding.is_stored && is_confirmed
         };
         if let Some(outstanding) = self.outstanding.take_if(is_finished)
-            && let Some(number) = outstanding.of_broker
+            && let Some(broker_commit) = outstanding.of_broker
         {
-            self.forward(Input::Committed { number });
+            self.forward(Input::Committed { number: broker_commit });
         }
     }
 }

@@ -323,7 +323,7 @@ impl Pair {
             Input::DeadlineReached => {
                 self.check_other();
                 if self.alone_from.is_some_and(|at| at <= self.now) {
-                    self.go_on_alone();
+                    self.stop_awaiting_standby();
                 }
                 self.forward(Input::DeadlineReached);
             }

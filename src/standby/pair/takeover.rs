@@ -132,7 +132,7 @@ impl Pair {
             outstanding.of_broker = None;
         }
         if self.alone_from.is_some() {
-            self.go_on_alone();
+            self.stop_awaiting_standby();
         }
         for conn in std::mem::take(&mut self.waiting) {
             self.close(conn, "it serves no clients");

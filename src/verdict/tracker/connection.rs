@@ -3,6 +3,10 @@
 //! standard that a packet breaks. The tracker has one [`TrackedConnection`] for each open
 //! connection.
 //!
+//! A *handshake* is the exchange for one QoS 1 or 2 message, from PUBLISH to PUBACK or PUBCOMP.
+//! [`Handshakes`] has the unfinished ones: what each sender still waits for (`sending`), and what
+//! each receiver may acknowledge (`receiving`). They belong to the session, and outlive a connection.
+//!
 //! [`Direction::Out`] is from the client to the broker, and [`Direction::In`] is back. Arrays of
 //! two are indexed by the direction.
 //!
@@ -61,8 +65,9 @@ pub(crate) struct TrackedConnection {
     pub(in crate::verdict) handshakes: Option<Handshakes>,
     /// The handshakes from before this CONNECT. CONNACK decides whether they are still valid.
     earlier_handshakes: Option<Handshakes>,
-    /// Whether a broken rule would be certain.
-    is_checked: bool,
+    /// Whether violations are reported. False once they could be false alarms, such as after an
+    /// invalid packet or a gap in the trace.
+    checks_rules: bool,
     /// Whether the client sent other packets before CONNACK came, which is allowed.
     sent_before_connack: bool,
     receive_maximum: [Option<u16>; 2],
@@ -103,7 +108,7 @@ impl TrackedConnection {
             earlier_subscriptions: Arc::default(),
             handshakes: None,
             earlier_handshakes,
-            is_checked: true,
+            checks_rules: true,
             sent_before_connack: false,
             receive_maximum: [None, connect.properties.receive_maximum()],
             in_flight: Default::default(),
@@ -133,7 +138,7 @@ impl TrackedConnection {
     /// Stops looking for broken rules, and forgets the handshakes, because they are no longer
     /// certain.
     pub(super) fn stop_checking(&mut self) {
-        self.is_checked = false;
+        self.checks_rules = false;
         self.handshakes = None;
         self.earlier_handshakes = None;
     }
@@ -146,30 +151,42 @@ impl TrackedConnection {
         if !self.is_new_session() {
             self.subscriptions = earlier_subscriptions;
         }
+        self.receive_maximum[Direction::Out as usize] = answer.properties.receive_maximum();
+        self.resume_handshakes(answer, is_first);
+    }
+
+    /// Keeps those of the session's earlier handshakes that are still valid after this CONNACK.
+    ///
+    /// An acknowledgement for an unknown packet is a violation only if the record of what that side
+    /// has received is `complete`. `Receiving::of_new_session()` is complete ("it has received
+    /// nothing"), and `Receiving::default()` is not ("it may have received anything").
+    fn resume_handshakes(&mut self, answer: &ConnAck, is_first: bool) {
         let to_broker = Direction::Out as usize;
         let from_broker = Direction::In as usize;
-        self.receive_maximum[to_broker] = answer.properties.receive_maximum();
         let mut handshakes = self.earlier_handshakes.take().unwrap_or_default();
-        // An acknowledgement of nothing is a violation only if all that its sender has received is
-        // known. That is so with `of_new_session`, and not with `default`.
         if !answer.session_present {
             handshakes.sending[from_broker] = Sending::default();
             handshakes.receiving[to_broker] = if self.is_new_session() {
                 Receiving::of_new_session()
             } else {
+                // MQTT 3.1 does not tell whether the broker has kept the session.
                 Receiving::default()
             };
+            // A client that was connected before may still acknowledge messages from then.
             if is_first {
                 handshakes.receiving[from_broker] = Receiving::of_new_session();
             }
         }
+        // What the client sent before CONNACK is missing from the record.
         handshakes.receiving[to_broker].complete &= !self.sent_before_connack;
         // The client may have lost its session state.
         handshakes.sending[to_broker] = Sending::default();
-        self.handshakes = if self.is_checked { Some(handshakes) } else { None };
+        self.handshakes = if self.checks_rules { Some(handshakes) } else { None };
     }
 
-    /// Follows a packet after its CONNECT.
+    /// Updates the state with the next packet after CONNECT, and adds the rules that it breaks to
+    /// `violations`. Returns a [`Transition`] if the packet is a step that the caller must know of:
+    /// a second CONNECT, the first CONNACK, or the answer to a SUBSCRIBE or UNSUBSCRIBE.
     pub(super) fn follow(
         &mut self,
         entry: &Arc<Entry>,
@@ -182,7 +199,7 @@ impl TrackedConnection {
         let is_by_broker = event.direction == Direction::In;
         self.sent_before_connack |= awaits_connack && !is_by_broker;
         let mut transition = None;
-        let rule = match packet {
+        let broken_rule = match packet {
             // The cable repeated it, not the client. The broker closes the connection.
             Packet::Connect(_) if event.repeated => {
                 self.stop_checking();
@@ -235,8 +252,8 @@ impl TrackedConnection {
             }
             _ => None,
         };
-        if self.is_checked {
-            if let Some(rule) = rule {
+        if self.checks_rules {
+            if let Some(rule) = broken_rule {
                 violations.push(Violation::of(rule));
             }
             if !event.repeated {
@@ -287,6 +304,7 @@ impl TrackedConnection {
             }
             // Before MQTT 5, an UNSUBACK has no reason codes.
             Some(_) if self.connect.level != ProtocolLevel::V5 => return None,
+            // UNSUBSCRIBE has no QoS. Nothing exceeds QoS 2, so only the count is checked below.
             Some(Packet::Unsubscribe(request)) => vec![QoS::ExactlyOnce; request.filters.len()],
             _ => return Some(ProtocolRule::UnexpectedSuback),
         };

@@ -1,25 +1,21 @@
 //! Works out which routes messages can take from broker to broker at the moment of a snapshot. A
-//! [`Crossing`] is one direction of one bridge. From these follows which rule a route lacks, and
-//! which of the states that programs show may be old because a route is broken.
+//! [`Crossing`] is one direction of one bridge. A search along the crossings finds the rules that a
+//! route lacks, and a search against them finds where a message can have come from.
 //!
 //! A rule is a `topic` line of a bridge. Peers are brokers that all connect to each other, and need
-//! no rules. A board is a computer with a broker and programs, which publish the states of their
-//! own sensors and show those of others. A cable carries a program's or a bridge's connection.
+//! no rules. A broker is named by its host (or board), the computer on which it runs. A cable
+//! carries a program's or a bridge's connection, and can be cut.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::time::Duration;
 
 use crate::broker::BridgeSettings;
 use crate::mqtt::packet::ProtocolLevel;
 use crate::mqtt::{BridgeRule, BridgeRules, Direction, QoS, Topic};
-use crate::program::{ConnectionState, SensorState};
 use crate::system::{HostName, System};
-use crate::world::snapshot::{BridgeState, CableState, ProgramView, RunState, Snapshot};
+use crate::world::snapshot::{BridgeState, CableState, RunState, Snapshot};
 
 /// Prefixes in a loop of bridges can make topics without end, so a search stops after so many.
 const MAX_SOURCES: usize = 1_000;
-/// Through how many programs a state is followed back to its sensor.
-const MAX_REPUBLISHERS: usize = 3;
 
 /// One direction of a bridge.
 pub(crate) struct Crossing<'a> {
@@ -68,6 +64,7 @@ impl<'a> Crossing<'a> {
         self.direction == Direction::In || self.bridge.outgoing_retain
     }
 
+    /// Whether a rule is in effect for this direction. `kept` leaves out rules that do nothing.
     pub(crate) fn has_rules(&self) -> bool {
         self.bridge.rules.kept(self.direction).next().is_some()
     }
@@ -89,7 +86,8 @@ impl<'a> Crossing<'a> {
             return None;
         }
         let old = &self.bridge.rules;
-        let backward = |rules: &BridgeRules| rules.matching(self.direction.opposite(), topic).len();
+        let opposite_matches =
+            |rules: &BridgeRules| rules.matching(self.direction.opposite(), topic).len();
         // An `out` rule ends the subscription of an `in` rule with the same pattern.
         [self.direction, Direction::Both].into_iter().find_map(|direction| {
             let rule =
@@ -97,7 +95,7 @@ impl<'a> Crossing<'a> {
             let all = old.iter().chain([&rule]).cloned().collect();
             let new = BridgeRules::new(all, self.bridge.attempt_unsubscribe);
             let (_, name) = new.forward(self.direction, topic)?;
-            (name == *topic && backward(&new) == backward(old)).then_some(rule)
+            (name == *topic && opposite_matches(&new) == opposite_matches(old)).then_some(rule)
         })
     }
 
@@ -118,11 +116,11 @@ impl<'a> Crossing<'a> {
 
 /// Both directions of each bridge between two brokers of a system.
 pub(crate) struct Crossings<'a> {
-    snapshot: &'a Snapshot,
+    pub(super) snapshot: &'a Snapshot,
     /// Sorted by where they lead.
     pub all: Vec<Crossing<'a>>,
-    /// Whether all parts run and are connected, so that no state can be old.
-    is_healthy: bool,
+    /// Whether all parts run and are connected, so that no route can be broken.
+    pub(super) is_healthy: bool,
 }
 
 impl Snapshot {
@@ -231,118 +229,6 @@ impl<'a> Crossings<'a> {
         }
         None
     }
-
-    /// Since when what a program shows of another board's sensor may be old: the program gets no
-    /// messages, a bridge on the way is down, or the publishers of the state are away. `None` if
-    /// the state is up to date, unknown, or of the program's own sensor.
-    pub(crate) fn old_since(
-        &self,
-        program: &ProgramView,
-        sensor: &SensorState,
-    ) -> Option<Duration> {
-        let state = &program.state;
-        if sensor.of.is_none() || sensor.state.is_none() {
-            return None;
-        }
-        if let ConnectionState::Offline { since, .. } = state.connection {
-            return Some(since);
-        }
-        let reading = self.snapshot.lab.history.readings.get(&program.name, &sensor.name);
-        if let Some(device) = reading.and_then(|reading| self.snapshot.offline_device(reading)) {
-            return Some(device.since);
-        }
-        // The lab sees neither the bridge of a remote broker, nor who publishes behind it.
-        let broker = self.snapshot.broker_of(program);
-        let is_remote = broker
-            .is_some_and(|board| self.snapshot.system.remote_address(board.as_str()).is_some());
-        if is_remote
-            && sensor.needs_bridge
-            && let Some((false, since)) = state.bridge
-        {
-            return Some(since);
-        }
-        // Without a topic there is no route to follow. Only the bridge's notification can tell.
-        let Some(topic) = &sensor.topic else {
-            return state
-                .bridge
-                .filter(|(is_up, _)| !is_up && sensor.needs_bridge)
-                .map(|(_, since)| since);
-        };
-        let is_fresh = self.is_healthy || self.is_fresh(program, sensor, topic, MAX_REPUBLISHERS);
-        if is_fresh {
-            return None;
-        }
-        Some(sensor.origin.map_or(Duration::ZERO, |(_, at)| at))
-    }
-
-    /// Whether a change of the sensor would reach the program now.
-    /// `republishers` is through how many more programs the state is followed back.
-    fn is_fresh(
-        &self,
-        program: &ProgramView,
-        sensor: &SensorState,
-        topic: &Topic,
-        republishers: usize,
-    ) -> bool {
-        if !self.is_reachable(program) {
-            return false;
-        }
-        let broker = self.snapshot.broker_of(program);
-        let all_sources = sources(&self.all, broker, topic, false);
-        let working_sources = sources(&self.all, broker, topic, true);
-        // Whether a program publishes one of these topics, at one of the brokers given for it.
-        let publishes = |other: &ProgramView, sources: &Sources<'_>| {
-            let mut brokers =
-                other.setup.facts.publishes.iter().filter_map(|(topic, _)| sources.get(topic));
-            // Behind a balancer, a program may be at any broker.
-            brokers.any(|brokers| {
-                broker
-                    .and(self.snapshot.broker_of(other))
-                    .is_none_or(|board| brokers.contains(board))
-            })
-        };
-        let others = self
-            .snapshot
-            .programs()
-            .map(|(_, other)| other)
-            // A line of the console ends after its message, and the next one comes from another
-            // line.
-            .filter(|other| other.name != program.name && other.setup.line().is_none());
-        let mut senders = others.filter(|other| publishes(other, &all_sources)).peekable();
-        if senders.peek().is_none() {
-            // A client outside the system publishes it, at any of these brokers.
-            return all_sources == working_sources || !sensor.needs_bridge;
-        }
-        senders.any(|other| {
-            if !self.is_reachable(other) || !publishes(other, &working_sources) {
-                return false;
-            }
-            // A sender that only republishes the state must get the change itself.
-            let copy = other.state.remote_sensors.iter().find(|copy| copy.name == sensor.name);
-            if republishers > 0
-                && let Some(copy) = copy
-                && let Some(topic) = &copy.topic
-            {
-                return self.is_fresh(other, copy, topic, republishers - 1);
-            }
-            true
-        })
-    }
-
-    /// Whether packets pass between a program and its broker.
-    fn is_reachable(&self, program: &ProgramView) -> bool {
-        let mut cables = self
-            .snapshot
-            .cables
-            .iter()
-            .filter(|cable| cable.name.as_str() == program.name.as_str());
-        let board = self.snapshot.broker_of(program);
-        let mut brokers = self.snapshot.brokers().filter(|(host, _)| Some(&host.name) == board);
-        program.run == RunState::Running
-            && program.is_online()
-            && cables.all(|cable| cable.state == CableState::Whole)
-            && brokers.all(|(_, broker)| broker.run == RunState::Running)
-    }
 }
 
 /// Topics, each with the brokers at which it can be published.
@@ -375,70 +261,4 @@ pub(in crate::world) fn sources<'a>(
         }
     }
     found
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::files::folder::Folder;
-    use crate::system::Action;
-    use crate::world::fixtures::SimLab;
-
-    /// The sensors that a program shows as old.
-    fn old(lab: &mut SimLab, program: &str) -> String {
-        let snapshot = lab.snapshot();
-        let (_, program) =
-            snapshot.programs().find(|(_, view)| view.name.as_str() == program).expect("a program");
-        let old =
-            program.state.sensors().filter(|sensor| snapshot.old_since(program, sensor).is_some());
-        old.map(|sensor| sensor.name.as_str()).collect::<Vec<_>>().join(" ")
-    }
-
-    #[test]
-    fn only_states_behind_a_cut_bridge_are_old() {
-        for (system, bridge, program, expected) in [
-            ("greenhouse", "to_greenhouse", "panel", "temperature humidity window status"),
-            ("greenhouse", "to_tank", "panel", "level pump"),
-            ("dual-board", "bridge_to_broker1", "card2_monitor", "1 2 3"),
-            ("dual-board", "bridge_to_broker1", "global_display", "1 2 3"),
-        ] {
-            let mut lab = SimLab::builtin(system);
-            assert_eq!(old(&mut lab, program), "");
-            assert_eq!(old(lab.cut(bridge), program), expected);
-            assert_eq!(old(lab.mend(bridge), program), "");
-        }
-    }
-
-    #[test]
-    fn states_are_old_also_if_their_own_broker_dials_and_renames_them() {
-        let mut folder = Folder::builtin("greenhouse").expect("a built-in scenario");
-        for text in folder.files.values_mut() {
-            *text = text.replace("topic tank/+ in 2", "topic unused in 2");
-            *text = text.replace("\"tank/state\", publish", "\"own/state\", publish");
-        }
-        let bridge = "\nconnection up\naddress localhost:1885\ntopic state out 2 own/ tank/\n";
-        folder.files.get_mut("tank.conf").expect("a config file").push_str(bridge);
-        let mut lab = SimLab::of(&folder);
-        assert_eq!(old(lab.cut("to_tank"), "panel"), "");
-        assert_eq!(old(lab.cut("up"), "panel"), "level pump");
-    }
-
-    #[test]
-    fn a_state_that_another_program_passes_on_is_old_without_its_sensor() {
-        let mut lab = SimLab::builtin("dual-board");
-        assert_eq!(old(lab.act("card1_monitor", Action::Kill), "global_display"), "1 2 3");
-        assert_eq!(old(lab.act("card2_monitor", Action::Freeze), "global_display"), "1 2 3 4 5 6");
-    }
-
-    #[test]
-    fn all_states_are_old_at_a_frozen_broker() {
-        let mut lab = SimLab::builtin("dual-board");
-        assert_eq!(old(lab.act("board2", Action::Freeze), "global_display"), "1 2 3 4 5 6");
-    }
-
-    #[test]
-    fn no_state_of_a_healthy_system_is_old() {
-        for system in ["cluster", "gateway"] {
-            assert_eq!(old(&mut SimLab::builtin(system), "global_display"), "", "{system}");
-        }
-    }
 }

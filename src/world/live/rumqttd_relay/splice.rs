@@ -1,11 +1,17 @@
-//! Decides which packets pass between the two connections of a relay: the pair of clients that
-//! replaces a bridge from or to a rumqttd broker. It has no socket and no clock; `task.rs` drives
-//! it. A parameter `way` names a broker by the direction in which it sends: `Out` is the local
-//! broker, and `In` the remote one.
+//! Decides which packets pass between the two connections of a *relay*. The broker rumqttd can
+//! neither run nor accept a mosquitto bridge, so a relay takes its place: two ordinary clients, one
+//! at each broker. This file has no socket and no clock; `task.rs` drives it.
+//!
+//! As in a bridge's rules, the direction `Out` is from the local broker to the remote one, and `In`
+//! is back. In a method with a `direction`, "this broker" is the one that sends in that direction.
 //!
 //! Each PUBLISH goes on with its packet id, and the other broker's answers come back. So a
 //! handshake reaches from one broker to the other, and the relay never acknowledges a message that
 //! only it has.
+//!
+//! A bridge also brings the retained messages when it connects, but rumqttd may send a subscriber
+//! only some of them. Then `task.rs` fetches them separately. From [`Splice::await_retained`] until
+//! [`Splice::pass_retained`], the splice notes which have crossed anyway, so none is sent twice.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -28,12 +34,22 @@ struct Sender {
     /// Its messages for which the other broker has no room yet. They are not acknowledged, so the
     /// sender limits them.
     waiting: VecDeque<Publish>,
-    /// Set while the other broker lacks its retained messages. It has the topics that have crossed
-    /// since.
-    synced: Option<BTreeSet<Topic>>,
+    /// The topics on which a retained message has crossed since [`Splice::await_retained`]. `None`
+    /// while its retained messages are not awaited.
+    retained_crossed: Option<BTreeSet<Topic>>,
 }
 
-/// The state of one pair of connections. Its arrays are indexed by `way`.
+/// The array index of the broker that sends in this direction.
+fn sender_index(direction: Direction) -> usize {
+    direction as usize
+}
+
+/// The array index of the broker that receives in this direction.
+fn receiver_index(direction: Direction) -> usize {
+    direction.opposite() as usize
+}
+
+/// The state of one pair of connections. Its arrays have the local broker, then the remote one.
 #[derive(Debug)]
 pub(super) struct Splice<'a> {
     bridge: &'a BridgeSettings,
@@ -55,15 +71,19 @@ impl<'a> Splice<'a> {
 
     /// Turns a packet of one broker into the packet for the other one; `None` if nothing is to be
     /// sent now. It may make room for [`Self::next_waiting`].
-    pub(super) fn pass(&mut self, way: Direction, packet: Packet) -> Option<Packet> {
-        let from = way as usize;
-        let to = way.opposite() as usize;
+    pub(super) fn pass(&mut self, direction: Direction, packet: Packet) -> Option<Packet> {
+        let from = sender_index(direction);
+        let to = receiver_index(direction);
         match &packet {
-            Packet::Publish(publish) if publish.packet_id.is_some() && !self.has_room(way) => {
+            Packet::Publish(publish)
+                if publish.packet_id.is_some() && !self.has_room(direction) =>
+            {
                 self.senders[from].waiting.push_back(publish.clone());
                 return None;
             }
-            Packet::Publish(publish) => return self.publish(way, publish).map(Packet::Publish),
+            Packet::Publish(publish) => {
+                return self.publish(direction, publish).map(Packet::Publish);
+            }
             Packet::PubAck(ack) | Packet::PubRec(ack) => {
                 self.senders[to].published.answered(ack.id.get());
             }
@@ -85,19 +105,19 @@ impl<'a> Splice<'a> {
 
     /// Whether the receiving broker can take another message. Mosquitto acknowledges and drops a
     /// message while `max_inflight_messages` of that client still await their PUBREL.
-    fn has_room(&self, way: Direction) -> bool {
-        let to = way.opposite() as usize;
+    fn has_room(&self, direction: Direction) -> bool {
+        let to = receiver_index(direction);
         let limit = usize::from(self.max_inflight[to]);
         let is_unlimited = self.is_rumqttd[to] || limit == 0;
-        is_unlimited || self.senders[way as usize].unreleased.len() < limit
+        is_unlimited || self.senders[sender_index(direction)].unreleased.len() < limit
     }
 
     /// The next message of this broker that has waited for room. Take them all before the next
     /// [`Self::pass`].
-    pub(super) fn next_waiting(&mut self, way: Direction) -> Option<Packet> {
-        while self.has_room(way) {
-            let publish = self.senders[way as usize].waiting.pop_front()?;
-            if let Some(publish) = self.publish(way, &publish) {
+    pub(super) fn next_waiting(&mut self, direction: Direction) -> Option<Packet> {
+        while self.has_room(direction) {
+            let publish = self.senders[sender_index(direction)].waiting.pop_front()?;
+            if let Some(publish) = self.publish(direction, &publish) {
                 return Some(Packet::Publish(publish));
             }
         }
@@ -106,11 +126,12 @@ impl<'a> Splice<'a> {
 
     /// Applies the bridge's rules to a PUBLISH. Returns `None` if it must not cross: then the relay
     /// acknowledges it itself, through [`Self::next_answer`].
-    fn publish(&mut self, way: Direction, publish: &Publish) -> Option<Publish> {
-        let from = way as usize;
-        let to = way.opposite() as usize;
+    fn publish(&mut self, direction: Direction, publish: &Publish) -> Option<Publish> {
+        let from = sender_index(direction);
+        let to = receiver_index(direction);
         // A session may have the subscription of a rule that was removed.
-        let mut topic = self.bridge.rules.forward(way, &publish.topic).map(|(_, topic)| topic);
+        let mut topic =
+            self.bridge.rules.forward(direction, &publish.topic).map(|(_, topic)| topic);
         if self.is_rumqttd[to]
             && let Some(new_topic) = &topic
             && let Err(refusal) = check_message(new_topic, &publish.payload, publish.qos)
@@ -136,12 +157,12 @@ impl<'a> Splice<'a> {
         // Both brokers now have this retained message, so `pass_retained` must skip its topic.
         for (end, name) in [(from, &publish.topic), (to, &topic)] {
             if publish.retain
-                && let Some(synced) = &mut self.senders[end].synced
+                && let Some(crossed) = &mut self.senders[end].retained_crossed
             {
-                synced.insert(name.clone());
+                crossed.insert(name.clone());
             }
         }
-        let retain = publish.retain && (way == Direction::In || self.bridge.outgoing_retain);
+        let retain = publish.retain && (direction == Direction::In || self.bridge.outgoing_retain);
         // rumqttd remembers no earlier attempt, and would pass the flag on to its subscribers.
         let dup = publish.dup && !self.is_rumqttd[to];
         Some(Publish { dup, retain, topic, ..publish.clone() })
@@ -153,27 +174,33 @@ impl<'a> Splice<'a> {
     }
 
     /// The next packet with which the relay itself answers this broker.
-    pub(super) fn next_answer(&mut self, way: Direction) -> Option<Packet> {
-        let sender = &mut self.senders[way as usize];
+    pub(super) fn next_answer(&mut self, direction: Direction) -> Option<Packet> {
+        let sender = &mut self.senders[sender_index(direction)];
         sender.published.next_due().or_else(|| sender.released.next_due())
     }
 
-    /// Notes that [`Self::pass_retained`] will follow.
-    pub(super) fn await_retained(&mut self, way: Direction) {
-        self.senders[way as usize].synced = Some(BTreeSet::new());
+    /// Begins to note which retained messages cross, so that [`Self::pass_retained`] skips them.
+    pub(super) fn await_retained(&mut self, direction: Direction) {
+        self.senders[sender_index(direction)].retained_crossed = Some(BTreeSet::new());
     }
 
     /// Whether a new message of this broker would overtake none of its older ones.
-    pub(super) fn is_idle(&self, way: Direction) -> bool {
-        let sender = &self.senders[way as usize];
+    pub(super) fn is_idle(&self, direction: Direction) -> bool {
+        let sender = &self.senders[sender_index(direction)];
         sender.published.is_empty() && sender.unreleased.is_empty()
     }
 
-    /// Those of a broker's retained messages that the other one lacks, each once.
-    pub(super) fn pass_retained(&mut self, way: Direction, retained: &[Publish]) -> Vec<Publish> {
-        let mut synced = self.senders[way as usize].synced.take().unwrap_or_default();
-        let missing = retained.iter().filter(|publish| synced.insert(publish.topic.clone()));
-        missing.filter_map(|publish| self.publish(way, publish)).collect()
+    /// Takes the retained messages that were fetched from this broker, and returns those that the
+    /// other one still lacks, each once.
+    pub(super) fn pass_retained(
+        &mut self,
+        direction: Direction,
+        retained: &[Publish],
+    ) -> Vec<Publish> {
+        let mut crossed =
+            self.senders[sender_index(direction)].retained_crossed.take().unwrap_or_default();
+        let missing = retained.iter().filter(|publish| crossed.insert(publish.topic.clone()));
+        missing.filter_map(|publish| self.publish(direction, publish)).collect()
     }
 }
 

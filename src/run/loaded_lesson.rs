@@ -1,10 +1,16 @@
 //! Simulates the questions of a lesson, and returns each as a [`Story`]: the scenes that the window
 //! animates to show the answer.
 //!
-//! A lesson has parts, and a part may have a *task*: a question or an exercise. A question may name
-//! a variant with the key `otherwise`, which changes a step or a file for *What if…?*. Each story
-//! is played from the start of the system, so it is the same for all learners and for `lesson
-//! --check`.
+//! A lesson has *parts* (its pages), and a part may have a *task*. That is either a *question*,
+//! whose steps ("publish", "cut") are simulated, or an *exercise*, which the learner answers by
+//! changing the system ([`Answer::Change`]). A *variant* is a question with one thing changed; the
+//! lesson's file describes that change under the key `otherwise`.
+//!
+//! Each story is played from the start of the system, so it is the same for all learners and for
+//! `lesson --check`. Playing is `async` only so that the window can compute it in slices between
+//! frames; [`finish`] computes it all at once.
+
+use std::ops::Range;
 
 use super::lesson::{self, system};
 use super::slices::finish;
@@ -18,14 +24,14 @@ use crate::mqtt::PacketKind;
 
 /// A lesson with its files.
 #[derive(Debug, Clone)]
-pub(crate) struct Course {
+pub(crate) struct LoadedLesson {
     pub folder: Folder,
     pub lesson: Lesson,
     /// The hint and the variant of each part.
     pub extras: Vec<Extras>,
 }
 
-impl Course {
+impl LoadedLesson {
     pub(crate) fn task(&self, part: usize) -> Option<&Task> {
         self.lesson.parts.get(part)?.task.as_ref()
     }
@@ -40,65 +46,72 @@ impl Course {
         play(&self.folder, &questions).await
     }
 
-    /// The lesson with the change that the variant of this part makes: a step is removed, or a text
-    /// is replaced in a file of the system or in the steps.
-    pub(crate) fn otherwise(&self, part: usize, otherwise: &Otherwise) -> Result<Self, String> {
-        let Otherwise { file, old, new, without, line, .. } = otherwise.clone();
-        let old = old.unwrap_or_default();
-        let new = new.unwrap_or_default();
+    /// The variant of the question in `part`: a copy of this lesson with one change.
+    pub(crate) fn variant(&self, part: usize, change: &Otherwise) -> Result<Self, String> {
+        let old = change.old.clone().unwrap_or_default();
+        let new = change.new.clone().unwrap_or_default();
         let mut variant = self.clone();
         let task = variant.lesson.parts[part].task.as_mut().ok_or("this part has no question")?;
-        if let Some(key) = without {
-            let has_key = |step: &mut Step| {
-                step.to_toml()
-                    .is_ok_and(|text| text.lines().any(|line| line.split(' ').next() == Some(&key)))
-            };
-            let removed = task.steps.extract_if(.., has_key).count();
-            return if removed > 0 {
-                Ok(variant)
-            } else {
-                Err(format!("this question has no step `{key}`"))
-            };
-        }
-        if let Some(file) = file.clone()
-            && file != LESSON_FILE
-        {
-            variant.folder = lesson::changed(&self.folder, &Solution { file, old, new, line })?;
+        if let Some(key) = &change.without {
+            remove_steps(task, key)?;
             return Ok(variant);
         }
-        let next_task = self.lesson.tasks().map(|task| task.line).find(|line| *line > task.line);
-        // A variant that names the lesson's file changes the steps of earlier tasks, too.
-        let first_line = if file.is_some() { 0 } else { task.line };
-        let lines = first_line..next_task.unwrap_or(usize::MAX);
-        let text = replace_in_steps(&self.folder.files[LESSON_FILE], &lines, &old, &new);
+        match change.file.as_deref() {
+            None => self.with_replaced_steps(self.lines_of(task), &old, &new),
+            // A variant that names the lesson's file changes the steps of earlier tasks, too.
+            Some(LESSON_FILE) => self.with_replaced_steps(0..self.lines_of(task).end, &old, &new),
+            // A file of the system is edited in the same way as by the solution of an exercise.
+            Some(file) => {
+                let edit = Solution { file: file.to_owned(), old, new, line: change.line };
+                variant.folder = lesson::changed(&self.folder, &edit)?;
+                Ok(variant)
+            }
+        }
+    }
+
+    /// The line numbers in the lesson's file from this task up to the next one.
+    fn lines_of(&self, task: &Task) -> Range<usize> {
+        let next_task = self.lesson.tasks().find(|other| other.line > task.line);
+        task.line..next_task.map_or(usize::MAX, |next| next.line)
+    }
+
+    /// Loads the lesson again, with `old` replaced by `new` in the steps within these lines.
+    fn with_replaced_steps(
+        &self,
+        lines: Range<usize>,
+        old: &str,
+        new: &str,
+    ) -> Result<Self, String> {
+        let text = replace_in_steps(&self.folder.files[LESSON_FILE], &lines, old, new);
         if text == self.folder.files[LESSON_FILE] {
             return Err(format!(
                 "no `[[step]]` here contains `{old}`; to change the system, name its `file`"
             ));
         }
-        variant.folder.files.insert(LESSON_FILE.to_owned(), text);
-        lesson::course(&variant.folder)
+        let mut folder = self.folder.clone();
+        folder.files.insert(LESSON_FILE.to_owned(), text);
+        lesson::load(&folder)
     }
 
-    /// How the variant ends differently, in one line.
+    /// How the variant ends differently from the original question, as a short text.
     ///
     /// # Errors
     /// When it cannot be played, or shows nothing new.
-    pub(crate) fn compare(&self, part: usize, otherwise: &Otherwise) -> Result<String, String> {
+    pub(crate) fn compare(&self, part: usize, change: &Otherwise) -> Result<String, String> {
         let original = finish(self.story(part + 1))?;
-        let other = finish(self.otherwise(part, otherwise)?.story(part + 1))?;
-        let states = other.differing_states(&original);
+        let variant = finish(self.variant(part, change)?.story(part + 1))?;
+        let states = variant.differing_states(&original);
         if !states.is_empty() {
             return Ok(states.join("; "));
         }
-        let differs = |story: &Story, other| {
+        let has_extra_packet = |story: &Story, other| {
             story
                 .scenes
                 .iter()
                 .zip(story.unmatched_scenes(other))
-                .any(|(scene, is_own)| is_own && scene.is_packet())
+                .any(|(scene, is_unmatched)| is_unmatched && scene.is_packet())
         };
-        if differs(&original, &other) || differs(&other, &original) {
+        if has_extra_packet(&original, &variant) || has_extra_packet(&variant, &original) {
             Ok("different packets, but the same result".to_owned())
         } else {
             Err("it has the same messages and the same result".to_owned())
@@ -106,14 +119,25 @@ impl Course {
     }
 }
 
-/// Plays these tasks in a new system, and tells the last one.
+/// Removes the steps that have this TOML key, such as `cut`. Fails if there are none.
+fn remove_steps(task: &mut Task, key: &str) -> Result<(), String> {
+    let has_key = |step: &mut Step| {
+        step.to_toml()
+            .is_ok_and(|text| text.lines().any(|entry| entry.split(' ').next() == Some(key)))
+    };
+    let removed = task.steps.extract_if(.., has_key).count();
+    if removed > 0 { Ok(()) } else { Err(format!("this question has no step `{key}`")) }
+}
+
+/// Plays these tasks in a new system, and returns the story of the last one.
 pub(crate) async fn play(folder: &Folder, tasks: &[&Task]) -> Result<Story, String> {
     let acts: Vec<_> = tasks.iter().map(|task| (&*task.steps, &*task.expectations)).collect();
     let focus = tasks.last().copied().map(focus).unwrap_or_default();
     Story::play(system(folder)?, &acts, &focus).await
 }
 
-/// The programs and links that a task asks about.
+/// What the story of a task concentrates on: the programs that its answers are about, and the cable
+/// (connection) of the packet that decides it, if that is a CONNACK or part of a QoS handshake.
 fn focus(task: &Task) -> Focus {
     let expectations = task.expectations.iter().chain(&task.wrong_answers);
     let readers = expectations.filter_map(|expected| match &expected.condition {
@@ -142,15 +166,15 @@ mod tests {
     use crate::conf::builtin;
     use crate::run::story::{Scene, Tone};
 
-    fn course(name: &str) -> Course {
-        lesson::course(&Folder::builtin_lesson(name).expect("built in")).expect("a lesson")
+    fn load(name: &str) -> LoadedLesson {
+        lesson::load(&Folder::builtin_lesson(name).expect("built in")).expect("a lesson")
     }
 
     #[test]
-    fn each_question_has_a_hint_and_another_possibility() {
+    fn each_question_has_a_hint_and_a_variant() {
         for (name, _) in builtin::LESSONS {
-            let course = course(name);
-            for (part, extras) in course.lesson.parts.iter().zip(&course.extras) {
+            let loaded = load(name);
+            for (part, extras) in loaded.lesson.parts.iter().zip(&loaded.extras) {
                 let task = part.task.as_ref().expect("a task");
                 let is_played = task.engine.is_none() && !matches!(task.answer, Answer::Change(_));
                 assert!(
@@ -178,7 +202,7 @@ mod tests {
             ("passwords", 2, "board", Tone::Lost),
             ("renamed", 2, "bridge", Tone::Ends),
         ] {
-            let story = finish(course(name).story(parts)).expect("a run");
+            let story = finish(load(name).story(parts)).expect("a run");
             let ends = story.scenes.iter().filter(|scene| {
                 matches!(scene.caption.tone, Tone::Lost | Tone::Ends) && !scene.is_packet()
             });
@@ -196,14 +220,14 @@ mod tests {
             ("retained", 3, 10),
             ("four-packets", 1, 18),
         ] {
-            let story = finish(course(name).story(parts)).expect("a run");
+            let story = finish(load(name).story(parts)).expect("a run");
             assert!(
                 story.played.len() <= most && story.scenes.len() > most,
                 "{name}: {:?}",
                 story.played
             );
         }
-        let played = finish(course("false-defaults").story(1)).expect("a run").played;
+        let played = finish(load("false-defaults").story(1)).expect("a run").played;
         let shown: Vec<_> = played
             .iter()
             .filter(|scene| scene.caption.place.id() == "display")
@@ -215,7 +239,7 @@ mod tests {
     #[test]
     fn a_result_has_the_deliveries_first_and_nothing_red() {
         let result = |name, parts| {
-            let story = finish(course(name).story(parts)).expect("a run");
+            let story = finish(load(name).story(parts)).expect("a run");
             story
                 .result
                 .iter()
@@ -234,7 +258,7 @@ mod tests {
 
     #[test]
     fn one_message_goes_round_the_triangle() {
-        let played = finish(course("triangle").story(1)).expect("a run").played;
+        let played = finish(load("triangle").story(1)).expect("a run").played;
         let way: Vec<_> =
             played.iter().filter_map(|scene| scene.ends()?[1].strip_suffix("'s broker")).collect();
         assert_eq!(way, ["North", "East", "West", "North", "East"]);
@@ -243,7 +267,7 @@ mod tests {
 
     #[test]
     fn four_packets_cuts_each_number_where_it_says() {
-        let scenes = finish(course("four-packets").story(1)).expect("a run").scenes;
+        let scenes = finish(load("four-packets").story(1)).expect("a run").scenes;
         let packets = |scenes: &[Scene]| {
             let texts = scenes.iter().map(|scene| scene.predicate() + " ").collect::<String>();
             texts
@@ -268,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn the_check_plays_the_other_possibility() {
+    fn the_check_plays_the_variant() {
         // An empty `expected` means that the variant is valid.
         for (change, expected) in [
             ("old = 'door', new = 'window'", ""),
