@@ -24,6 +24,7 @@ impl System {
     }
 
     /// The addresses outside the lab to which a program connects.
+    #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only a live world connects"))]
     pub(crate) fn remote_targets<'a>(&'a self, program: &'a Program) -> Vec<&'a Address> {
         let addresses = program.targets().filter_map(|target| match target {
             Target::Node(name) => self.remote_address(name.as_str()),
