@@ -77,7 +77,10 @@ pub fn play_with(
     match std::panic::catch_unwind(AssertUnwindSafe(|| play_all(system, prepare))) {
         Ok(seen) => seen,
         Err(payload) if payload.is::<Loop>() => endless(),
-        Err(_) => panic!("the run of this system broke off:\n{system}"),
+        Err(payload) => {
+            eprintln!("the run of this system broke off:\n{system}");
+            std::panic::resume_unwind(payload)
+        }
     }
 }
 

@@ -1,10 +1,12 @@
 //! A broker process with its conf, state and log in a folder: `twinboard broker` or mosquitto.
 
 use std::fs::OpenOptions;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
+
+use socket2::{Domain, Socket, Type};
 
 /// How long a broker may take until it listens.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
@@ -125,7 +127,11 @@ pub fn free_port() -> u16 {
     static NEXT: LazyLock<AtomicU64> = LazyLock::new(|| RandomState::new().hash_one(0).into());
     loop {
         let port = 3_000 + (NEXT.fetch_add(1, Ordering::Relaxed) % 8_000) as u16;
-        if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
+        // A process that another thread starts now has a copy of this socket for a moment. So it
+        // must not listen: it would answer in place of the broker, and keep the port from it.
+        let probe = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
+        probe.set_reuse_address(cfg!(unix)).expect("a socket option");
+        if probe.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, port)).into()).is_ok() {
             return port;
         }
     }
