@@ -87,7 +87,6 @@ impl Client {
     }
 
     /// Adds a user name and a password.
-    #[cfg(unix)]
     pub fn with_login(self, user: &str, password: &str) -> Self {
         Self { login: Some((user.to_owned(), password.to_owned())), ..self }
     }
