@@ -103,8 +103,10 @@ pub(crate) enum Cause {
 pub(crate) enum RumqttdLimit {
     /// It does not accept a client's CONNECT.
     Connect,
-    /// It has closed a connection at a later packet.
-    Packet,
+    /// It has closed a connection at a SUBSCRIBE.
+    Subscribe,
+    /// It has closed a connection at a PUBLISH.
+    Publish,
     /// It has not sent a client all its retained messages.
     Retained,
     /// A takeover has published the will of the new connection.
@@ -130,7 +132,10 @@ pub(crate) enum RumqttdLimit {
 impl RumqttdLimit {
     /// Whether it concerns only one client, and not the messages of others.
     fn is_of_client(self) -> bool {
-        matches!(self, Self::Connect | Self::Packet | Self::Retained | Self::TakeoverWill)
+        matches!(
+            self,
+            Self::Connect | Self::Subscribe | Self::Publish | Self::Retained | Self::TakeoverWill
+        )
     }
 }
 
@@ -357,9 +362,9 @@ impl Cause {
                 "let the publisher wait for each ACK, and go back to the primary when the standby \
                  answers ERROR"
             }
-            Self::Rumqttd(RumqttdLimit::Connect | RumqttdLimit::Packet) => {
-                "change that in the client, or use the engine native or mosquitto"
-            }
+            Self::Rumqttd(
+                RumqttdLimit::Connect | RumqttdLimit::Subscribe | RumqttdLimit::Publish,
+            ) => "change that in the client, or use the engine native or mosquitto",
             Self::NoDisk | Self::CutHandshake | Self::Rumqttd(_) => {
                 "use the engine native or mosquitto"
             }

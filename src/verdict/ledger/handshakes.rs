@@ -14,6 +14,7 @@ use std::sync::Arc;
 use super::Ledger;
 use super::connections::ConnectionEnd;
 use super::message::DeliveryProgress;
+use super::outgoing::PublishPacket;
 use crate::mqtt::QoS;
 use crate::mqtt::{Packet, PacketId};
 use crate::trace::{Endpoint, Entry, Event};
@@ -89,7 +90,13 @@ impl Ledger {
         entry: &Arc<Entry>,
         ends_handshake: bool,
     ) {
-        let outgoing = &mut self.session(&end.session).outgoing;
+        let session = self.session(&end.session);
+        // Of two handshakes with one packet id, the older one ends first.
+        let outgoing = if ends_handshake && session.displaced.contains_key(&id) {
+            &mut session.displaced
+        } else {
+            &mut session.outgoing
+        };
         let Some((message_key, index)) = outgoing.get(&id).copied() else { return };
         if ends_handshake {
             outgoing.remove(&id);
@@ -100,6 +107,32 @@ impl Ledger {
             if ends_handshake && delivery.progress.arrived() {
                 delivery.progress = DeliveryProgress::Done;
             }
+        }
+    }
+
+    /// Frees the packet id of a PUBLISH from rumqttd, if the last delivery with that id has had its
+    /// PUBREL. rumqttd does not wait for PUBCOMP, and the receiver takes the PUBLISH for a new
+    /// message, even if its content is equal. [MQTT-4.3.3-2]
+    pub(super) fn displace_released_delivery(&mut self, to: &SessionKey, sent: &PublishPacket<'_>) {
+        let publish = sent.publish;
+        // A PUBLISH that a cable repeats has DUP, and is still the old message.
+        if publish.dup || !self.is_rumqttd(&to.broker) {
+            return;
+        }
+        let Some(id) = publish.packet_id else { return };
+        let Some(&(message_key, index)) = self.session(to).outgoing.get(&id) else { return };
+        let Some(message) = self.messages.get(message_key) else { return };
+        let last_event = message.deliveries[index].packets.last().map(|entry| &entry.event);
+        let Some(Event::Packet(last)) = last_event else { return };
+        if !matches!(last.packet(), Some(Packet::PubRel(_))) {
+            return;
+        }
+        // The PUBREL of an earlier connection gets no answer any more.
+        let awaits_pubcomp = last.connection.number == sent.connection;
+        let session = self.session(to);
+        session.outgoing.remove(&id);
+        if awaits_pubcomp {
+            session.displaced.insert(id, (message_key, index));
         }
     }
 
@@ -148,6 +181,7 @@ impl Ledger {
         let session = self.session(key);
         session.incoming.retain(|_, publish| !promised.contains(&publish.message));
         session.released.clear();
+        session.displaced.clear();
         for message in promised {
             self.mark_due(message);
         }

@@ -80,6 +80,7 @@ impl Ledger {
             let message = self.messages.key_by_number(&to.broker, expected.number);
             ReportedPublish { cause: expected.cause, message }
         });
+        self.displace_released_delivery(to, sent);
         if let Some(delivery) = self.find_resent_delivery(to, sent, report) {
             self.add_delivery_packet(delivery, sent);
             return Some(delivery);

@@ -10,6 +10,8 @@
 
 mod backlog;
 mod keep_alive;
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -70,9 +72,12 @@ impl Ledger {
         }
         let SessionKey { broker, client } = session;
         let connect = &*connection.connect;
-        let is_connect = matches!(packet, Packet::Connect(_));
         if let Err(refusal) = check_packet(packet, connect) {
-            let limit = if is_connect { RumqttdLimit::Connect } else { RumqttdLimit::Packet };
+            let limit = match packet {
+                Packet::Connect(_) => RumqttdLimit::Connect,
+                Packet::Subscribe(_) => RumqttdLimit::Subscribe,
+                _ => RumqttdLimit::Publish,
+            };
             let what = || format!("`{broker}` closed the connection of `{client}`: {refusal}");
             return self.causes.add(Cause::Rumqttd(limit), session, what);
         }
@@ -81,6 +86,7 @@ impl Ledger {
         if connect.will.as_ref().is_none_or(|will| will.message.topic.is_dollar()) {
             return;
         }
+        let is_connect = matches!(packet, Packet::Connect(_));
         let is_takeover = is_connect && self.find_session(session).is_some_and(Session::is_online);
         if is_takeover && connect.clean_start {
             self.causes.add(Cause::Rumqttd(RumqttdLimit::TakeoverWill), session, || {

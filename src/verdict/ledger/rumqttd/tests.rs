@@ -1,0 +1,74 @@
+//! Tests the verdict on packets as rumqttd sends them. No broker runs here.
+
+use std::sync::Arc;
+
+use crate::mqtt::packet::{Publish, Subscribe};
+use crate::mqtt::{Filter, Message, Packet, QoS, Topic};
+use crate::system::name::HostName;
+use crate::verdict::BreachKind;
+use crate::verdict::causes::{Cause, RumqttdLimit};
+use crate::verdict::tests::{ConnectionNumber, TestTrace, id, message, qos2_publish};
+
+fn rumqttd_trace() -> TestTrace {
+    let mut trace = TestTrace::new();
+    Arc::make_mut(&mut trace.ledger.clients.lab).rumqttd.insert(HostName::new("one"));
+    trace
+}
+
+/// Publishes the payloads, and delivers the first with the packet id 1, up to its PUBREL. Also
+/// returns the subscriber.
+fn with_first_released(payloads: &[&str]) -> (TestTrace, ConnectionNumber) {
+    let (mut trace, subscriber, publisher) = rumqttd_trace().with_clients();
+    for payload in payloads {
+        trace.publish(publisher, 1, payload);
+    }
+    trace.broker_sends(subscriber, &qos2_publish(1, payloads[0]));
+    trace.client_sends(subscriber, &Packet::PubRec(id(1).into()));
+    trace.broker_sends(subscriber, &Packet::PubRel(id(1).into()));
+    (trace, subscriber)
+}
+
+#[test]
+fn a_packet_id_that_is_reused_before_pubcomp_carries_the_next_message() {
+    for payloads in [["a", "a"], ["a", "b"]] {
+        let (mut trace, subscriber) = with_first_released(&payloads);
+        trace.broker_sends(subscriber, &qos2_publish(1, payloads[1]));
+        trace.client_sends(subscriber, &Packet::PubComp(id(1).into()));
+        trace.finish_delivery(subscriber, 1);
+
+        assert_eq!(trace.breach_kinds(), [BreachKind::Conduct], "{payloads:?}");
+        assert_eq!(trace.ledger.diagnoses()[0].cause, Cause::Rumqttd(RumqttdLimit::PacketId));
+        for message in trace.ledger.messages.iter() {
+            assert_eq!(message.deliveries[0].packets.len(), 4, "each has its own handshake");
+        }
+    }
+}
+
+#[test]
+fn a_reused_packet_id_hides_no_loss_and_no_duplicate() {
+    for (count, kind) in [(3, BreachKind::Lost), (1, BreachKind::Doubled)] {
+        let (mut trace, subscriber) = with_first_released(&vec!["a"; count]);
+        trace.broker_sends(subscriber, &qos2_publish(1, "a"));
+        trace.client_sends(subscriber, &Packet::PubComp(id(1).into()));
+        trace.finish_delivery(subscriber, 1);
+        assert_eq!(trace.breach_kinds(), [kind, BreachKind::Conduct]);
+    }
+}
+
+#[test]
+fn a_refused_filter_and_a_refused_topic_each_have_their_cause() {
+    let filter = Filter::parse("$SYS/#").expect("a filter");
+    let subscribe = Subscribe::new(id(1), vec![(filter, QoS::AtMostOnce.into())]);
+    let topic = Topic::parse("été/x").expect("a topic");
+    let publish = Publish::of(&Message { topic, ..message("1") }, Some(id(1)));
+    let mut trace = rumqttd_trace();
+    for packet in [Packet::Subscribe(subscribe), Packet::Publish(publish)] {
+        let client = trace.clean_client("guest");
+        trace.client_sends(client, &packet);
+        trace.cut(client);
+    }
+    let causes = trace.ledger.diagnoses();
+    for refused in ["$SYS/#", "été/x"] {
+        assert!(causes.iter().any(|cause| cause.what.contains(refused)), "{causes:?}");
+    }
+}
