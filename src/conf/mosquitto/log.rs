@@ -130,8 +130,11 @@ impl LogReader {
             self.log.destinations.clear();
         }
         self.destinations_given = true;
-        self.log.destinations.extend(destination);
-        self.log.destinations.dedup();
+        if let Some(destination) = destination
+            && !self.log.destinations.contains(&destination)
+        {
+            self.log.destinations.push(destination);
+        }
         Ok(())
     }
 

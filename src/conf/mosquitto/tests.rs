@@ -194,6 +194,8 @@ fn persistence_and_the_rest() {
     assert_eq!(parse("sys_interval 1").settings.sys_interval, Duration::from_secs(1));
     assert_eq!(parse("sys_interval 0").settings.sys_interval, Duration::ZERO);
     assert!(parse("log_dest none").log.destinations.is_empty());
+    let repeated = parse("log_dest stderr\nlog_dest stdout\nlog_dest syslog");
+    assert_eq!(repeated.log.destinations, [Destination::Stderr, Destination::Stdout]);
     assert!(parse("log_type none").log.types.is_empty());
     assert_eq!(parse("log_type all").log.types.len(), 7);
 }
