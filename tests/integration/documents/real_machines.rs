@@ -178,8 +178,14 @@ fn no_state_is_lost(is_secure: bool) {
     let mut card1 = one.program("card1_monitor");
     card1.shows("oxx");
 
-    // The second one does.
+    // The second one does, and more changes are queued for it than mosquitto has in flight.
     drop((broker2, card2, display));
+    for _ in 0..30 {
+        card1.type_line(r#"{"sensor_1": false}"#);
+        card1.shows("xxx");
+        card1.type_line(r#"{"sensor_1": true}"#);
+        card1.shows("oxx");
+    }
     card1.type_line(r#"{"sensor_2": true}"#);
     drop(card1.child.stdin.take());
     let _broker2 = two.broker();

@@ -46,6 +46,10 @@ const PERSISTENCE_LOCATION: &str = "persistence_location /var/lib/mosquitto/";
 const LOCAL_NOTIFICATIONS: &str = "# Without this, mosquitto loses every 21st message of QoS 2 after a cut.\n\
     notifications_local_only true";
 
+/// These lines are added at both ends of a bridge with QoS 2. Debian 12 has that version.
+const NO_INFLIGHT_LIMIT: &str = "# Without this, mosquitto 2.0.11 loses most messages of QoS 2 that were queued for a bridge.\n\
+    max_inflight_messages 0";
+
 /// This comment replaces the password of a bridge whose real address and TLS are not known.
 const PASSWORD_REMOVED: &str =
     "# This bridge is a copy. Check its address and its TLS, then add `remote_password`.";
@@ -526,7 +530,24 @@ impl<'a> Writer<'a> {
         document.to_string()
     }
 
-    /// The lines that are added at the top of a config file: a title, and paths on the machine.
+    /// Whether a bridge with a rule of QoS 2 begins or ends at this machine.
+    fn has_qos2_bridge(&self, machine: &Machine<'_>) -> bool {
+        let is_this = |other: &Machine<'_>| other.board.name == machine.board.name;
+        for owner in self.machines {
+            for bridge in &owner.config.settings.bridges {
+                let mut targets = bridge.addresses.iter().filter_map(|to| self.machine_at(to));
+                if bridge.rules.iter().any(|rule| rule.qos() == QoS::ExactlyOnce)
+                    && (is_this(owner) || targets.any(is_this))
+                {
+                    return true;
+                }
+            }
+        }
+        false
+    }
+
+    /// The lines that are added at the top of a config file: a title, paths on the machine, and
+    /// what a bridge needs in mosquitto.
     fn first_lines(&self, machine: &Machine<'_>, document: &Document) -> Vec<String> {
         let Board { name, title, .. } = &machine.board;
         let mut lines = vec![format!("# The broker of {title}, at {}.", machine.main_address())];
@@ -536,6 +557,9 @@ impl<'a> Writer<'a> {
         }
         if machine.gets_passwords {
             lines.push(format!("password_file {}", self.security.path(name, "passwords")));
+        }
+        if self.has_qos2_bridge(machine) && !document.has("max_inflight_messages") {
+            lines.extend(NO_INFLIGHT_LIMIT.lines().map(str::to_owned));
         }
         lines
     }
@@ -569,6 +593,26 @@ mod tests {
         house.push_str("listener 8080 127.0.0.1\nprotocol text\n");
         let house = &folder.machine_confs()["machines/house/mosquitto.conf"];
         assert!(house.ends_with(&format!("listener 8080\n{WITHOUT_TEXT}\n")), "{house}");
+    }
+
+    #[test]
+    fn both_ends_of_a_bridge_with_qos_2_lose_their_default_inflight_limit() {
+        for (old, new, expected) in [
+            ("", "", [&["0"][..], &["0"]]),
+            ("persistence true", "max_inflight_messages 5", [&["0"], &["5"]]),
+            (" 2\n", " 1\n", [&[], &[]]),
+        ] {
+            let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
+            let conf = folder.files.get_mut("board2.conf").expect("a file");
+            *conf = conf.replace(old, new);
+            let files = folder.all_machine_files();
+            let limits = ["board1", "board2"].map(|board| {
+                let lines = files[&format!("machines/{board}/mosquitto.conf")].lines();
+                let limits = lines.filter_map(|line| line.strip_prefix("max_inflight_messages "));
+                limits.collect::<Vec<_>>()
+            });
+            assert_eq!(limits, expected, "{new}");
+        }
     }
 
     #[test]
