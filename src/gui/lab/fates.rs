@@ -166,7 +166,7 @@ impl Lab {
                 .then_some(owner)
         })?;
         let text = format!(
-            "Only a new message of {} corrects it.",
+            "A new message of {} corrects it.",
             names::part(&cx.system, owner.name.as_str())
         );
         let notice = Notice::new(Level::Warn, text)

@@ -277,7 +277,12 @@ impl Verdict {
             let what = if is_one { "a wrong state" } else { "wrong states" };
             Self::new(Level::Bad, format!("{who} {shows} {what}"), "Wrong state")
         } else {
-            let why = unfinished(snapshot).map(|words| format!(": {words}")).unwrap_or_default();
+            // Queued messages cannot explain a state that no broker has received.
+            let why = if wrong.iter().all(|tile| tile.truth.unsent) {
+                ": a change is not sent yet".to_owned()
+            } else {
+                unfinished(snapshot).map(|words| format!(": {words}")).unwrap_or_default()
+            };
             let behind = format!("{who} {is} behind");
             let verdict = Self::new(Level::Warn, format!("{behind}{why}"), "Display is behind");
             Self { without_reason: Some(behind), ..verdict }

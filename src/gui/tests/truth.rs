@@ -146,6 +146,18 @@ fn a_state_that_a_restart_brings_again_is_not_late() {
 }
 
 #[test]
+fn the_queue_of_another_program_does_not_explain_an_unsent_click() {
+    let mut app = lab();
+    app.click("Stop Global display on the map");
+    click_sensor(&mut app, 5);
+    app.select("Board 1's broker");
+    app.click("Kill Board 1's broker");
+    click_sensor(&mut app, 1);
+    let header = &app.harness.state().lab.verdict.text;
+    assert_eq!(header, "Card 2 monitor is behind: a change is not sent yet");
+}
+
+#[test]
 fn a_lower_qos_and_a_clean_session_queue_nothing() {
     for (change, expected) in [
         (

@@ -103,6 +103,11 @@ fn show_bridge(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox)
     show_bridge_state(ui, bridge, cx.clock, outbox);
     show_rules(ui, cx, host, bridge);
     show_end_states(ui, palette, cx, host, bridge);
+    // Only Twinboard's broker and its relay for rumqttd count the messages of a bridge.
+    let reports_status = host.broker().is_some_and(|broker| broker.reports_status);
+    if !reports_status && bridge.crossed == (0, 0) {
+        return;
+    }
     let (sent, received) = bridge.crossed;
     let blocked_by = match &bridge.waits_for {
         Some(subscriber) => format!(" · paused until the queue of {subscriber} has room"),
