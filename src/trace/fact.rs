@@ -126,7 +126,8 @@ impl fmt::Display for RelayGap {
     }
 }
 
-/// The attempts to connect through a cable while it was cut or silent.
+/// The attempts to connect through a cable while it was cut or silent, or while its remote broker
+/// could not be reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct Attempts {
     pub count: u64,

@@ -130,7 +130,13 @@ fn reason(condition: &Condition, index: &SnapshotIndex<'_>) -> Option<String> {
             .get_or_init(|| disagreement(index.snapshot, true, |id| index.name(id)))
             .clone(),
         Condition::Quiet => {
-            index.unsettled.get_or_init(|| unsettled_reason(index.snapshot)).clone()
+            let reason = index.unsettled.get_or_init(|| unsettled_reason(index.snapshot));
+            // An old verdict does not count the deliveries that have just begun.
+            let live = index.snapshot.lab.live.as_ref();
+            if reason.is_none() && live.is_some_and(|live| live.has_unjudged_entries) {
+                return Some("packets are still passing".to_owned());
+            }
+            reason.clone()
         }
     }
 }
@@ -245,7 +251,7 @@ fn uncapitalized(text: &str) -> String {
 }
 
 /// Why the system is not quiet: the first message that is in flight, queued, or not sent yet.
-fn unsettled_reason(snapshot: &Snapshot) -> Option<String> {
+pub(super) fn unsettled_reason(snapshot: &Snapshot) -> Option<String> {
     let under_way = snapshot.verdict.counts.under_way;
     if under_way > 0 {
         return Some(format!("{under_way} deliveries are in flight"));

@@ -70,6 +70,8 @@ pub(crate) struct LiveView {
     #[cfg(not(target_arch = "wasm32"))]
     pub requests: crossbeam_channel::Sender<super::request::Request>,
     pub programs: BTreeMap<NodeName, CommandView>,
+    /// Whether the trace is ahead of the verdict, which is renewed less often than the snapshots.
+    pub has_unjudged_entries: bool,
     /// What the sensors showed at the end of the lab's previous start.
     pub earlier_states: Arc<EarlierStates>,
     /// The messages of text clients that each standby holds now.

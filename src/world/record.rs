@@ -120,7 +120,12 @@ impl WorldRecord {
     pub(super) fn is_verdict_stale(&self) -> bool {
         let is_under_way = self.verdict.counts.under_way > 0;
         let is_waiting = self.ledger.clients.is_waiting(self.ledger.now());
-        !self.is_final && (is_under_way || is_waiting || self.judged != self.trace.last_number())
+        self.has_unjudged_entries() || (!self.is_final && (is_under_way || is_waiting))
+    }
+
+    /// Whether the trace has entries that a preliminary verdict does not cover yet.
+    pub(super) fn has_unjudged_entries(&self) -> bool {
+        !self.is_final && self.judged != self.trace.last_number()
     }
 
     /// Allows a new verdict after a final one. Needed after each command.

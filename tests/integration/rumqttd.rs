@@ -5,8 +5,10 @@ use std::net::Ipv4Addr;
 
 use twinboard::cable::CableCommand;
 use twinboard::conf::Folder;
+use twinboard::conf::scenario::Condition;
 use twinboard::mqtt::QoS;
 use twinboard::system::{Action, BridgeName, CableName, Command, NodeName, System};
+use twinboard::world::condition::holds;
 use twinboard::world::snapshot::BridgeState;
 
 use crate::common::client::{Client, ClientEvent};
@@ -95,6 +97,21 @@ fn each_program_restores_its_state() {
             }
         });
     }
+}
+
+/// rumqttd does not report its queues, so only the verdict knows of an open delivery.
+#[test]
+fn a_delivery_that_has_just_begun_is_not_quiet() {
+    run(dual_board_on(&["rumqttd"]), |world| {
+        act(world, DISPLAY, Action::Freeze);
+        world.set(CARD2, 5, false);
+        world.wait_until("the click is sent", |snapshot| {
+            let mut cables = snapshot.cables.iter();
+            cables.any(|cable| cable.name.as_str() == DISPLAY && !cable.unfinished.is_empty())
+                && !sensor(snapshot, CARD2, 5).unsent
+        });
+        assert!(!holds(&Condition::Quiet, world.snapshot()));
+    });
 }
 
 #[test]

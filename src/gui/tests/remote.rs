@@ -6,7 +6,9 @@
 use super::own_clients::{LiveLab, dual_board};
 use super::*;
 use crate::cable::CableCommand;
+use crate::conf::scenario::Condition;
 use crate::system::CableName;
+use crate::world::condition::holds;
 
 /// The system that *Save as…* writes for a laptop.
 fn laptop(real: &LiveLab) -> Folder {
@@ -60,6 +62,28 @@ fn a_laptop_shows_only_what_it_knows() {
     lab.wait_until(|lab| lab.app.shows("Global display is not connected"));
     lab.app.expect(&["bridge_to_broker1: Not known"]);
     assert!(lab.snapshot.verdict.is_kept(), "{:?}", lab.snapshot.verdict.breaches);
+}
+
+#[test]
+fn restarts_of_the_real_broker_are_no_takeovers() {
+    let real = real_machines();
+    let act = |action| {
+        let command = Command::Node { node: program("board2"), action };
+        real.world().commands.send(command).expect("it runs");
+    };
+    let failed_attempts = |lab: &LiveLab| lab.snapshot.lab.attempts("global_display").count;
+    let is_online = |lab: &LiveLab| lab.snapshot.programs().all(|(_, program)| program.is_online());
+    let mut lab = LiveLab::start(&laptop(&real));
+    lab.wait_until(is_online);
+    for _ in 0..3 {
+        let before = failed_attempts(&lab);
+        act(Action::Kill);
+        lab.wait_until(|lab| failed_attempts(lab) > before);
+        act(Action::Start);
+        lab.wait_until(is_online);
+    }
+    lab.wait_until(|lab| holds(&Condition::Quiet, &lab.snapshot));
+    assert!(lab.snapshot.lab.causes.is_empty(), "{:?}", lab.snapshot.lab.causes);
 }
 
 #[test]

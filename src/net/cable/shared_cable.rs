@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -31,6 +31,7 @@ struct Inner {
     refuses: AtomicBool,
     /// Why the last connection did not reach its target.
     dial_failure: Mutex<Option<String>>,
+    failed_dials: AtomicU64,
 }
 
 /// The totals of an [`AttemptCounter`].
@@ -100,6 +101,7 @@ impl Default for SharedCable {
             attempts: Mutex::default(),
             refuses: AtomicBool::default(),
             dial_failure: Mutex::default(),
+            failed_dials: AtomicU64::default(),
         }))
     }
 }
@@ -120,7 +122,15 @@ impl SharedCable {
         self.0.dial_failure.lock().clone()
     }
 
+    /// How many connections have not reached their target.
+    pub(crate) fn failed_dials(&self) -> u64 {
+        self.0.failed_dials.load(Ordering::Relaxed)
+    }
+
     pub(super) fn set_dial_failure(&self, failure: Option<String>) {
+        if failure.is_some() {
+            self.0.failed_dials.fetch_add(1, Ordering::Relaxed);
+        }
         *self.0.dial_failure.lock() = failure;
     }
 

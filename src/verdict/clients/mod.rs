@@ -116,9 +116,7 @@ pub(super) struct Accepted<'a> {
 impl Clients {
     /// Follows a *fact*: a trace entry for something that no packet shows.
     pub(super) fn record_fact(&mut self, fact: &Fact, causes: &mut Causes) {
-        if let Fact::ClosedByClient { connection } = fact {
-            self.twins.forget(*connection);
-        }
+        self.twins.record_fact(fact);
         match fact {
             Fact::System(system) => self.lab = Arc::new(system.clone()),
             Fact::Address { connection, address } => {
@@ -279,20 +277,22 @@ impl Clients {
             Event::Missed { .. } => self.forget_expectations(),
             Event::Fresh => {
                 self.all.clear();
+                self.frozen.clear();
                 self.forget_expectations();
             }
             _ => {}
         }
     }
 
-    /// Keeps the clients and their connections, but begins the search for mistakes anew.
+    /// Begins the search for mistakes anew. The clients, their connections and the faults stay.
     fn forget_expectations(&mut self) {
-        let Self { lab, mut all, mut accepted, addresses, cables, .. } = std::mem::take(self);
+        let Self { lab, mut all, mut accepted, addresses, cables, frozen, .. } =
+            std::mem::take(self);
         for followed in all.values_mut() {
             *followed = FollowedClient::new(followed.client.clone());
         }
         accepted.retain(|_, key| all.contains_key(key));
-        *self = Self { lab, all, accepted, addresses, cables, ..Self::default() };
+        *self = Self { lab, all, accepted, addresses, cables, frozen, ..Self::default() };
     }
 
     fn record_node_action(&mut self, at: Duration, node: &NodeName, action: Action) {

@@ -15,7 +15,7 @@ use crate::mqtt::packet::{
     Connect, FilterAck, Notice, ProtocolLevel, Publish, Subscribe, Unsubscribe,
 };
 use crate::mqtt::{Filter, Message, Packet, QoS, Reason, Topic};
-use crate::system::{CableName, NodeName};
+use crate::system::{Action, CableName, NodeName};
 use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Event};
 use crate::verdict::causes::Cause;
@@ -99,6 +99,21 @@ fn a_clean_session_needs_a_new_subscription() {
         }
         let words = "did not subscribe to `lamp/#` again";
         trace.assert_mistake((!subscribes_again).then_some((Cause::NoSubscribe, words)));
+    }
+}
+
+#[test]
+fn a_frozen_broker_excuses_its_clients_also_after_a_gap_in_the_trace() {
+    for (action, mistake) in
+        [(Action::Freeze, None), (Action::Thaw, Some((Cause::NoSubscribe, "did not subscribe")))]
+    {
+        let mut trace = TestTrace::outside();
+        trace.add_event(Event::Node { node: NodeName::new("broker"), action });
+        trace.add_event(Event::Missed { packets: 7 });
+        let first = trace.clean_subscriber("lamp", "lamp/#");
+        trace.cut(first);
+        trace.clean_client("lamp");
+        trace.assert_mistake(mistake);
     }
 }
 

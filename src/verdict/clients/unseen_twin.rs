@@ -2,14 +2,16 @@
 //! lab's clients. That can happen at a remote broker, which runs outside the lab.
 //!
 //! MQTT 3.1.1 gives no reason for a takeover, so the only sign is that the broker accepts the lab's
-//! client and soon closes its connection, again and again.
+//! client and soon closes its connection, again and again. A broker that restarts does that too,
+//! but it cannot be reached in between.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::mqtt::Packet;
-use crate::trace::fact::SystemFacts;
-use crate::trace::{Connection, Entry, Event};
+use crate::mqtt::{ClientId, Packet};
+use crate::system::CableName;
+use crate::trace::fact::{Fact, SystemFacts};
+use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::causes::{Cause, Causes};
 use crate::verdict::tracker::SessionKey;
 
@@ -21,6 +23,9 @@ pub(super) struct UnseenTwins {
     /// When a remote broker has accepted each connection that neither its client nor the user has
     /// ended.
     accepted: BTreeMap<u64, Duration>,
+    /// The clients whose last connection was closed soon, by their cables. That counts as a
+    /// takeover if their next attempt is accepted.
+    closed_soon: BTreeMap<CableName, BTreeSet<ClientId>>,
 }
 
 impl UnseenTwins {
@@ -31,9 +36,15 @@ impl UnseenTwins {
                 match event.packet() {
                     Some(Packet::ConnAck(answer)) if !answer.reason.is_error() => {
                         self.accepted.insert(number, entry.at);
+                        if let Some(clients) = self.closed_soon.get_mut(&event.connection.cable)
+                            && let Some(client) = &event.connection.client
+                            && clients.remove(client)
+                        {
+                            report(&event.connection.target, client, causes);
+                        }
                     }
                     Some(Packet::Disconnect(_)) if *event.receiver() == event.connection.target => {
-                        self.forget(number);
+                        self.accepted.remove(&number);
                     }
                     _ => {}
                 }
@@ -41,7 +52,8 @@ impl UnseenTwins {
             Event::ConnectionEnded { connection, .. } => {
                 let accepted = self.accepted.remove(&connection.number);
                 if accepted.is_some_and(|at| entry.at < at + TWIN_RETURNS_WITHIN) {
-                    report(connection, causes);
+                    let clients = self.closed_soon.entry(connection.cable.clone()).or_default();
+                    clients.extend(connection.client.clone());
                 }
             }
             event if event.is_command() => self.accepted.clear(),
@@ -49,15 +61,21 @@ impl UnseenTwins {
         }
     }
 
-    /// The client has closed this connection itself.
-    pub(super) fn forget(&mut self, connection: u64) {
-        self.accepted.remove(&connection);
+    /// Forgets the connections whose end has another explanation.
+    pub(super) fn record_fact(&mut self, fact: &Fact) {
+        match fact {
+            Fact::ClosedByClient { connection } => {
+                self.accepted.remove(connection);
+            }
+            Fact::Attempts { cable, .. } => {
+                self.closed_soon.remove(cable);
+            }
+            _ => {}
+        }
     }
 }
 
-fn report(connection: &Connection, causes: &mut Causes) {
-    let Some(client) = &connection.client else { return };
-    let broker = &connection.target;
+fn report(broker: &Endpoint, client: &ClientId, causes: &mut Causes) {
     let session = SessionKey { broker: broker.clone(), client: client.clone() };
     causes.add(Cause::SameId, &session, || {
         format!(

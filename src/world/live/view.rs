@@ -120,6 +120,7 @@ impl World {
             Some((host.name.clone(), broker.ports.all()))
         });
         LiveView {
+            has_unjudged_entries: self.record.has_unjudged_entries(),
             ports: ports.collect(),
             http_answers: self
                 .http_answers
@@ -166,12 +167,18 @@ impl World {
     /// Records the counts of what can happen too often for an entry each time: attempts to connect,
     /// and dropped lines of text clients.
     pub(super) fn record_totals(&mut self) {
+        let remote = self.system.brokers().filter(|(.., broker)| broker.is_remote());
+        let remote: Vec<_> = remote.map(|(_, host, _)| &host.name).collect();
         let mut facts = Vec::new();
         for named in self.hosts.iter().flat_map(Host::cables) {
             let cable = &named.cable_ends.cable;
             let failed = named.cable.attempts();
-            let attempts =
+            let mut attempts =
                 Attempts { count: failed.count, most_per_second: failed.most_per_second };
+            // Nothing else in the trace shows that a remote broker was down.
+            if named.cable_ends.target.as_board().is_some_and(|board| remote.contains(&board)) {
+                attempts.count += named.cable.failed_dials();
+            }
             if attempts
                 != self.record.ledger.totals.attempts.get(cable).copied().unwrap_or_default()
             {

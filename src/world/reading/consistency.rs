@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 
 use super::truth::disagreement;
-use crate::conf::scenario::{BreachKind, Condition};
+use crate::conf::scenario::BreachKind;
 use crate::program::{Origin, ProgramState, SensorName};
 use crate::system::name::NodeName;
 use crate::verdict::Breach;
 use crate::verdict::ledger::{Ledger, Transit};
-use crate::world::condition::unmet_reason;
+use crate::world::condition::unsettled_reason;
 use crate::world::snapshot::{BridgeState, BrokerView, NodeView, RunState, Snapshot};
 
 /// For this time after a sensor has changed, its message may exist although no packet shows it.
@@ -51,7 +51,7 @@ pub(crate) fn is_at_rest(snapshot: &Snapshot) -> bool {
     nodes.all(|node| {
         node.is_of_console() || (*node.run() == RunState::Running && is_settled(node, snapshot))
     }) && readings.all(|(_, at)| at + ON_ITS_WAY <= snapshot.now)
-        && unmet_reason(&Condition::Quiet, snapshot).is_none()
+        && unsettled_reason(snapshot).is_none()
 }
 
 /// Whether all bridges of a broker are connected, or a program is connected and none of its sensors
