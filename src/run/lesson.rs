@@ -254,6 +254,11 @@ impl Checker<'_> {
             self.add(line, format!("this condition does not hold, because {why}"));
         }
         self.check_answers(&player.snapshot);
+        if let Some(packet) = &self.task.packet {
+            // In real time, a program may show a message before its packet is in the trace.
+            let until = player.target.now() + SETTLE;
+            player.wait_until(until, |snapshot| find(snapshot, since, packet).is_some())?;
+        }
         self.check_packet(&player.snapshot, since);
         Ok(())
     }

@@ -6,10 +6,12 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crossbeam_channel::{Receiver, unbounded};
 use tempfile::TempDir;
 
-use crate::run::player::{ScriptTarget, WaitFor};
-use crate::system::{Command, System};
+use crate::run::player::{COMMAND_TIMEOUT, ScriptTarget, WaitFor};
+use crate::system::{CableName, Command, System};
+use crate::trace::{Entry, Event};
 use crate::world::live::data::Data;
 use crate::world::live::{self, Options};
 use crate::world::{RunningWorld, Snapshot};
@@ -17,6 +19,10 @@ use crate::world::{RunningWorld, Snapshot};
 pub(crate) struct RealMosquitto {
     /// `None` only while this value is dropped.
     world: Option<RunningWorld>,
+    /// The cable of each PUBLISH, and the number of its entry in the trace.
+    publishes: Receiver<(CableName, u64)>,
+    /// Snapshots that do not have this entry yet are skipped.
+    awaited_entry: u64,
     started: Instant,
     _data: TempDir,
 }
@@ -25,16 +31,26 @@ impl RealMosquitto {
     /// Starts `system`, whose brokers must already be set to the engine mosquitto.
     pub(crate) fn start(system: System) -> Self {
         let data = tempfile::tempdir().expect("a folder");
+        let (sender, publishes) = unbounded();
+        let on_entry = move |entry: &Arc<Entry>| {
+            if let Event::Packet(packet) = &entry.event
+                && packet.message().is_some()
+            {
+                let publish = (packet.connection.cable.clone(), entry.number);
+                sender.send(publish).expect("the world ends first");
+            }
+        };
         let options = Options {
             data: Data::new(Some(data.path()), "test").expect("a root is given"),
             auto_ports: true,
             offset: time::UtcOffset::UTC,
             program_path: concat!(env!("CARGO_MANIFEST_DIR"), "/tests/as-mosquitto.sh").into(),
             changed: Box::new(|| {}),
-            entries: None,
+            entries: Some(Box::new(on_entry)),
         };
         let world = live::start(system, options).expect("threads");
-        Self { world: Some(world), started: Instant::now(), _data: data }
+        let started = Instant::now();
+        Self { world: Some(world), publishes, awaited_entry: 0, started, _data: data }
     }
 
     fn world(&self) -> &RunningWorld {
@@ -49,8 +65,17 @@ impl ScriptTarget for RealMosquitto {
         self.started.elapsed()
     }
 
+    /// A command to publish returns only when its first packet is in the trace. Scripts for
+    /// simulated time rely on that.
     fn send(&mut self, command: Command) -> Result<(), Infallible> {
-        self.world().commands.send(command).expect("it runs");
+        self.publishes.try_iter().for_each(drop);
+        self.world().commands.send(command.clone()).expect("it runs");
+        if let Command::Message { program, .. } | Command::Publish { program, .. } = command {
+            let end = Instant::now() + COMMAND_TIMEOUT;
+            let mut publishes = std::iter::from_fn(|| self.publishes.recv_deadline(end).ok());
+            let first = publishes.find(|(cable, _)| cable.as_str() == program.as_str());
+            (_, self.awaited_entry) = first.expect("the program publishes");
+        }
         Ok(())
     }
 
@@ -60,7 +85,8 @@ impl ScriptTarget for RealMosquitto {
         wait_for: WaitFor,
     ) -> Result<Option<Arc<Snapshot>>, Infallible> {
         let end = Instant::now() + within;
-        let mut snapshots = std::iter::from_fn(|| self.world().snapshots.recv_deadline(end).ok());
+        let mut snapshots = std::iter::from_fn(|| self.world().snapshots.recv_deadline(end).ok())
+            .filter(|snapshot| snapshot.entries.last_number() >= self.awaited_entry);
         Ok(if wait_for == WaitFor::End { snapshots.last() } else { snapshots.next() })
     }
 

@@ -34,15 +34,24 @@ fn each_part_holds_for_the_simulated_mosquitto() {
 #[test]
 #[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
 fn each_part_holds_for_the_real_mosquitto() {
+    use crate::run::player::COMMAND_TIMEOUT;
     use crate::testing::real_mosquitto::RealMosquitto;
 
+    // The systems run side by side, because they mostly wait. They start one by one: otherwise the
+    // first steps of each would compete with the starts of all others.
+    let starting = std::sync::Mutex::new(());
     let play = |name: &str, folder: Folder, mut tasks: Vec<Task>| {
         if name == "silent-cut" {
             ask_for_notification(&mut tasks);
         }
+        let turn = starting.lock().expect("no start has failed");
         let mut world = RealMosquitto::start(system(&folder).expect("a system"));
         let Ok(mut player) = ScriptPlayer::new(&mut world);
         assert_eq!(player.start_error(), None, "{name}");
+        let Ok(()) = player.wait_until(player.target.now() + COMMAND_TIMEOUT, is_ready);
+        assert!(is_ready(&player.snapshot), "{name} has not started");
+        drop(turn);
+
         let mut mistakes = Vec::new();
         for task in &tasks {
             let Ok(()) =
@@ -71,6 +80,30 @@ fn each_part_holds_for_the_real_mosquitto() {
         threads.into_iter().flat_map(|thread| thread.join().expect("no panic")).collect()
     });
     assert!(mistakes.is_empty(), "{}", mistakes.join("\n"));
+}
+
+/// Whether the running programs and the bridges have connected and subscribed. In simulated time
+/// they all do so at the same moment, so lessons do not wait for each of them.
+#[cfg(all(feature = "live", target_os = "linux"))]
+fn is_ready(snapshot: &Snapshot) -> bool {
+    use crate::mqtt::Packet;
+
+    // For an `out` rule, the bridge of mosquitto unsubscribes.
+    let has_subscribed = |cable: &str| {
+        snapshot.entries.iter().any(|entry| {
+            let Event::Packet(event) = &entry.event else { return false };
+            event.connection.cable.as_str() == cable
+                && matches!(event.packet(), Some(Packet::SubAck(_) | Packet::UnsubAck(_)))
+        })
+    };
+    for (_, program) in snapshot.programs().filter(|(_, program)| program.run.is_alive()) {
+        let subscribes = !program.setup.facts.subscribes.is_empty();
+        if !program.is_online() || (subscribes && !has_subscribed(program.name.as_str())) {
+            return false;
+        }
+    }
+    let mut bridges = snapshot.brokers().flat_map(|(_, broker)| &broker.bridges);
+    bridges.all(|bridge| has_subscribed(bridge.name.as_str()))
 }
 
 /// A silent cable does not show when a real mosquitto closes its connection. So these tasks read
