@@ -38,12 +38,13 @@ pub use running::RunningBroker;
 pub(crate) use crate::os::child_process::CRASH_STATUS;
 
 use std::hash::{BuildHasher, RandomState};
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use socket2::{Domain, Socket, Type};
 use thiserror::Error;
 
 use crate::conf::Engine;
@@ -124,12 +125,8 @@ pub fn free_ports(count: usize) -> Result<Vec<u16>, EngineError> {
         LazyLock::new(|| (RandomState::new().hash_one(0) % PORT_COUNT).into());
     let offset =
         || u16::try_from(NEXT.fetch_add(1, Ordering::Relaxed) % PORT_COUNT).unwrap_or_default();
-    let tries =
-        (0..MAX_TRIES).map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, FIRST_PORT + offset())));
-    // All listeners stay open until all ports are chosen, so that the ports differ.
-    let listeners: Vec<_> = tries.filter_map(Result::ok).take(count).collect();
-    let ports = listeners.iter().filter_map(|listener| Some(listener.local_addr().ok()?.port()));
-    let ports: Vec<_> = ports.collect();
+    let tries = (0..MAX_TRIES).map(|_| FIRST_PORT + offset());
+    let ports: Vec<_> = tries.filter(|port| try_port(*port).is_ok()).take(count).collect();
     if ports.len() == count {
         return Ok(ports);
     }
@@ -137,4 +134,12 @@ pub fn free_ports(count: usize) -> Result<Vec<u16>, EngineError> {
         action: format!("cannot find {count} free ports on 127.0.0.1"),
         source: std::io::ErrorKind::AddrInUse.into(),
     })
+}
+
+/// Binds a port without listening on it. A process that another thread starts now has a copy of
+/// this socket for a moment, and a listening copy would keep the port from the broker.
+fn try_port(port: u16) -> std::io::Result<()> {
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+    socket.set_reuse_address(cfg!(unix))?;
+    socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, port)).into())
 }
