@@ -218,3 +218,24 @@ impl CableListener {
         self.server.stop().await;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::net::cable::event::{CableEvent, CableEventKind};
+
+    #[tokio::test]
+    async fn a_stopped_cable_reports_the_end_of_its_connections() {
+        let broker = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
+        let target = Target::Addr(broker.local_addr().expect("an address"));
+        let (sender, mut events) = tokio::sync::mpsc::unbounded_channel();
+        let on_event = Arc::new(move |event: CableEvent| sender.send(event.kind).expect("sent"));
+        let observer = Observer { on_event, ..Observer::disabled() };
+        let cable = CableListener::start(SharedCable::default(), target, observer).expect("a port");
+
+        let _client = std::net::TcpStream::connect(cable.address()).expect("it connects");
+        assert!(matches!(events.recv().await, Some(CableEventKind::Opened { .. })));
+        cable.stop().await;
+        assert!(matches!(events.try_recv(), Ok(CableEventKind::Closed { .. })));
+    }
+}

@@ -22,7 +22,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::event::CableEventKind;
+use super::event::{CableEventKind, Observer};
 use super::forwarder::{ConnectionError, Forwarder, READ_BYTES};
 use super::listener::{CableConnector, Target};
 use super::shared_cable::CableStatus;
@@ -52,6 +52,26 @@ pub(in crate::net) struct ProxiedConnection {
     pub(in crate::net) connector: CableConnector,
 }
 
+/// Reports the end of a connection when it is dropped, so also if the connection's task is aborted.
+struct EndReport {
+    observer: Observer,
+    connection: u64,
+    reason: Option<String>,
+}
+
+impl EndReport {
+    fn send(mut self, reason: String) {
+        self.reason = Some(reason);
+    }
+}
+
+impl Drop for EndReport {
+    fn drop(&mut self) {
+        let reason = self.reason.take().unwrap_or_else(|| ConnectionError::Stopped.to_string());
+        self.observer.report(self.connection, CableEventKind::Closed { reason });
+    }
+}
+
 impl ProxiedConnection {
     /// Does the handshakes with a client that uses TLS, WebSocket or text, and then runs.
     pub(super) async fn run_with_handshakes(self, client: TcpStream, translator: &Translator) {
@@ -78,6 +98,7 @@ impl ProxiedConnection {
         let number = self.number;
         let observer = self.connector.observer.clone();
         observer.report(number, CableEventKind::Opened { peer: near.client().address });
+        let end_report = EndReport { observer, connection: number, reason: None };
         let mut status = self.status.clone();
         let cuts = self.cuts_at_accept;
         // `wait_for` returns a read guard. It must be gone before `select!` drops the forwarders,
@@ -94,7 +115,7 @@ impl ProxiedConnection {
             Ok(()) => CLOSED_BY_BOTH.to_owned(),
             Err(error) => error.to_string(),
         };
-        observer.report(number, CableEventKind::Closed { reason });
+        end_report.send(reason);
         // The receiver of the last packet gets no reset: that could destroy the packet.
         match (result, far) {
             (Ok(()) | Err(ConnectionError::ClosedByTarget), Some(far)) => {
