@@ -6,7 +6,8 @@ use std::net::Ipv4Addr;
 use twinboard::cable::CableCommand;
 use twinboard::conf::Folder;
 use twinboard::conf::scenario::Condition;
-use twinboard::mqtt::QoS;
+use twinboard::mqtt::packet::Publish;
+use twinboard::mqtt::{Message, Packet, PacketId, QoS, Topic};
 use twinboard::system::{Action, BridgeName, CableName, Command, NodeName, System};
 use twinboard::world::condition::holds;
 use twinboard::world::snapshot::BridgeState;
@@ -135,6 +136,30 @@ fn clicks_wait_while_the_relay_is_cut_or_stopped() {
                 world.execute_ok(repair);
                 world.wait_until_shows(DISPLAY, number, false);
             }
+        });
+    }
+}
+
+/// A client sets DUP when it sends a message again after a cut. rumqttd keeps that flag.
+#[test]
+fn a_retained_message_with_dup_crosses_the_relay() {
+    let relay = |action| Command::Bridge { bridge: BridgeName::new(BRIDGE), action };
+    for (rule, from, to) in [("out 2", "board2", "board1"), ("in 0", "board1", "board2")] {
+        let system = with_lines(&["rumqttd"], &format!("topic again {rule}\n"));
+        run(system.expect("a system"), |world| {
+            at_rest(world, relay(Action::Stop));
+            let topic = Topic::parse("again").expect("a topic");
+            let message = Message::new(topic, "end", QoS::AtLeastOnce, true);
+            let resent = Publish { dup: true, ..Publish::of(&message, PacketId::new(9)) };
+            let mut writer = subscriber(world, from, "writer");
+            let mut witness = subscriber(world, from, "again");
+            let mut reader = subscriber(world, to, "again");
+            writer.send(&Packet::Publish(resent)).expect("sent");
+            topics_until_end(&mut witness);
+            world.execute_ok(relay(Action::Start));
+            assert_eq!(topics_until_end(&mut reader), [""; 0], "{rule}");
+            world.set(CARD1, 1, false);
+            world.wait_until_shows(DISPLAY, 1, false);
         });
     }
 }

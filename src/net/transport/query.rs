@@ -36,6 +36,19 @@ pub(in crate::net) fn connect(client_id: &str) -> Connect {
     }
 }
 
+/// Repairs a PUBLISH with QoS 0 and DUP, which MQTT forbids. rumqttd passes on a publisher's DUP
+/// flag, also with a retained message, so that packet would end each new connection.
+fn clear_dup_of_qos0(packet: &mut [u8]) {
+    const PUBLISH_QOS0: u8 = 0x30;
+    const DUP: u8 = 0b1000;
+    const RETAIN: u8 = 0b0001;
+    if let Some(first) = packet.first_mut()
+        && *first & !RETAIN == PUBLISH_QOS0 | DUP
+    {
+        *first &= !DUP;
+    }
+}
+
 impl QueryClient {
     /// Connects to the broker at that address, and sends CONNECT.
     ///
@@ -106,6 +119,7 @@ impl QueryClient {
     /// The next packet of the broker. Unlike [`Self::next`], this returns a refusing CONNACK, too.
     pub(crate) async fn receive(&mut self) -> io::Result<Packet> {
         loop {
+            clear_dup_of_qos0(&mut self.incoming);
             if let Some(packet) = self.reader.read(&mut self.incoming).map_err(io::Error::other)? {
                 return Ok(packet);
             }
