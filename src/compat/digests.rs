@@ -4,10 +4,10 @@
 /// Pairs of digests, of a released built-in scenario and of the present one, whose files differ only in comments, in
 /// the description, in what the script says, or in listeners for clients from outside.
 pub(crate) const EQUIVALENT: [(&str, &str); 11] = [
-    ("ae58118f", "ee1e83aa"),
-    ("dfc690c9", "ee1e83aa"),
-    ("c203b44c", "ee1e83aa"),
-    ("a6cc1ae8", "ee1e83aa"),
+    ("ae58118f", "77c71ac2"),
+    ("dfc690c9", "77c71ac2"),
+    ("c203b44c", "77c71ac2"),
+    ("a6cc1ae8", "77c71ac2"),
     ("7770ab1d", "6ca64b59"),
     ("0caa9799", "46b0f477"),
     ("adc1bc4e", "46b0f477"),

@@ -434,3 +434,11 @@ fn a_failed_start_of_mosquitto_reports_the_reason_from_its_log() {
     assert!(error.starts_with("mosquitto ended by itself (exit status: "), "{error}");
     assert!(error.contains("Unknown configuration variable \"no_such_option\""), "{error}");
 }
+
+#[test]
+fn the_dual_board_starts_without_findings_on_each_engine() {
+    for engine in ["native", "mosquitto", "rumqttd"] {
+        let findings = dual_board_on(&[engine]).findings;
+        assert!(findings.is_empty(), "{engine}: {findings:?}");
+    }
+}
