@@ -90,12 +90,10 @@ impl Ledger {
         entry: &Arc<Entry>,
         ends_handshake: bool,
     ) {
-        let session = self.session(&end.session);
         // Of two handshakes with one packet id, the older one ends first.
-        let outgoing = if ends_handshake && session.displaced.contains_key(&id) {
-            &mut session.displaced
-        } else {
-            &mut session.outgoing
+        let outgoing = match self.rumqttd.displaced.get_mut(&*end.session) {
+            Some(displaced) if ends_handshake && displaced.contains_key(&id) => displaced,
+            _ => &mut self.session(&end.session).outgoing,
         };
         let Some((message_key, index)) = outgoing.get(&id).copied() else { return };
         if ends_handshake {
@@ -129,10 +127,9 @@ impl Ledger {
         }
         // The PUBREL of an earlier connection gets no answer any more.
         let awaits_pubcomp = last.connection.number == sent.connection;
-        let session = self.session(to);
-        session.outgoing.remove(&id);
+        self.session(to).outgoing.remove(&id);
         if awaits_pubcomp {
-            session.displaced.insert(id, (message_key, index));
+            self.rumqttd.displaced.entry(to.clone()).or_default().insert(id, (message_key, index));
         }
     }
 
@@ -181,7 +178,6 @@ impl Ledger {
         let session = self.session(key);
         session.incoming.retain(|_, publish| !promised.contains(&publish.message));
         session.released.clear();
-        session.displaced.clear();
         for message in promised {
             self.mark_due(message);
         }

@@ -72,9 +72,6 @@ pub struct Session {
     pub released: BTreeMap<PacketId, MessageKey>,
     /// QoS 1 and 2 messages to the client whose handshake is not finished.
     pub outgoing: BTreeMap<PacketId, DeliveryKey>,
-    /// Messages to the client that lack only their PUBCOMP, and whose packet id rumqttd has already
-    /// given to another message.
-    pub displaced: BTreeMap<PacketId, DeliveryKey>,
     /// Deliveries that were not sent yet, oldest first.
     pub pending: BTreeSet<DeliveryKey>,
     /// All deliveries that are remembered, by topic and payload.

@@ -19,13 +19,14 @@ use std::time::Duration;
 use self::backlog::Backlogs;
 use self::keep_alive::KeepAliveTimer;
 use super::outgoing::PublishPacket;
+use super::session::DeliveryKey;
 use super::{
     DeliveryProgress, Ledger, Message, MessageKey, Session, SessionKey, WrongDeliveryKind,
 };
 use crate::cable::Direction;
 use crate::conf::rumqttd::{self, MAX_INFLIGHT, Refusal, size_in_log};
 use crate::mqtt::packet::Connect;
-use crate::mqtt::{Filter, Packet, QoS, Topic};
+use crate::mqtt::{Filter, Packet, PacketId, QoS, Topic};
 use crate::trace::{Endpoint, Event, PacketEvent};
 use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
 use crate::verdict::protocol::ProtocolRule;
@@ -40,20 +41,26 @@ pub(super) struct RumqttdLog {
     /// The keep-alive timers of the connected clients that have a will.
     timers: BTreeMap<SessionKey, KeepAliveTimer>,
     retained: BTreeSet<(Endpoint, Topic)>,
+    /// The deliveries that lack only their PUBCOMP, and whose packet id rumqttd has already given
+    /// to another message.
+    pub(super) displaced: BTreeMap<SessionKey, BTreeMap<PacketId, DeliveryKey>>,
 }
 
 impl RumqttdLog {
     pub(super) fn connection_ended(&mut self, session: &SessionKey) {
         self.timers.remove(session);
+        self.displaced.remove(session);
     }
 
     pub(super) fn session_ended(&mut self, session: &SessionKey) {
         self.backlogs.clear(session);
+        self.displaced.remove(session);
     }
 
     pub(super) fn broker_ended(&mut self, broker: &Endpoint) {
         self.backlogs.clear_broker(broker);
         self.timers.retain(|session, _| session.broker != *broker);
+        self.displaced.retain(|session, _| session.broker != *broker);
         self.retained.retain(|(holder, _)| holder != broker);
     }
 }
