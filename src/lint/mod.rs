@@ -12,6 +12,7 @@
 //!
 //! The linter is behind `twinboard check`. It reads no files: its callers build the [`System`].
 
+pub(crate) mod allow;
 mod checks;
 mod fix;
 #[cfg(test)]

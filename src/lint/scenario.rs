@@ -4,6 +4,7 @@
 //! publish and subscribe to. The constructors of the runnable `system::System` are here as well,
 //! because that system carries the linter's findings, and its module may not import the linter.
 
+use super::allow::allowed_checks;
 use super::{Client, Finding, Node, System, check};
 use crate::conf::mosquitto::Config;
 use crate::conf::scenario::{Board, Program, Scenario, StepAction};
@@ -43,13 +44,27 @@ impl crate::system::System {
 
 /// The findings for a scenario without mistakes.
 pub fn check_scenario(opened: &CheckedScenario) -> Vec<Finding> {
-    applicable(check(&checked_system(opened)), &remote_files(&opened.scenario, &opened.texts))
+    let findings = without_allowed(check(&checked_system(opened)), &opened.texts);
+    applicable(findings, &remote_files(&opened.scenario, &opened.texts))
 }
 
 /// The findings of [`check_scenario`], without the simulations that verify their fixes.
 pub(crate) fn check_scenario_quickly(opened: &CheckedScenario) -> Vec<Finding> {
     let findings = super::check_without_fixes(&checked_system(opened));
+    let findings = without_allowed(findings, &opened.texts);
     applicable(findings, &remote_files(&opened.scenario, &opened.texts))
+}
+
+/// Removes the findings that a comment in their config file allows.
+fn without_allowed(mut findings: Vec<Finding>, texts: &[ConfText]) -> Vec<Finding> {
+    for conf in texts {
+        for (line, id) in allowed_checks(&conf.text) {
+            findings.retain(|finding| {
+                finding.id != id || finding.file != conf.file || finding.line != Some(line)
+            });
+        }
+    }
+    findings
 }
 
 fn checked_system(opened: &CheckedScenario) -> System {

@@ -26,9 +26,6 @@ use crate::lint::{self, Finding, System};
 use crate::net::tls;
 use crate::program::command;
 
-/// Begins a comment that silences findings in the line below it. Their ids follow.
-const ALLOW: &str = "twinboard: allow";
-
 /// Everything that `check` has read.
 #[derive(Default)]
 pub(super) struct Checked {
@@ -190,26 +187,12 @@ impl Checked {
         if names_a_secret || has_secrets(name(path), line) { None } else { Some(masked) }
     }
 
-    /// Finds the [`ALLOW`] comments. Each applies to the next line that is not a comment.
+    /// The lines for which comments hide findings.
     pub(super) fn allowed_lines(&self) -> Vec<AllowedLine<'_>> {
         let mut allowed = Vec::new();
         for (file, Text { text, .. }) in &self.texts {
-            if !text.contains(ALLOW) {
-                continue;
-            }
-            let mut ids = Vec::new();
-            for (line, number) in text.lines().zip(1..) {
-                match line.trim_start_matches(['\u{feff}', ' ']).strip_prefix('#') {
-                    Some(comment) => {
-                        let words = comment.trim_start().strip_prefix(ALLOW).unwrap_or_default();
-                        ids.extend(words.split([' ', ',', '(', ')']).filter(|id| !id.is_empty()));
-                    }
-                    None => {
-                        for check_id in ids.drain(..) {
-                            allowed.push(AllowedLine { file, line: number, check_id });
-                        }
-                    }
-                }
+            for (line, check_id) in lint::allow::allowed_checks(text) {
+                allowed.push(AllowedLine { file, line, check_id });
             }
         }
         allowed
