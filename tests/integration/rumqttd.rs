@@ -9,6 +9,7 @@ use twinboard::conf::scenario::Condition;
 use twinboard::mqtt::packet::Publish;
 use twinboard::mqtt::{Message, Packet, PacketId, QoS, Topic};
 use twinboard::system::{Action, BridgeName, CableName, Command, NodeName, System};
+use twinboard::trace::Event;
 use twinboard::world::condition::holds;
 use twinboard::world::snapshot::BridgeState;
 
@@ -104,14 +105,22 @@ fn each_program_restores_its_state() {
 #[test]
 fn a_delivery_that_has_just_begun_is_not_quiet() {
     run(dual_board_on(&["rumqttd"]), |world| {
-        act(world, DISPLAY, Action::Freeze);
+        let command = CableCommand::cut_silently();
+        at_rest(world, Command::Cable { cable: CableName::new(DISPLAY), command });
+        let next_entry = world.snapshot().entries.last_number() + 1;
         world.set(CARD2, 5, false);
-        world.wait_until("the click is sent", |snapshot| {
-            let mut cables = snapshot.cables.iter();
-            cables.any(|cable| cable.name.as_str() == DISPLAY && !cable.unfinished.is_empty())
-                && !sensor(snapshot, CARD2, 5).unsent
+        world.wait_until("the click has crossed the bridge", |snapshot| {
+            snapshot.entries.since(next_entry).any(|entry| {
+                let Event::Packet(packet) = &entry.event else { return false };
+                let Some(Packet::Publish(publish)) = packet.packet() else { return false };
+                packet.connection.cable.as_str() == CARD1
+                    && String::from_utf8_lossy(&publish.payload).contains(r#""sensor_5": false"#)
+            })
         });
-        assert!(!holds(&Condition::Quiet, world.snapshot()));
+        world.wait_until("the verdict has the open delivery", |snapshot| {
+            assert!(!holds(&Condition::Quiet, snapshot));
+            snapshot.verdict.counts.under_way > 0
+        });
     });
 }
 
