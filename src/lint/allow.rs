@@ -4,7 +4,7 @@
 /// Begins such a comment. The ids of the checks follow.
 const ALLOW: &str = "twinboard: allow";
 
-/// The ids of the allowed checks, each after the number of its line.
+/// Pairs of a line's number and the id of a check that is allowed for that line.
 pub(crate) fn allowed_checks(text: &str) -> Vec<(usize, &str)> {
     let mut allowed = Vec::new();
     let mut ids = Vec::new();

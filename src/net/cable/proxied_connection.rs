@@ -60,6 +60,7 @@ struct EndReport {
 }
 
 impl EndReport {
+    /// Reports the end now, because `self` is dropped on return.
     fn send(mut self, reason: String) {
         self.reason = Some(reason);
     }

@@ -46,7 +46,7 @@ const PERSISTENCE_LOCATION: &str = "persistence_location /var/lib/mosquitto/";
 const LOCAL_NOTIFICATIONS: &str = "# Without this, mosquitto loses every 21st message of QoS 2 after a cut.\n\
     notifications_local_only true";
 
-/// These lines are added at both ends of a bridge with QoS 2. Debian 12 has that version.
+/// These lines are added at both ends of a bridge with QoS 2. Debian 12 installs mosquitto 2.0.11.
 const NO_INFLIGHT_LIMIT: &str = "# Without this, mosquitto 2.0.11 loses most messages of QoS 2 that were queued for a bridge.\n\
     max_inflight_messages 0";
 
@@ -597,6 +597,7 @@ mod tests {
 
     #[test]
     fn both_ends_of_a_bridge_with_qos_2_lose_their_default_inflight_limit() {
+        // Each case replaces a text in `board2.conf`, and expects the limits of both boards.
         for (old, new, expected) in [
             ("", "", [&["0"][..], &["0"]]),
             ("persistence true", "max_inflight_messages 5", [&["0"], &["5"]]),
