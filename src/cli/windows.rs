@@ -22,7 +22,7 @@ use crossbeam_channel::Sender;
 use time::UtcOffset;
 
 use super::process::signals;
-use super::script::trace_files::TraceFiles;
+use super::script::trace_files::{TraceFiles, TraceSink};
 use super::{DATA, ERROR_WINDOW, ONE_WINDOW, PORTS, Ports, ScenarioArgs, open, recent};
 use crate::cli::open::Scenario;
 use crate::files::folder::Folder;
@@ -32,7 +32,8 @@ use crate::run::lesson;
 use crate::run::spec::{HOST, RunSpec};
 use crate::run::timeline::{self, Timeline};
 use crate::system::{Command, NodeName, System};
-use crate::world::live::data::Data;
+use crate::world::RunningWorld;
+use crate::world::live::data::{Data, FolderLock};
 use crate::world::live::{self, LabOptions, Options, PortChoice};
 use crate::world::request::Request;
 use crate::{gui, net};
@@ -78,58 +79,68 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
     if let Some(status) = ask_and_restart(&folder, &windows.scenario)? {
         return Ok(status);
     }
-    let (system, data, lock) = open::open(&folder, &windows.scenario_args, offset)?;
-    let has_ports_option = windows.scenario_args.ports.is_some();
-    let ports = if has_ports_option { PortChoice::Conf } else { PortChoice::ConfOrFree };
-    let auto_ports = has_ports_option && windows.scenario_args.uses_free_ports(&folder, &system);
-    let working_folder = gui::Source::working_folder(&folder);
-    let options = gui::Options {
-        title: system.title.clone(),
-        one_window: windows.one_window,
-        settings_file: Some(data.folder().join("windows.ron")),
-        source: Some(gui::Source {
-            engines: windows.scenario_args.engine.clone(),
-            ..source(folder, &open::host_name(), data.folder().parent())
-        }),
-        scenarios: Some(open::scenarios(windows.scenario_args.data.as_deref())),
-        lesson: None,
-    };
-    let lab = LabOptions { ports, folder: working_folder, ..LabOptions::default() };
-    let shown = windows.show(options, system, data, lab, auto_ports, offset);
-    // On Windows this process waits for the next one, which may open the same scenario.
-    drop(lock);
+    let (changed, ready) = repaint_callbacks();
+    let (lab, options) = windows.start(folder, open::program_path()?, offset, changed)?;
+    let RunningWorld { snapshots, requests, .. } = &lab.world;
+    signals::on_stop(quit(requests))?;
+    let shown = gui::open_with(options, None, snapshots.clone(), requests.clone(), ready);
+    lab.end();
     match shown? {
         Some(next) => open_next(&next, &windows.variables()),
         None => Ok(ExitCode::SUCCESS),
     }
 }
 
+/// A system that runs in real time for the windows.
+struct RunningLab {
+    world: RunningWorld,
+    trace: TraceSink,
+    _lock: FolderLock,
+}
+
+impl RunningLab {
+    /// Stops the system and releases its data, which the next scenario may need.
+    fn end(self) {
+        self.world.end();
+        self.trace.finish();
+    }
+}
+
 impl Windows {
-    /// Runs a system in real time until its windows are closed. Returns the scenario that the user
-    /// wants next.
-    fn show(
+    /// Starts a system in real time, and returns it with the options for its windows. The world
+    /// calls `changed` after each snapshot.
+    fn start(
         &self,
-        options: gui::Options,
-        system: System,
-        data: Data,
-        lab: LabOptions,
-        auto_ports: bool,
+        folder: Folder,
+        program_path: PathBuf,
         offset: UtcOffset,
-    ) -> anyhow::Result<Option<gui::Choice>> {
+        changed: Box<dyn Fn() + Send>,
+    ) -> anyhow::Result<(RunningLab, gui::Options)> {
+        let args = &self.scenario_args;
+        let (system, data, lock) = open::open(&folder, args, offset)?;
+        let has_ports_option = args.ports.is_some();
+        let ports = if has_ports_option { PortChoice::Conf } else { PortChoice::ConfOrFree };
+        let auto_ports = has_ports_option && args.uses_free_ports(&folder, &system);
+        let working_folder = gui::Source::working_folder(&folder);
+        let options = gui::Options {
+            title: system.title.clone(),
+            one_window: self.one_window,
+            settings_file: Some(data.folder().join("windows.ron")),
+            source: Some(gui::Source {
+                engines: args.engine.clone(),
+                ..source(folder, &open::host_name(), data.folder().parent())
+            }),
+            scenarios: Some(open::scenarios(args.data.as_deref())),
+            lesson: None,
+        };
         let header = Header::new(&system.name, offset.whole_seconds());
         let trace = self.trace_files.open(&header, None, false)?;
-        let (changed, ready) = repaint_callbacks();
-        let program_path = open::program_path()?;
         let entries = trace.listener();
+        let lab = LabOptions { ports, folder: working_folder, ..LabOptions::default() };
         let live_options = Options { data, auto_ports, offset, program_path, changed, entries };
-        let live = live::start_with(lab, system, live_options)
+        let world = live::start_with(lab, system, live_options)
             .context("the scenario cannot be started")?;
-        signals::on_stop(quit(&live.requests))?;
-        let shown =
-            gui::open_with(options, None, live.snapshots.clone(), live.requests.clone(), ready);
-        live.end();
-        trace.finish();
-        Ok(shown?)
+        Ok((RunningLab { world, trace, _lock: lock }, options))
     }
 
     /// The environment variables with which the next scenario gets the same options.

@@ -83,7 +83,8 @@ pub(crate) fn open_with(
     on_ready: impl FnOnce(Waker) + 'static,
 ) -> Result<Option<Choice>, DisplayError> {
     display_available()?;
-    let Options { title, one_window, settings_file, source, scenarios, lesson } = options;
+    let title = options.title.clone();
+    let one_window = options.one_window;
     let chosen: Arc<OnceLock<Choice>> = Arc::default();
     let next = Arc::clone(&chosen);
     let platform = &Platform::find();
@@ -101,7 +102,7 @@ pub(crate) fn open_with(
             .with_inner_size(size)
             .with_min_inner_size(min_size),
         renderer: eframe::Renderer::Glow,
-        persistence_path: settings_file,
+        persistence_path: options.settings_file.clone(),
         // There are no gradients, and dithering is slow on a software renderer.
         dithering: false,
         ..eframe::NativeOptions::default()
@@ -121,15 +122,7 @@ pub(crate) fn open_with(
             App::new(&creation.egui_ctx, snapshots, requests, one_window, creation.storage);
         app.only_program = only.map(|(name, _)| name);
         on_ready(Waker { ctx: creation.egui_ctx.clone(), feed: Arc::clone(&app.feed) });
-        if let Some(source) = source {
-            app.edit_rules(source);
-        }
-        if let Some(lesson) = lesson {
-            app.teach(lesson);
-        }
-        if let Some(scenarios) = scenarios {
-            app.offer(scenarios, next);
-        }
+        app.take_options(options, next);
         Ok(Box::new(DesktopApp { app, platform }))
     });
     platform.run(native_options, create).map_err(|error| DisplayError::from_eframe(&error))?;
@@ -138,6 +131,21 @@ pub(crate) fn open_with(
         return Err(DisplayError::no_opengl());
     }
     Ok(chosen.get().cloned())
+}
+
+impl App {
+    /// Takes the files, the lesson and the scenarios. `next` gets the scenario that the user opens.
+    pub(super) fn take_options(&mut self, options: Options, next: Arc<OnceLock<Choice>>) {
+        if let Some(source) = options.source {
+            self.edit_rules(source);
+        }
+        if let Some(lesson) = options.lesson {
+            self.teach(lesson);
+        }
+        if let Some(scenarios) = options.scenarios {
+            self.offer(scenarios, next);
+        }
+    }
 }
 
 /// Sets the theme that the environment variable [`THEME`] names, if it names one.
