@@ -202,16 +202,14 @@ fn shortest(mut acts: Vec<Act>) -> Vec<Act> {
     acts
 }
 
-fn seeds(usual: Range<u64>) -> Range<u64> {
-    let Ok(text) = std::env::var("TWINBOARD_DEMOS") else { return usual };
-    let (first, end) = text.split_once("..").expect("a range such as 0..200");
-    first.parse().expect("a number")..end.parse().expect("a number")
+fn seeds(count: u32) -> Range<u64> {
+    crate::testing::seeds("TWINBOARD_DEMOS", count)
 }
 
 #[test]
 fn random_demos_end_as_with_mosquitto_or_a_label_says_why_not() {
     let mut failures = Vec::new();
-    for seed in seeds(0..20) {
+    for seed in seeds(20) {
         if simulated_difference(&sequence(seed)).is_some() {
             let acts = shortest(sequence(seed));
             let difference = simulated_difference(&acts).unwrap_or_default();
@@ -271,7 +269,7 @@ fn random_demos_end_alike_with_the_real_mosquitto() {
         Some(format!("seed {seed}: {acts:?}\n{difference}"))
     };
     let mut failures = Vec::new();
-    for seeds in seeds(0..10).collect::<Vec<_>>().chunks(AT_ONCE) {
+    for seeds in seeds(10).collect::<Vec<_>>().chunks(AT_ONCE) {
         std::thread::scope(|scope| {
             let threads: Vec<_> = seeds.iter().map(|seed| scope.spawn(|| compare(*seed))).collect();
             failures

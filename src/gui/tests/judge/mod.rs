@@ -214,9 +214,7 @@ fn seeds() -> Range<u64> {
 
 /// The seeds that `TWINBOARD_SCHEDULES` chooses, or else the first `count`.
 fn seeds_or(count: u32) -> Range<u64> {
-    let Ok(text) = std::env::var("TWINBOARD_SCHEDULES") else { return 0..u64::from(count) };
-    let range = text.split_once("..").and_then(|(a, b)| Some(a.parse().ok()?..b.parse().ok()?));
-    range.expect("TWINBOARD_SCHEDULES is a range, such as 0..2000")
+    crate::testing::seeds("TWINBOARD_SCHEDULES", count)
 }
 
 /// The whole test of one built-in system: plays random schedules, and those that are kept in
