@@ -11,13 +11,14 @@ mod bench;
 mod broker;
 mod cable;
 mod check;
+pub(crate) mod data;
 mod help;
 mod lesson;
 mod matrix;
 mod new;
 mod open;
 mod process;
-mod recent;
+pub(crate) mod recent;
 mod replay;
 mod run;
 mod script;
@@ -167,7 +168,8 @@ enum Command {
 /// Arguments of the commands that run a scenario in real time.
 #[derive(Debug, Args)]
 struct ScenarioArgs {
-    /// Keep the state in this folder instead of the user's data folder
+    /// Keep the state in this folder instead of the user's data folder. There, a system is found by its name, and
+    /// not by its full path
     #[arg(long, value_name = "DIR", env = DATA, hide_env = true)]
     data: Option<PathBuf>,
     /// Start with an empty state; the old state is archived, not deleted
@@ -184,6 +186,10 @@ struct ScenarioArgs {
 }
 
 impl ScenarioArgs {
+    fn data_root(&self) -> anyhow::Result<data::DataRoot> {
+        data::DataRoot::new(self.data.as_deref())
+    }
+
     /// Whether brokers get free ports: if the user wants that, or if copies of a folder's brokers
     /// would need a port that is taken, for example by the mosquitto of this machine.
     fn uses_free_ports(&self, folder: &Folder, system: &System) -> bool {

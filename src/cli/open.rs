@@ -12,6 +12,7 @@ use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use time::{OffsetDateTime, UtcOffset};
 
+use super::data::DataRoot;
 use super::process::output::{self, errln};
 use super::{ScenarioArgs, recent};
 use crate::conf::mosquitto::address;
@@ -30,16 +31,17 @@ use crate::{gui, lint, report, system};
 
 /// Opens a scenario. No other process can use its state while the lock is held.
 pub(crate) fn open(
-    folder: &Folder,
+    folder: &mut Folder,
     scenario_args: &ScenarioArgs,
+    root: &DataRoot,
     offset: UtcOffset,
 ) -> anyhow::Result<(system::System, Data, FolderLock)> {
+    let now = OffsetDateTime::now_utc().to_offset(offset);
+    let data = root.find(folder, now)?;
     let system = self::system(folder, &scenario_args.engine, &host_name())?;
     introduce(folder, &system);
-    let data =
-        Data::new(scenario_args.data.as_deref(), &system.name).map_err(|error| anyhow!(error))?;
     let lock = data.lock()?;
-    prepare_state(&data, folder, scenario_args.fresh, offset)?;
+    prepare_state(&data, folder, scenario_args.fresh, now)?;
     Ok((system, data, lock))
 }
 
@@ -48,20 +50,13 @@ fn prepare_state(
     data: &Data,
     folder: &Folder,
     wants_fresh_state: bool,
-    offset: UtcOffset,
+    now: OffsetDateTime,
 ) -> anyhow::Result<()> {
     let brokers = folder.project.iter().flat_map(|project| &project.brokers);
     let renamed: Vec<_> =
         brokers.filter_map(|broker| Some((broker.old_name.as_deref()?, &*broker.name))).collect();
     data.rename_boards(&renamed)?;
-    let now = OffsetDateTime::now_utc().to_offset(offset);
-    let owns_state = data.claim_state(folder, now)?;
-    if folder.is_draft() {
-        data.note_edit(folder)?;
-    }
-    // A new or unsaved system must not inherit the state of another one with the same board names.
-    let may_be_foreign = folder.name == builtin::EMPTY || folder.is_draft() && !owns_state;
-    if wants_fresh_state || may_be_foreign {
+    if wants_fresh_state {
         let archive = data.archive_state(now).context("the old state cannot be archived")?;
         if let Some(archive) = archive {
             errln!("the old state is kept in {}", archive.display());
@@ -210,10 +205,13 @@ pub(crate) fn folder(scenario: &str, choices: &Choices) -> anyhow::Result<Folder
     )
 }
 
-/// What the windows offer to open. `data` is the folder for the data of all scenarios, if it is not
-/// the user's.
-pub(crate) fn scenarios(data: Option<&Path>) -> gui::Scenarios {
-    let recent = Data::root(data).map(|root| recent::list(&root)).unwrap_or_default();
+/// What the windows offer to open: with a `root`, also its drafts and recent folders.
+pub(crate) fn scenarios(root: Option<&DataRoot>) -> gui::Scenarios {
+    let mut recent = Vec::new();
+    if let Some(root) = root {
+        recent.extend(root.drafts().iter().map(|draft| draft.display().to_string()));
+        recent.extend(recent::folders(&root.path));
+    }
     let read = |path: &str| folder(path, &Choices::default()).map_err(|error| format!("{error:#}"));
     let lessons_done = Data::root(None).map(|root| recent::lessons(&root)).unwrap_or_default();
     let finish_lesson = |name: &str| match Data::root(None) {

@@ -1,63 +1,32 @@
 //! Remembers between starts what the dialog for opening a scenario offers: the recently opened
-//! folders, the *drafts* (systems that were edited but not saved), and the finished lessons.
+//! folders and the finished lessons.
 //!
 //! All of that is kept below `root`, the user's data folder. The lists are text files with one
 //! entry per line. They are only a convenience, so errors never stop the program.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use time::OffsetDateTime;
-use time::macros::format_description;
-
-use crate::files::folder::{DRAFT, Folder, draft_time};
+use crate::files::folder::draft_time;
 
 /// The file that lists the recently opened folders.
 const FOLDERS_FILE: &str = "recent-folders";
 const MAX_FOLDERS: usize = 5;
 
-/// The unsaved systems, and then the folders that still exist, the last opened one first.
-pub(crate) fn list(root: &Path) -> Vec<String> {
+/// The folders that still exist, the last opened one first.
+pub(crate) fn folders(root: &Path) -> Vec<String> {
     // Nothing was opened yet, or the list cannot be read: then there are no proposals.
     let text = fs::read_to_string(root.join(FOLDERS_FILE)).unwrap_or_default();
     let folders = text
         .lines()
         .filter(|folder| draft_time(folder.as_ref()).is_none() && Path::new(folder).is_dir());
-    drafts(root).into_iter().rev().chain(folders.map(str::to_owned)).collect()
-}
-
-/// The folders of all drafts. Their names end with a time, so sorting puts the oldest first.
-fn drafts(root: &Path) -> Vec<String> {
-    let Ok(entries) = fs::read_dir(root.join(DRAFT).with_file_name("")) else { return Vec::new() };
-    let mut drafts: Vec<_> = entries
-        .flatten()
-        .map(|entry| entry.path())
-        .filter(|path| draft_time(path).is_some())
-        .map(|path| path.display().to_string())
-        .collect();
-    drafts.sort();
-    drafts
-}
-
-/// Where the changes of a system are kept: in a new folder, unless it is such a draft already.
-pub(crate) fn draft(root: &Path, folder: &Folder) -> PathBuf {
-    if let Some(path) = folder.path()
-        && folder.is_draft()
-        && std::path::absolute(root).is_ok_and(|root| path.starts_with(root))
-    {
-        return path.to_owned();
-    }
-    let now = OffsetDateTime::now_local().unwrap_or_else(|_| OffsetDateTime::now_utc());
-    let time = now
-        .format(format_description!("[year]-[month]-[day] [hour].[minute].[second].[subsecond]"))
-        .unwrap_or_default();
-    root.join(format!("{DRAFT} {time}"))
+    folders.map(str::to_owned).collect()
 }
 
 /// Puts a folder at the beginning of the list.
 pub(crate) fn add(root: &Path, folder: &Path) {
-    let folder = folder.display().to_string();
-    let old = list(root).into_iter().filter(|other| *other != folder);
+    let folder = std::path::absolute(folder).as_deref().unwrap_or(folder).display().to_string();
+    let old = folders(root).into_iter().filter(|other| *other != folder);
     let new: Vec<_> = std::iter::once(folder.clone())
         .chain(old)
         .filter(|path| draft_time(path.as_ref()).is_none())
@@ -105,7 +74,7 @@ mod tests {
     #[test]
     fn the_last_opened_folder_comes_first() {
         let root = tempfile::tempdir().expect("a folder");
-        assert_eq!(list(root.path()), [""; 0]);
+        assert_eq!(folders(root.path()), [""; 0]);
         let folders: Vec<_> = (0..7).map(|number| root.path().join(number.to_string())).collect();
         for folder in folders.iter().chain([&folders[5]]) {
             fs::create_dir_all(folder).expect("a folder");
@@ -113,23 +82,6 @@ mod tests {
         }
         fs::remove_dir(&folders[4]).expect("an empty folder");
         let expected = [5, 6, 3, 2].map(|index| folders[index].display().to_string());
-        assert_eq!(list(root.path()), expected);
-    }
-
-    #[test]
-    fn each_unsaved_system_is_kept() {
-        let root = tempfile::tempdir().expect("a folder");
-        let [old, one, two] = ["new", "counting", "greenhouse"]
-            .map(|name| Folder::builtin(name).expect("a scenario"));
-        old.keep(&root.path().join(DRAFT)).expect("the one draft of earlier releases");
-        for folder in [&one, &two] {
-            folder.keep(&draft(root.path(), folder)).expect("a draft");
-        }
-        let kept: Vec<_> = list(root.path())
-            .iter()
-            .map(|path| Folder::read(path.as_ref()).expect("a draft"))
-            .collect();
-        assert!(kept.iter().map(|folder| &folder.files).eq([&two.files, &one.files, &old.files]));
-        assert_eq!(Some(&*draft(root.path(), &kept[1])), kept[1].path());
+        assert_eq!(super::folders(root.path()), expected);
     }
 }

@@ -9,12 +9,13 @@ use std::net::Ipv4Addr;
 use std::process::ExitCode;
 use std::time::Instant;
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, bail};
 use clap::Args;
 use crossbeam_channel::bounded;
 use indicatif::ProgressBar;
 use time::UtcOffset;
 
+use super::data::owner::Owner;
 use super::process::output::{self, errln};
 use super::process::{signals, terminal};
 use super::script::live_target::LiveTarget;
@@ -32,7 +33,7 @@ use crate::files::folder::Folder;
 use crate::report::Report;
 use crate::system::System;
 use crate::text::visible;
-use crate::world::live::data::Data;
+use crate::world::live::data::last_use::LastUse;
 use crate::world::live::{self, LabOptions, Options};
 
 /// Run a scenario's script without windows, and check its expectations.
@@ -63,9 +64,14 @@ pub(crate) fn run(run: &Run, offset: UtcOffset) -> anyhow::Result<ExitCode> {
         output::out_lines(run.derived_conf(board)?);
         return Ok(ExitCode::SUCCESS);
     }
-    let folder = run.scenario.folder()?;
-    let (system, data, _lock) = open::open(&folder, &run.scenario_args, offset)?;
+    let mut folder = run.scenario.folder()?;
+    let root = run.scenario_args.data_root()?;
+    let (system, data, _lock) = open::open(&mut folder, &run.scenario_args, &root, offset)?;
     run.check_consent(&system)?;
+    LastUse::note_script(&data, &system);
+    if data.settings_file().exists() {
+        errln!("This run changes the data that the windows use; `--data DIR` gives it other data.");
+    }
     let by_hand = if run.by_hand { Some(run.step_input(&folder)?) } else { None };
     let trace_sink = run.report_args.trace_sink(&system, Some(offset))?;
     let auto_ports = run.scenario_args.uses_free_ports(&folder, &system);
@@ -156,8 +162,9 @@ impl Run {
             Ok(ports.iter().map(|port| (Ipv4Addr::LOCALHOST, *port).into()).collect())
         });
         let bridges = bridges.collect::<anyhow::Result<Vec<_>>>()?;
-        let data = Data::new(self.scenario_args.data.as_deref(), &system.name);
-        let folder = data.map_err(|error| anyhow!(error))?.engine(&host.name, "mosquitto");
+        let owner = Owner::of(&folder).context("this system has no data folder")?;
+        let folder =
+            self.scenario_args.data_root()?.data_of(&owner).engine(&host.name, "mosquitto");
         let root = mosquitto::is_root();
         let replacements = Replacements { ports: &ports, bridges: &bridges, folder: &folder, root };
         Ok(without_passwords(&derive_conf(&board.conf.text, &replacements)))

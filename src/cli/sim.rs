@@ -144,7 +144,7 @@ pub(crate) fn run(sim: &Sim, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     let system = Arc::new(spec.to_system()?);
     if sim.windows.windows {
         let spec = if sim.by_hand { spec.with_steps(Vec::new()) } else { spec };
-        return sim.windows.show(folder, system, spec);
+        return sim.windows.show(folder, system, spec, offset);
     }
     match (&sim.seeds, sim.explore) {
         (Some(seeds), _) => sim.search(&system, &spec, seeds.clone()),

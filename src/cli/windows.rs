@@ -8,6 +8,8 @@
 
 mod one_program;
 mod sensor_pipe;
+#[cfg(test)]
+mod tests;
 
 use std::ffi::OsString;
 #[cfg(unix)]
@@ -19,13 +21,18 @@ use std::sync::{Arc, OnceLock};
 use anyhow::{Context, anyhow};
 use clap::Args;
 use crossbeam_channel::Sender;
-use time::UtcOffset;
+use time::{OffsetDateTime, UtcOffset};
 
+use super::data::DataRoot;
+use super::data::keeper::Keeper;
 use super::process::signals;
 use super::script::trace_files::{TraceFiles, TraceSink};
 use super::{DATA, ERROR_WINDOW, ONE_WINDOW, PORTS, Ports, ScenarioArgs, open, recent};
 use crate::cli::open::Scenario;
-use crate::files::folder::Folder;
+use crate::conf::EngineOverride;
+use crate::files::folder::transaction::real;
+use crate::files::folder::{Folder, draft_time};
+use crate::files::save::draft::Draft;
 use crate::files::save::in_place;
 use crate::report::jsonl::Header;
 use crate::run::lesson;
@@ -33,9 +40,11 @@ use crate::run::spec::{HOST, RunSpec};
 use crate::run::timeline::{self, Timeline};
 use crate::system::{Command, NodeName, System};
 use crate::world::RunningWorld;
-use crate::world::live::data::{Data, FolderLock};
+use crate::world::live::data::Data;
+use crate::world::live::data::last_use::LastUse;
 use crate::world::live::{self, LabOptions, Options, PortChoice};
 use crate::world::request::Request;
+use crate::world::stored_data::StartNote;
 use crate::{gui, net};
 
 /// Open the windows of a scenario.
@@ -80,13 +89,15 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
         return Ok(status);
     }
     let (changed, ready) = repaint_callbacks();
-    let (lab, options) = windows.start(folder, open::program_path()?, offset, changed)?;
+    let root = windows.scenario_args.data_root()?;
+    let (lab, options) = windows.start(folder, root, open::program_path()?, offset, changed)?;
     let RunningWorld { snapshots, requests, .. } = &lab.world;
     signals::on_stop(quit(requests))?;
-    let shown = gui::open_with(options, None, snapshots.clone(), requests.clone(), ready);
+    let private = gui::PrivateOptions { only: None, data_keeper: Some(lab.keeper.clone()) };
+    let shown = gui::open_with(options, private, snapshots.clone(), requests.clone(), ready);
     lab.end();
     match shown? {
-        Some(next) => open_next(&next, &windows.variables()),
+        Some(next) => open_next(&next, &windows.scenario_args.engine, &windows.variables()),
         None => Ok(ExitCode::SUCCESS),
     }
 }
@@ -95,7 +106,7 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
 struct RunningLab {
     world: RunningWorld,
     trace: TraceSink,
-    _lock: FolderLock,
+    keeper: Arc<Keeper>,
 }
 
 impl RunningLab {
@@ -103,6 +114,7 @@ impl RunningLab {
     fn end(self) {
         self.world.end();
         self.trace.finish();
+        self.keeper.finish();
     }
 }
 
@@ -111,36 +123,48 @@ impl Windows {
     /// calls `changed` after each snapshot.
     fn start(
         &self,
-        folder: Folder,
+        mut folder: Folder,
+        root: DataRoot,
         program_path: PathBuf,
         offset: UtcOffset,
         changed: Box<dyn Fn() + Send>,
     ) -> anyhow::Result<(RunningLab, gui::Options)> {
         let args = &self.scenario_args;
-        let (system, data, lock) = open::open(&folder, args, offset)?;
+        let (system, data, lock) = open::open(&mut folder, args, &root, offset)?;
         let has_ports_option = args.ports.is_some();
         let ports = if has_ports_option { PortChoice::Conf } else { PortChoice::ConfOrFree };
         let auto_ports = has_ports_option && args.uses_free_ports(&folder, &system);
-        let working_folder = gui::Source::working_folder(&folder);
+        let lab = LabOptions {
+            ports,
+            folder: working_folder(&folder),
+            lock: Some(lock),
+            start_notes: if args.fresh {
+                Vec::new()
+            } else {
+                start_notes(&root, &data, &folder, &system)
+            },
+            unassigned: root.unassigned(&data),
+            ..LabOptions::default()
+        };
+        let keeper = Arc::new(Keeper::new(root, data.clone(), gui::Mode::Real, offset));
         let options = gui::Options {
             title: system.title.clone(),
             one_window: self.one_window,
-            settings_file: Some(data.folder().join("windows.ron")),
+            settings_file: Some(data.settings_file()),
             source: Some(gui::Source {
                 engines: args.engine.clone(),
-                ..source(folder, &open::host_name(), data.folder().parent())
+                ..source(folder, &open::host_name(), Some(&keeper))
             }),
-            scenarios: Some(open::scenarios(args.data.as_deref())),
+            scenarios: Some(open::scenarios(Some(&keeper.root))),
             lesson: None,
         };
         let header = Header::new(&system.name, offset.whole_seconds());
         let trace = self.trace_files.open(&header, None, false)?;
         let entries = trace.listener();
-        let lab = LabOptions { ports, folder: working_folder, ..LabOptions::default() };
         let live_options = Options { data, auto_ports, offset, program_path, changed, entries };
         let world = live::start_with(lab, system, live_options)
             .context("the scenario cannot be started")?;
-        Ok((RunningLab { world, trace, _lock: lock }, options))
+        Ok((RunningLab { world, trace, keeper }, options))
     }
 
     /// The environment variables with which the next scenario gets the same options.
@@ -159,6 +183,23 @@ impl Windows {
         }
         variables
     }
+}
+
+/// Where the user's own programs run: in the scenario's folder, and for a draft in that of its system.
+fn working_folder(folder: &Folder) -> Option<PathBuf> {
+    let draft = Draft::of(folder);
+    draft.as_ref().map_or(folder, |draft| &draft.folder).path().map(Path::to_owned)
+}
+
+fn start_notes(root: &DataRoot, data: &Data, folder: &Folder, system: &System) -> Vec<StartNote> {
+    let mut notes = LastUse::read(data).notes(system);
+    if !data.has_state()
+        && !folder.is_draft()
+        && let Some(path) = folder.path().or(folder.originals.as_deref())
+    {
+        notes.extend(root.perhaps_moved(system, &real(path)).map(StartNote::MayHaveMoved));
+    }
+    notes
 }
 
 /// Asks the user what the files leave unclear, such as which broker a bridge's address means, and
@@ -183,17 +224,30 @@ pub(super) fn ask_and_restart(
 /// Starts the program again with the scenario or lesson that the user has chosen in a window.
 fn open_next(
     next: &gui::Choice,
+    engines: &[EngineOverride],
     variables: &[(&'static str, OsString)],
 ) -> anyhow::Result<ExitCode> {
     let mut program = process::Command::new(open::program_path()?);
     program.env(ERROR_WINDOW, "1").env(gui::THEME, format!("{:?}", next.theme));
     program.envs(variables.iter().cloned());
-    match next.mode {
-        gui::Mode::Real => program.arg(&next.scenario),
-        gui::Mode::Simulated => program.args(["sim", &next.scenario, "--windows", "--by-hand"]),
-        gui::Mode::Lesson => program.args(["lesson", &next.scenario]),
-    };
+    program.args(next_arguments(next, engines));
     start_again(program)
+}
+
+/// The command line that opens a choice. Unsaved work keeps the engine that all boards have now.
+fn next_arguments(next: &gui::Choice, engines: &[EngineOverride]) -> Vec<String> {
+    let scenario = next.scenario.as_str();
+    let words: &[&str] = match next.mode {
+        gui::Mode::Real => &[scenario],
+        gui::Mode::Simulated => &["sim", scenario, "--windows", "--by-hand"],
+        gui::Mode::Lesson => &["lesson", scenario],
+    };
+    let mut arguments: Vec<_> = words.iter().map(ToString::to_string).collect();
+    if next.mode == gui::Mode::Real && draft_time(scenario.as_ref()).is_some() {
+        let for_all_boards = engines.iter().filter(|choice| choice.board.is_none());
+        arguments.extend(for_all_boards.map(|choice| format!("--engine={choice}")));
+    }
+    arguments
 }
 
 /// Starts this program again, because the window toolkit opens windows only once in a process.
@@ -243,14 +297,21 @@ impl SimWindows {
     /// Opens the windows and waits until the Lab is closed.
     pub(super) fn show(
         &self,
-        folder: Folder,
+        mut folder: Folder,
         system: Arc<System>,
         spec: RunSpec,
+        offset: UtcOffset,
     ) -> anyhow::Result<ExitCode> {
-        let data_root = Data::root(std::env::var_os(DATA).as_deref().map(Path::new)).ok();
+        gui::display_available()?;
+        let keeper = DataRoot::from_environment().and_then(|root| {
+            let data = root.find(&mut folder, OffsetDateTime::now_utc().to_offset(offset))?;
+            Ok(Keeper::new(root, data, gui::Mode::Simulated, offset))
+        });
+        let keeper =
+            keeper.inspect_err(|error| tracing::warn!(%error, "unsaved work is not kept")).ok();
         let source = gui::Source {
             engines: crate::run::spec::simulated_engines(&folder),
-            ..source(folder, HOST, data_root.as_deref())
+            ..source(folder, HOST, keeper.as_ref())
         };
         let options = gui::Options {
             title: format!("{} in simulated time", system.title),
@@ -258,34 +319,28 @@ impl SimWindows {
             source: Some(source),
             ..gui::Options::default()
         };
-        show_simulated(options, system, spec)
+        show_simulated(options, keeper, system, spec)
     }
 }
 
-/// Gives the windows the files of a scenario, and the functions that save them. The folder `data`
-/// keeps unsaved changes, and the list of recent folders, to which this scenario is added.
-fn source(folder: Folder, host: &str, data: Option<&Path>) -> gui::Source {
-    /// `data`, for the function pointers of [`gui::Disk`], which cannot capture it. One value is
-    /// enough, because a process shows one scenario.
-    static ROOT: OnceLock<Option<PathBuf>> = OnceLock::new();
-    fn remember(folder: &Path) {
-        if let Some(Some(root)) = ROOT.get()
-            && let Ok(folder) = std::path::absolute(folder)
-        {
-            recent::add(root, &folder);
-        }
+/// Gives the windows the files of a scenario, and the functions that save them. With a `keeper`,
+/// unsaved work goes into a draft, and the scenario is added to the recent folders.
+fn source(folder: Folder, host: &str, keeper: Option<&Keeper>) -> gui::Source {
+    let path = folder.path().or(folder.originals.as_deref());
+    if let (Some(keeper), Some(path)) = (keeper, path) {
+        recent::add(&keeper.root.path, path);
     }
-    ROOT.get_or_init(|| data.map(Path::to_owned));
-    if let Some(path) = folder.path().or(folder.originals.as_deref()) {
-        remember(path);
-    }
+    let draft = keeper.map(|keeper| {
+        let mut drafts = keeper.first.drafts().into_iter();
+        let opened = drafts.find(|draft| Some(real(draft)) == path.map(real));
+        opened.unwrap_or_else(|| keeper.first.new_draft(keeper.now()))
+    });
     let disk = gui::Disk {
-        save_as: |folder, path| folder.save_as(path).inspect(|()| remember(path)),
+        save_as: Folder::save_as,
         replace_text: in_place::replace_text,
         keep: Folder::keep,
         forget: in_place::forget,
     };
-    let draft = data.map(|data| recent::draft(data, &folder));
     gui::Source {
         disk,
         draft,
@@ -306,29 +361,33 @@ pub(super) fn show_lesson(folder: Folder) -> anyhow::Result<ExitCode> {
         lesson: Some(lesson),
         ..gui::Options::default()
     };
-    show_simulated(options, system, spec)
+    show_simulated(options, None, system, spec)
 }
 
 /// Opens the windows of a run in simulated time, and waits until the Lab is closed.
 fn show_simulated(
     options: gui::Options,
+    keeper: Option<Keeper>,
     system: Arc<System>,
     spec: RunSpec,
 ) -> anyhow::Result<ExitCode> {
     gui::display_available()?;
     #[cfg(target_os = "linux")]
     keep_freed_memory();
-    let data = std::env::var_os(DATA).map(PathBuf::from);
-    let options = gui::Options { scenarios: Some(open::scenarios(data.as_deref())), ..options };
+    let root = DataRoot::from_environment().ok();
+    let options = gui::Options { scenarios: Some(open::scenarios(root.as_ref())), ..options };
     let timeline = Timeline::new(system, spec).map_err(|why| anyhow!(why))?;
     let (changed, ready) = repaint_callbacks();
     let worker = timeline::play(timeline, net::page_address(net::PAGE_PORT), changed)
         .context("the simulation cannot be started")?;
     signals::on_stop_of_simulation(quit(&worker.requests))?;
-    let shown = gui::open(options, worker.snapshots.clone(), worker.requests.clone(), ready);
+    let data_keeper = keeper.map(|keeper| Arc::new(keeper) as Arc<dyn gui::DataKeeper>);
+    let private = gui::PrivateOptions { only: None, data_keeper };
+    let shown =
+        gui::open_with(options, private, worker.snapshots.clone(), worker.requests.clone(), ready);
     worker.end();
     match shown? {
-        Some(next) => open_next(&next, &[]),
+        Some(next) => open_next(&next, &[], &[]),
         None => Ok(ExitCode::SUCCESS),
     }
 }

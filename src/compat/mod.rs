@@ -8,6 +8,8 @@
 
 #[cfg(feature = "live")]
 pub(crate) mod commands;
+#[cfg(feature = "live")]
+pub(crate) mod data_folders;
 pub(crate) mod digests;
 pub(crate) mod facts;
 pub(crate) mod markers;

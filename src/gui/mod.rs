@@ -41,10 +41,10 @@ use egui::IconData;
 
 #[cfg(not(target_arch = "wasm32"))]
 pub(crate) use self::app::desktop::open;
-#[cfg(feature = "live")]
-pub(crate) use self::app::desktop::open_with;
 #[cfg(not(target_arch = "wasm32"))]
 pub use self::app::desktop::{Options, Waker};
+#[cfg(feature = "live")]
+pub(crate) use self::app::desktop::{PrivateOptions, open_with};
 #[cfg(not(target_arch = "wasm32"))]
 pub use self::app::screen;
 #[cfg(not(target_arch = "wasm32"))]
@@ -53,10 +53,14 @@ pub use self::app::screen::{DisplayError, display_available};
 pub(crate) use self::app::start::ask;
 #[cfg(not(target_arch = "wasm32"))]
 pub use self::app::start::{ask_for_brokers, show_error};
+#[cfg(all(test, feature = "live"))]
+pub(crate) use self::app::test_app::TestApp;
 pub use self::app::web_page::{Browser, Files, Page};
 pub use self::dialogs::chooser::{Choice, Mode, Scenarios};
 #[cfg(not(target_arch = "wasm32"))]
 pub use crate::compat::windows::run;
+#[cfg(feature = "live")]
+pub(crate) use editor::{DataKeeper, NewData};
 pub use editor::{Disk, Source};
 
 /// The environment variable with the first theme: Dark, Light or System.

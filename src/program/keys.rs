@@ -55,6 +55,7 @@ pub struct Keys {
     /// Readers for the sensors of other boards, which a window shows as tiles.
     pub(super) tiles: Vec<TileReader>,
     pub(super) sensors: Vec<super::sensors::Sensor>,
+    pub(super) sensor_topics: Vec<SensorTopic>,
 }
 
 impl Keys {
@@ -69,6 +70,7 @@ impl Keys {
             of_sensors: BTreeMap::new(),
             own_topics: Vec::new(),
             sensors: Vec::new(),
+            sensor_topics: Vec::new(),
             tiles: Vec::new(),
         }
     }

@@ -113,6 +113,8 @@ pub struct Setup {
     pub(crate) tiles: Arc<[TileReader]>,
     /// Its own sensors and those of others, if it is built in.
     pub(crate) sensors: Arc<[super::sensors::Sensor]>,
+    /// The topics that carry these sensors.
+    pub(crate) sensor_topics: Arc<[super::sensors::SensorTopic]>,
 }
 
 /// Who has written a program.
@@ -142,6 +144,7 @@ impl Setup {
             sensor_keys: Arc::default(),
             tiles: Arc::default(),
             sensors: Arc::default(),
+            sensor_topics: Arc::default(),
         }
     }
 
@@ -204,6 +207,7 @@ impl Setup {
         let sensor_keys = Arc::new(std::mem::take(&mut keys.of_sensors));
         let tiles = std::mem::take(&mut keys.tiles).into();
         let sensors = std::mem::take(&mut keys.sensors).into();
+        let sensor_topics = std::mem::take(&mut keys.sensor_topics).into();
         let mistakes = keys.into_mistakes();
         if !mistakes.is_empty() {
             return (None, mistakes);
@@ -218,6 +222,7 @@ impl Setup {
             sensor_keys,
             tiles,
             sensors,
+            sensor_topics,
         });
         (setup, mistakes)
     }

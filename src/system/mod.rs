@@ -26,6 +26,7 @@ mod relays;
 mod remote;
 mod rumqttd;
 pub mod run_control;
+pub(crate) mod sensor_keys;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -479,6 +480,15 @@ impl System {
 }
 
 impl Broker {
+    /// Whether it keeps its state in the data folder.
+    pub(crate) fn uses_disk(&self) -> bool {
+        match self.engine {
+            Engine::Native | Engine::Mosquitto => self.settings.persistence,
+            Engine::Nats => true,
+            Engine::Rumqttd | Engine::Remote(_) => false,
+        }
+    }
+
     /// Whether it has a listener at an address of this machine.
     #[must_use]
     pub fn listens_at(&self, address: &Address) -> bool {

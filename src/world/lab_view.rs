@@ -14,8 +14,9 @@ use std::sync::Arc;
 use super::console::Run;
 use super::history::History;
 use super::reading::conduct::{Attempts, Conduct};
-use super::reading::lost_states::EarlierStates;
+use super::reading::lost_states::LastStates;
 use super::request::Launch;
+use super::stored_data::{StartNote, Unassigned};
 use crate::broker::status::TopicTable;
 use crate::mqtt::ClientId;
 use crate::system::{CableName, HostName, NodeName};
@@ -73,7 +74,9 @@ pub(crate) struct LiveView {
     /// Whether the trace is ahead of the verdict, which is renewed less often than the snapshots.
     pub has_unjudged_entries: bool,
     /// What the sensors showed at the end of the lab's previous start.
-    pub earlier_states: Arc<EarlierStates>,
+    pub earlier_states: Arc<LastStates>,
+    pub start_notes: Arc<[StartNote]>,
+    pub unassigned: Arc<[Unassigned]>,
     /// The messages of text clients that each standby holds now.
     pub held_lines: BTreeMap<HostName, u64>,
     /// The nodes that start when the user allows what they execute.

@@ -31,6 +31,7 @@ pub(crate) mod running;
 pub mod sim;
 pub mod snapshot;
 pub(crate) mod snapshot_sender;
+pub(crate) mod stored_data;
 mod view;
 #[cfg(feature = "live")]
 pub mod watch;

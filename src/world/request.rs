@@ -45,6 +45,8 @@ pub(crate) enum LiveRequest {
     },
     /// Sends a request to the HTTP listener of this board.
     SendHttp(HostName, HttpCall),
+    /// After *Save as*: copies the state to this data folder, and goes on there.
+    CopyDataTo(PathBuf),
     Trial(TrialRequest),
 }
 

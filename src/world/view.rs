@@ -285,12 +285,8 @@ fn broker_view(
         engine: info.engine.clone(),
         reports_status,
         port: info.port,
-        persistent: match broker.engine {
-            Engine::Native | Engine::Mosquitto => broker.settings.persistence,
-            Engine::Rumqttd => false,
-            // The settings of a remote broker are unknown.
-            Engine::Nats | Engine::Remote(_) => true,
-        },
+        // The settings of a remote broker are unknown.
+        persistent: broker.uses_disk() || matches!(broker.engine, Engine::Remote(_)),
         role: info.status.as_ref().and_then(|status| status.role),
         counts: info.counts,
         store_trouble: info.status.as_ref().and_then(|status| status.store_error.clone()),

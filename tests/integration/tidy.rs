@@ -117,6 +117,7 @@ const MAP: &[(&str, &[&str])] = &[
             "system",
             "engine",
             "program/driver",
+            "os",
             "net",
             "store",
             "lint",

@@ -12,9 +12,11 @@ use time::UtcOffset;
 
 use super::sensor_pipe::SensorPipe;
 use super::{Windows, quit, repaint_callbacks};
+use crate::cli::data::owner::Owner;
 use crate::cli::open;
 use crate::cli::process::output::errln;
 use crate::cli::process::signals;
+use crate::compat;
 use crate::conf::{Engine, EngineOverride};
 use crate::gui;
 use crate::program::sensor::list;
@@ -37,7 +39,7 @@ pub(super) fn with_window(
     let window = program.setup.facts.window.clone();
     let options = gui::Options {
         title: names::fill_in(&window.title, &system.hosts[index.host].title, name.as_str()),
-        settings_file: Some(data.folder().join("windows.ron")),
+        settings_file: Some(data.settings_file()),
         ..gui::Options::default()
     };
     let (changed, ready) = repaint_callbacks();
@@ -45,7 +47,8 @@ pub(super) fn with_window(
         Start { args, system, data, offset, changed, reads_input: !io::stdin().is_terminal() };
     start.run(|live| {
         let only = Some((name.clone(), window));
-        gui::open_with(options, only, live.snapshots.clone(), live.requests.clone(), ready)?;
+        let private = gui::PrivateOptions { only, data_keeper: None };
+        gui::open_with(options, private, live.snapshots.clone(), live.requests.clone(), ready)?;
         Ok(())
     })
 }
@@ -128,8 +131,12 @@ fn open_system(args: &Windows, name: &NodeName) -> anyhow::Result<(System, Data)
     let scenario = folder.open_with(&open::host_name(), &engines)?;
     let system = System::of_one_program(&folder.name, scenario, name, address)
         .map_err(|why| anyhow!(why))?;
-    let data =
-        Data::new(args.scenario_args.data.as_deref(), &system.name).map_err(|why| anyhow!(why))?;
+    // Each program has a data folder of its own, so that several can run at the same time.
+    let path = Owner::of(&folder).and_then(|owner| Some(owner.path?.join(name.as_str())));
+    let owner = Owner { name: system.name.clone(), path };
+    let root = args.scenario_args.data_root()?;
+    let data = root.data_of(&owner);
+    compat::data_folders::adopt_by_name(&root, &owner, &data)?;
     Ok((system, data))
 }
 

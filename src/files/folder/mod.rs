@@ -35,7 +35,7 @@ use crate::conf::scenario::SCENARIO_FILE;
 /// The texts of a scenario's files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Folder {
-    /// The scenario's short name, such as `dual-board`. The folder for its state has the same name.
+    /// The scenario's short name, such as `dual-board`.
     pub name: String,
     /// Names and texts: [`SCENARIO_FILE`] and the conf files.
     pub files: BTreeMap<String, String>,

@@ -200,7 +200,7 @@ impl Folder {
     }
 }
 
-/// The name of the scenario in a folder. All drafts have one name, and so share their stored state.
+/// The name of the scenario in a folder. That of a draft is without its date.
 fn scenario_name(folder: &Path) -> &str {
     if draft_time(folder).is_some() {
         return name(DRAFT.as_ref());

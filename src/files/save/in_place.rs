@@ -93,8 +93,14 @@ impl Folder {
 
 /// Removes what [`Folder::keep`] has written.
 pub fn forget(path: &Path) {
+    if !path.exists() {
+        return;
+    }
+    // Under another name, what a kill leaves of the folder is not taken for a draft.
+    let hidden = path.with_file_name(format!(".{}.removed", name(path)));
+    let path = if std::fs::rename(path, &hidden).is_ok() { &hidden } else { path };
     if let Err(error) = std::fs::remove_dir_all(path) {
-        tracing::debug!(%error, "there was nothing to remove");
+        tracing::warn!(%error, "{} cannot be removed", path.display());
     }
 }
 

@@ -7,7 +7,9 @@
 //! zip.rs               as one download, in the web version
 //! ```
 
+pub(crate) mod draft;
 pub(crate) mod in_place;
 pub(crate) mod machines;
+pub(crate) mod origin;
 mod without_secrets;
 pub(crate) mod zip;

@@ -16,6 +16,7 @@ use super::feed::Feed;
 use super::platform::Platform;
 use super::screen::{DisplayError, display_available};
 use crate::conf::scenario::lesson::Lesson;
+use crate::gui::editor::DataKeeper;
 use crate::gui::style::theme;
 use crate::gui::{Choice, Scenarios, Source, THEME, icon};
 use crate::program::kind::Window;
@@ -41,6 +42,14 @@ pub struct Options {
     pub scenarios: Option<Scenarios>,
     /// The lesson about the scenario, which is shown beside the map.
     pub lesson: Option<Lesson>,
+}
+
+/// The options that only Twinboard's own commands can set.
+#[derive(Default)]
+pub(crate) struct PrivateOptions {
+    /// The program whose window takes the place of the Lab. No other window opens then.
+    pub only: Option<(NodeName, Window)>,
+    pub data_keeper: Option<Arc<dyn DataKeeper>>,
 }
 
 /// Wakes the windows after a snapshot was sent. It is cheap, and any thread may have a clone.
@@ -71,13 +80,13 @@ pub(crate) fn open(
     requests: Sender<Request>,
     on_ready: impl FnOnce(Waker) + 'static,
 ) -> Result<Option<Choice>, DisplayError> {
-    open_with(options, None, snapshots, requests, on_ready)
+    open_with(options, PrivateOptions::default(), snapshots, requests, on_ready)
 }
 
-/// As [`open`]. With `only`, the window of that program takes the place of the Lab, and no other one opens.
+/// As [`open`], with the options that are private to this crate.
 pub(crate) fn open_with(
     options: Options,
-    only: Option<(NodeName, Window)>,
+    PrivateOptions { only, data_keeper }: PrivateOptions,
     snapshots: Receiver<Arc<Snapshot>>,
     requests: Sender<Request>,
     on_ready: impl FnOnce(Waker) + 'static,
@@ -122,7 +131,7 @@ pub(crate) fn open_with(
             App::new(&creation.egui_ctx, snapshots, requests, one_window, creation.storage);
         app.only_program = only.map(|(name, _)| name);
         on_ready(Waker { ctx: creation.egui_ctx.clone(), feed: Arc::clone(&app.feed) });
-        app.take_options(options, next);
+        app.take_options(options, data_keeper, next);
         Ok(Box::new(DesktopApp { app, platform }))
     });
     platform.run(native_options, create).map_err(|error| DisplayError::from_eframe(&error))?;
@@ -135,9 +144,15 @@ pub(crate) fn open_with(
 
 impl App {
     /// Takes the files, the lesson and the scenarios. `next` gets the scenario that the user opens.
-    pub(super) fn take_options(&mut self, options: Options, next: Arc<OnceLock<Choice>>) {
+    pub(super) fn take_options(
+        &mut self,
+        options: Options,
+        data_keeper: Option<Arc<dyn DataKeeper>>,
+        next: Arc<OnceLock<Choice>>,
+    ) {
         if let Some(source) = options.source {
             self.edit_rules(source);
+            self.lab.editor.set_data_keeper(data_keeper);
         }
         if let Some(lesson) = options.lesson {
             self.teach(lesson);
@@ -201,6 +216,7 @@ impl eframe::App for DesktopApp<'_> {
 
     fn on_exit(&mut self, _gl: Option<&eframe::glow::Context>) {
         self.app.quit();
+        self.app.lab.editor.finish_draft();
         // After Cmd+Q the process ends as soon as this returns, and brokers with a process of their own would go on.
         if cfg!(target_os = "macos") {
             self.app.feed.wait_for_end(STOP_TIMEOUT);

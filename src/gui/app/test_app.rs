@@ -17,7 +17,9 @@ use super::{App, show_window};
 use crate::files::folder::Folder;
 use crate::gui::boards::program_window::ProgramWindow;
 use crate::gui::context::outbox::AppRequest;
-use crate::gui::{Choice, Scenarios, Source, fixtures};
+use crate::gui::editor::DataKeeper;
+use crate::gui::widgets::job::Runner;
+use crate::gui::{Choice, Options, Scenarios, Source, fixtures};
 use crate::run::lesson;
 use crate::run::spec::{HOST, RunSpec};
 use crate::run::timeline::{Controller, Timeline};
@@ -96,6 +98,21 @@ impl TestApp {
         app.controller = Some(controller);
         app.frames(4);
         app
+    }
+
+    /// The Lab as the command line opens it. The cell gets the scenario that the user opens next.
+    pub(crate) fn opened(
+        options: Options,
+        data_keeper: Arc<dyn DataKeeper>,
+        snapshot: &Snapshot,
+    ) -> (Self, Arc<OnceLock<Choice>>) {
+        let next = Arc::default();
+        let prepare =
+            |app: &mut App| app.take_options(options, Some(data_keeper), Arc::clone(&next));
+        let app = Self::build(snapshot, DESKTOP, None, prepare, App::show);
+        // A user does not wait for the editor's simulations either.
+        Runner::Frames(Duration::ZERO).install(&app.harness.ctx);
+        (app, next)
     }
 
     /// Starts the application. `prepare` runs once before the first frame, and `show` draws each.

@@ -10,7 +10,7 @@ use egui::{ThemePreference, Ui};
 use super::lessons::{LessonChoice, Lessons};
 use super::systems::{self, Systems};
 use crate::files::folder::Folder;
-use crate::gui::widgets::{IN_BROWSER, dialog};
+use crate::gui::widgets::dialog;
 
 /// The scenarios that can be opened.
 #[derive(Clone)]
@@ -126,22 +126,6 @@ impl Chooser {
         if reads_paths && let Some(dropped) = dropped {
             self.open_folder(&dropped.path().display().to_string(), is_simulated);
         }
-    }
-
-    /// The path and the name of the newest unsaved system. A page needs none, because it opens with what it showed last.
-    pub(crate) fn newest_draft(
-        &self,
-        is_wanted: impl Fn(&Folder) -> bool,
-    ) -> Option<(String, String)> {
-        if IN_BROWSER {
-            return None;
-        }
-        let scenarios = self.scenarios.as_ref()?;
-        scenarios.recent.iter().find_map(|path| {
-            let label = systems::draft_label(scenarios, path)?;
-            let draft = (scenarios.read)(path).ok()?;
-            if is_wanted(&draft) { Some((path.clone(), label)) } else { None }
-        })
     }
 
     /// Shows a dialog while it is open. Returns what the user chooses.

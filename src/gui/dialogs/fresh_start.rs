@@ -1,6 +1,9 @@
 //! Shows the dialog *Stored data*. It lists what each broker holds, and offers a *fresh start*: all
 //! brokers and programs start again without data, and the old data is archived. It also lists those
-//! archives, to restore one. The dialog only sends the commands.
+//! archives, and the data that belongs to no system, to restore one. The dialog only sends the
+//! commands.
+
+use std::path::Path;
 
 use egui::Ui;
 use lucide_icons::Icon;
@@ -10,7 +13,7 @@ use crate::gui::style::theme;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::dialog;
 use crate::system::Command;
-use crate::text::counted;
+use crate::text::{counted, visible};
 use crate::world::Snapshot;
 use crate::world::snapshot::BrokerCounts;
 
@@ -77,24 +80,38 @@ fn show_removed_state(ui: &mut Ui, snapshot: &Snapshot) {
     });
 }
 
-/// Shows the data saved by earlier fresh starts. Returns whether some is to be restored.
+/// Shows the data that can be restored. Returns whether the user has chosen some.
 fn show_old_states(ui: &mut Ui, snapshot: &Snapshot, outbox: &Outbox) -> bool {
-    if snapshot.archived_states.is_empty() {
-        return false;
-    }
-    let mut restored = false;
-    ui.separator();
-    ui.label(theme::bold("Archived data"));
-    for archived in &snapshot.archived_states {
-        let name = archived.file_name().unwrap_or(archived.as_os_str()).to_string_lossy();
+    let archived = snapshot.archived_states.iter().map(|state| {
+        (state.file_name().unwrap_or(state.as_os_str()).display().to_string(), state.as_path())
+    });
+    let unassigned = snapshot.lab.live.iter().flat_map(|live| live.unassigned.iter());
+    let unassigned = unassigned.map(|data| (visible(&data.label), data.state.as_path()));
+    let archived = show_list(ui, "Archived data", archived);
+    let unassigned = show_list(ui, "Data that is not assigned to a system", unassigned);
+    let Some(chosen) = archived.or(unassigned) else { return false };
+    outbox.send(Command::RestoreState { aside: chosen.to_owned() });
+    true
+}
+
+/// Shows a button for each state, with its name. Returns the one that is clicked.
+fn show_list<'a>(
+    ui: &mut Ui,
+    title: &str,
+    states: impl Iterator<Item = (String, &'a Path)>,
+) -> Option<&'a Path> {
+    let mut chosen = None;
+    for (index, (name, state)) in states.enumerate() {
+        if index == 0 {
+            ui.separator();
+            ui.label(theme::bold(title));
+        }
         let button = Button::item(&*name).icon(Icon::ArchiveRestore).remark("Restore");
-        if button.named(format!("Restore {name}")).hint(archived.display().to_string()).clicked(ui)
-        {
-            outbox.send(Command::RestoreState { aside: archived.clone() });
-            restored = true;
+        if button.named(format!("Restore {name}")).hint(state.display().to_string()).clicked(ui) {
+            chosen = Some(state);
         }
     }
-    restored
+    chosen
 }
 
 #[cfg(test)]

@@ -61,7 +61,7 @@ struct Card {
 }
 
 /// What the user knows an unsaved system by; none if the path is that of another folder.
-pub(super) fn draft_label(scenarios: &Scenarios, path: &str) -> Option<String> {
+fn draft_label(scenarios: &Scenarios, path: &str) -> Option<String> {
     if IN_BROWSER {
         return Some(path.to_owned());
     }

@@ -2,22 +2,24 @@
 //! *Undo*. [`Files::change`] edits them, checks the result, and tells the running system to follow.
 //! Text that the user types is different: it does not run until it is applied.
 //!
-//! Unsaved work is also written to a *draft*, a folder of the program's own, so that it survives a
-//! crash. A folder's `home` has what only the real machines need, such as passwords and TLS.
+//! `unsaved.rs` keeps the texts for the next start. A folder's `home` has what only the real machines
+//! need, such as passwords and TLS.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::Suggestion;
-use super::origin::Origin;
+use super::draft_writer::DraftWriter;
 use crate::conf::EngineOverride;
 use crate::files::folder::Folder;
 use crate::files::folder::home::Home;
+use crate::files::save::draft::Draft;
+use crate::files::save::origin::{Origin, Texts};
 use crate::gui::context::outbox::Outbox;
 use crate::gui::texts::names;
 use crate::lint;
 use crate::run::spec::RunSpec;
+use crate::system::sensor_keys::SensorKeys;
 use crate::system::{Command, System};
 use crate::text::joined;
 
@@ -31,9 +33,6 @@ const RESET: &str = "Reset";
 const TYPED_TEXT: &str = "The typed text";
 /// The error of everything that needs a disk.
 const NO_DISK: &str = "there is no disk here";
-
-/// The texts of files, by their names.
-pub(crate) type Texts = BTreeMap<String, String>;
 
 /// The files of the scenario that runs, and the functions that save them.
 #[derive(Debug, Clone)]
@@ -85,16 +84,6 @@ impl Source {
         Self { folder, engines, host: host.to_owned(), disk, draft, page }
     }
 
-    /// Where the user's own programs run: in the scenario's folder, and for unsaved work in that of its origin.
-    #[cfg(feature = "live")]
-    pub(crate) fn working_folder(folder: &Folder) -> Option<PathBuf> {
-        if folder.is_draft() {
-            Origin::of(folder)?.place
-        } else {
-            folder.path().map(Path::to_owned)
-        }
-    }
-
     /// The system of these files. The fixes of its findings are not verified, because each edit would wait for that.
     pub(crate) fn system(&self) -> Result<System, String> {
         let Self { folder, engines, host, .. } = self;
@@ -115,12 +104,12 @@ impl Source {
 pub(crate) struct Files {
     /// `source.folder` has the texts that the user edits.
     pub source: Source,
-    /// Where the system came from; `None` for a draft whose origin cannot be read.
-    pub(super) origin: Option<Origin>,
+    pub(super) origin: Origin,
+    pub(super) draft_writer: DraftWriter,
     /// Whether the system was opened as a draft.
     pub is_resumed: bool,
     /// The texts that run now.
-    running: Texts,
+    pub(super) running: Texts,
     /// Their system; none before the first change.
     running_system: Option<Arc<System>>,
     undo: Vec<Change>,
@@ -174,9 +163,9 @@ enum Kind {
     Edit,
     /// The texts were only typed, and have never run.
     Typed,
-    /// A reset, which also replaces all of `home`. If the user had typed texts that did not run yet, they are kept here;
+    /// *Reset* or *Continue*, which also replaces all of `home`. If the user had typed texts that did not run yet, they are kept here;
     /// they may have mistakes.
-    Reset(Option<Texts>),
+    Replacement(Option<Texts>),
 }
 
 impl Change {
@@ -192,38 +181,18 @@ impl Change {
 }
 
 impl Files {
-    /// Removes the draft from the disk. Call this when nothing is unsaved.
-    pub(crate) fn forget_draft(&self) {
-        if let Some(draft) = &self.source.draft {
-            (self.source.disk.forget)(draft);
-        }
-    }
-
-    /// Keeps the texts, so that they are there after a crash, or after another system was opened. Without a change, there
-    /// is nothing to keep.
-    pub(crate) fn keep_draft(&mut self) {
-        let Source { folder, draft, disk, .. } = &self.source;
-        let kept = match &self.origin {
-            Some(origin) if origin.has_files_of(folder) => return self.forget_draft(),
-            Some(origin) => draft.as_ref().map(|path| (disk.keep)(&origin.draft(folder), path)),
-            None => draft.as_ref().map(|path| (disk.keep)(folder, path)),
-        };
-        self.error = kept
-            .and_then(Result::err)
-            .map(|why| format!("This change is only in this window: {why}"));
-    }
-
     pub(crate) fn new(mut source: Source) -> Self {
-        let origin = Origin::of(&source.folder);
         let is_resumed = source.folder.is_draft();
-        if let Some(origin) = &origin
-            && is_resumed
-        {
-            origin.resume(&mut source.folder);
-        }
-        let running = source.folder.files.clone();
+        let (origin, running) = match Draft::of(&source.folder) {
+            Some(draft) => {
+                source.folder = draft.edited();
+                (draft.origin, draft.folder.files)
+            }
+            None => (Origin::of(&source.folder), source.folder.files.clone()),
+        };
         Self {
             origin,
+            draft_writer: DraftWriter::default(),
             is_resumed,
             source,
             running,
@@ -234,10 +203,6 @@ impl Files {
             error: None,
             changes: 0,
         }
-    }
-
-    pub(crate) fn is_origin_of(&self, draft: &Folder) -> bool {
-        self.origin.as_ref().is_some_and(|origin| origin.is_of(draft))
     }
 
     /// Says that these texts run, and not those of the source.
@@ -257,6 +222,7 @@ impl Files {
             kind: Kind::Typed,
             ..Change::new(TYPED_TEXT, texts, &self.source.folder)
         });
+        self.keep_draft();
     }
 
     /// The system of the edited texts.
@@ -307,6 +273,7 @@ impl Files {
                     self.remember(Change::new(what, before.files.clone(), &before));
                 }
                 self.send(Operation::Change, what, &system, outbox);
+                self.keep_draft();
                 Ok(result)
             }
             Err(why) => {
@@ -320,6 +287,7 @@ impl Files {
     pub(crate) fn run(&mut self, what: &str, system: &Arc<System>, outbox: &Outbox) {
         self.remember(Change::new(what, self.running.clone(), &self.source.folder));
         self.send(Operation::Change, what, system, outbox);
+        self.keep_draft();
     }
 
     fn remember(&mut self, change: Change) {
@@ -335,7 +303,7 @@ impl Files {
     /// # Errors
     /// When these files cannot run.
     pub(crate) fn reset(&mut self, outbox: &Outbox) -> Result<bool, String> {
-        let Some(original) = self.origin.as_ref().and_then(Origin::original) else {
+        let Some(original) = self.origin.original() else {
             return Ok(false);
         };
         if original.files == self.source.folder.files && !self.is_edited() {
@@ -344,16 +312,22 @@ impl Files {
         let mut source = self.source.clone();
         source.folder.files = original.files;
         source.folder.home = original.home;
-        let system = Arc::new(source.system()?);
+        let system = source.system()?;
+        self.replace(RESET, source, system, outbox);
+        self.keep_draft();
+        Ok(true)
+    }
+
+    /// Replaces all files by those of `source`, as one change, and runs their `system`.
+    pub(super) fn replace(&mut self, what: &str, source: Source, system: System, outbox: &Outbox) {
         let typed = if self.is_edited() { Some(self.source.folder.files.clone()) } else { None };
-        let kind = Kind::Reset(typed);
+        let kind = Kind::Replacement(typed);
         self.remember(Change {
             kind,
-            ..Change::new(RESET, self.running.clone(), &self.source.folder)
+            ..Change::new(what, self.running.clone(), &self.source.folder)
         });
         self.source = source;
-        self.send(Operation::Change, RESET, &system, outbox);
-        Ok(true)
+        self.send(Operation::Change, what, &Arc::new(system), outbox);
     }
 
     /// Gives the last change a short name.
@@ -399,6 +373,7 @@ impl Files {
         }
         if !is_undo && let Some(typed) = self.redo.pop_if(|change| change.kind == Kind::Typed) {
             self.source.folder.files = typed.texts;
+            self.keep_draft();
             return Ok(());
         }
         let changes = if is_undo { &mut self.undo } else { &mut self.redo };
@@ -408,7 +383,7 @@ impl Files {
         let mut source = self.source.clone();
         source.folder.files.clone_from(&change.texts);
         match change.kind {
-            Kind::Reset(_) => source.folder.home = Arc::clone(&change.home),
+            Kind::Replacement(_) => source.folder.home = Arc::clone(&change.home),
             // Passwords and TLS that the user has chosen since then stay.
             _ => {
                 Arc::make_mut(&mut source.folder.home).originals.clone_from(&change.home.originals);
@@ -424,7 +399,7 @@ impl Files {
         // The present texts go onto the other stack, so that this step can be taken back.
         let opposite_changes = if is_undo { &mut self.redo } else { &mut self.undo };
         let (kind, typed) = match change.kind {
-            Kind::Reset(typed) => (Kind::Reset(None), typed),
+            Kind::Replacement(typed) => (Kind::Replacement(None), typed),
             kind => (kind, None),
         };
         opposite_changes.push(Change {
@@ -438,8 +413,8 @@ impl Files {
         // The undo of a reset also brings back the text that was typed, but not applied.
         if let Some(typed) = typed {
             self.source.folder.files = typed;
-            self.keep_draft();
         }
+        self.keep_draft();
         Ok(())
     }
 
@@ -452,25 +427,32 @@ impl Files {
             old.folder.files = old_texts;
             old.system().ok().map(Arc::new)
         });
-        let restarted = old.map(|old| restarted(&old, system)).unwrap_or_default();
+        let effects = old.map(|old| effects(&old, system)).unwrap_or_default();
         let title = match operation {
             Operation::Change => "",
             Operation::Undo => "Undone: ",
             Operation::Redo => "Done again: ",
         };
-        let text = format!("{title}{what}. {restarted}");
+        let text = format!("{title}{what}.{effects}");
         self.message = Some(Message { text, suggestion: None });
         self.changes += 1;
-        self.keep_draft();
         let files = Arc::new(self.source.folder.clone());
         outbox.send(Command::ChangeSystem(Arc::clone(system), files));
     }
 }
 
-/// The sentence that names the brokers and programs which restart with other settings, or "".
-fn restarted(old: &System, new: &System) -> String {
+/// Says which brokers and programs restart with other settings, and which sensors leave their
+/// states behind. Each sentence has a space before it.
+fn effects(old: &System, new: &System) -> String {
     let nodes = old.hosts.iter().flat_map(|host| &host.nodes);
     let nodes = nodes.filter(|node| new.find(&node.name).is_some() && !new.has_same(node));
     let names: Vec<_> = nodes.map(|node| names::part(new, node.name.as_str())).collect();
-    if names.is_empty() { String::new() } else { format!("Restarted {}.", joined(names, "and")) }
+    let mut text = String::new();
+    if !names.is_empty() {
+        text += &format!(" Restarted {}.", joined(names, "and"));
+    }
+    for renamed in SensorKeys::of(new).renamed_since(&SensorKeys::of(old)) {
+        text += &format!(" {renamed}");
+    }
+    text
 }

@@ -17,10 +17,10 @@
 mod board;
 mod bridge;
 mod details;
+mod draft_writer;
 mod effects;
 mod files;
 mod new_board;
-mod origin;
 pub(crate) mod program;
 mod reading;
 mod save_check;
@@ -32,7 +32,9 @@ mod suggestion;
 #[cfg(test)]
 mod tests;
 mod text;
+mod unsaved;
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -48,6 +50,10 @@ pub use self::files::{Disk, Source};
 pub(crate) use self::files::{Files, Step};
 use self::new_board::NewBoard;
 use self::reading::{BridgeIndex, Reading};
+#[cfg(not(target_arch = "wasm32"))]
+pub(crate) use self::saving::DataKeeper;
+#[cfg(feature = "live")]
+pub(crate) use self::saving::NewData;
 pub(crate) use self::saving::SaveAction;
 use self::saving::Saving;
 pub(crate) use self::suggestion::Suggestion;
@@ -100,8 +106,8 @@ struct Editor {
     selected: Option<Selection>,
     /// How often the user has typed.
     keystrokes: u64,
-    /// The line that a lesson is about.
-    lesson_line: Option<usize>,
+    /// The line that a lesson is about, or at which typed text begins.
+    wanted_line: Option<usize>,
     /// In how many more frames the text scrolls to the bridge, or to that line.
     scroll_frames: u8,
     /// The line that was changed in the last frame. Its findings must be visible.
@@ -255,6 +261,39 @@ impl SystemEditor {
         Ok(has_changed)
     }
 
+    /// Continues the draft at `path` in the running system.
+    pub(crate) fn resume(&mut self, path: &Path, outbox: &Outbox) -> Result<(), String> {
+        self.edit(|files| files.resume(path, outbox))
+    }
+
+    /// Chooses the first file with text that is not applied. Returns whether there is one.
+    pub(crate) fn show_typed_text(&mut self) -> bool {
+        let Some(files) = self.files() else { return false };
+        let mut texts = files.source.folder.files.iter();
+        let typed = texts.find(|(name, text)| files.running.get(*name) != Some(text));
+        let Some((name, text)) = typed else { return false };
+        let applied = files.running.get(name).map_or("", String::as_str);
+        let same = text.lines().zip(applied.lines()).take_while(|(new, old)| new == old).count();
+        let rest: String = text.split_inclusive('\n').skip(same).collect();
+        self.show_file(&name.clone(), &rest);
+        true
+    }
+
+    #[cfg(not(target_arch = "wasm32"))]
+    pub(crate) fn set_data_keeper(&mut self, keeper: Option<Arc<dyn DataKeeper>>) {
+        if let Some(editor) = &mut self.editor {
+            editor.saving.data_keeper = keeper;
+        }
+    }
+
+    /// Waits until the unsaved work is on the disk.
+    #[cfg(not(target_arch = "wasm32"))]
+    pub(crate) fn finish_draft(&mut self) {
+        if let Some(editor) = &mut self.editor {
+            editor.files.draft_writer.finish();
+        }
+    }
+
     /// The files with their history, if this run has files.
     pub(crate) fn files(&self) -> Option<&Files> {
         self.editor.as_ref().map(|editor| &editor.files)
@@ -281,7 +320,11 @@ impl SystemEditor {
 
     /// Why files have just not been written.
     pub(crate) fn take_error(&mut self) -> Option<String> {
-        self.editor.as_mut()?.files.error.take()
+        let files = &mut self.editor.as_mut()?.files;
+        files.error.take().or_else(|| {
+            let why = files.draft_writer.take_error()?;
+            Some(format!("This change is only in this window: {why}"))
+        })
     }
 
     /// The files, and whether they have changes that are not saved.
@@ -340,7 +383,7 @@ impl SystemEditor {
             editor.choose(BridgeIndex::first_in(file));
         }
         let found = editor.files.source.folder.files.get(name).and_then(|all| all.split_once(text));
-        editor.lesson_line =
+        editor.wanted_line =
             found.map(|(before, _)| before.lines().count().saturating_sub(1).max(1));
         editor.scroll_frames = SCROLL_FRAMES;
     }
@@ -385,7 +428,7 @@ impl Editor {
             reading,
             selected: None,
             keystrokes: 0,
-            lesson_line: None,
+            wanted_line: None,
             scroll_frames: SCROLL_FRAMES,
             changed_line: None,
             topic: String::new(),
@@ -412,7 +455,7 @@ impl Editor {
                         .map(BridgeIndex::first_in)
                 }),
             };
-            let stays_at_lesson_line = self.is_of_lesson() && self.lesson_line.is_some();
+            let stays_at_lesson_line = self.is_of_lesson() && self.wanted_line.is_some();
             if let Some(found) = found
                 && !stays_at_lesson_line
             {
@@ -470,7 +513,7 @@ impl Editor {
 
     fn choose(&mut self, chosen: BridgeIndex) {
         self.chosen = chosen;
-        self.lesson_line = None;
+        self.wanted_line = None;
         self.scroll_frames = SCROLL_FRAMES;
     }
 
@@ -525,9 +568,7 @@ impl Editor {
         }
         let Some((reading, system)) = job::take_result(&mut self.check, ui.ctx()) else { return };
         self.reading = reading;
-        if self.system.insert(system).is_ok() && self.files.is_edited() {
-            self.files.keep_draft();
-        }
+        self.system = Some(system);
     }
 
     fn show_file_choice(&mut self, ui: &mut Ui) {
@@ -590,7 +631,7 @@ impl Editor {
         let mut scroll_to = self.changed_line.take().map(|line| (line, None));
         if self.scroll_frames > 0 {
             self.scroll_frames -= 1;
-            let line = self.lesson_line.or_else(|| self.bridge_line());
+            let line = self.wanted_line.or_else(|| self.bridge_line());
             scroll_to = line.map(|line| (line, Some(Align::Min)));
             ui.ctx().request_repaint();
         }
@@ -607,6 +648,7 @@ impl Editor {
         self.changed_line = text::show(ui, &file.name, text, findings, scroll_to);
         if self.changed_line.is_some() {
             self.files.source.folder.forget_removed_bridges();
+            self.files.keep_draft();
             self.text_changed(ui);
         }
     }

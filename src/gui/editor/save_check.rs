@@ -7,11 +7,11 @@
 
 use std::collections::BTreeMap;
 
-use super::files::Texts;
 use crate::compat::markers::is_about_unreadable;
 use crate::files::folder::Folder;
 use crate::files::save::in_place::{line_in_original, merge};
 use crate::files::save::machines::FOLDER;
+use crate::files::save::origin::Texts;
 use crate::lint::{self, Finding, Fix, Severity};
 
 /// A finding, moved to the user's file.

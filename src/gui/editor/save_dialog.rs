@@ -6,11 +6,11 @@
 use egui::{Key, Label, Ui};
 use lucide_icons::Icon;
 
-use super::files::Texts;
 use super::save_check::{self, Checked};
 use crate::files::discover::listed;
 use crate::files::folder::Folder;
 use crate::files::folder::security::{BOARD, Security, Tls};
+use crate::files::save::origin::Texts;
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::findings::{fix_button, show_findings};
@@ -46,9 +46,8 @@ impl Dialog {
         let can_secure = folder.has_new_brokers();
         // Passwords are preselected only for a system that has neither a folder nor files for
         // machines yet. An existing one gets nothing that the user has not asked for.
-        security.has_passwords |= can_secure
-            && (folder.path().is_none() || folder.is_draft())
-            && folder.machine_files().is_empty();
+        security.has_passwords |=
+            can_secure && folder.path().is_none() && folder.machine_files().is_empty();
         let path = asks_for_path.then(|| format!("my-{}", folder.name));
         let mut dialog = Self {
             path,

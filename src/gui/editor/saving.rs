@@ -9,22 +9,24 @@
 //! file that is only in `old` is removed. The *place* is the system's own folder.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use egui::{Label, Ui};
 use lucide_icons::Icon;
 
 use super::files::{Files, Message};
-use super::origin::Origin;
 use super::save_dialog::Dialog;
 use crate::files::discover::listed;
 use crate::files::folder::Folder;
 use crate::files::folder::transaction::Transaction;
 use crate::files::save::in_place::contents;
 use crate::files::save::machines::{README, is_readme_without_programs};
+use crate::files::save::origin::Origin;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::typed_path;
 use crate::gui::widgets::{IN_BROWSER, dialog};
+use crate::world::request::LiveRequest;
 
 /// What was last saved and where, and the dialog or question that is open.
 #[derive(Debug)]
@@ -33,9 +35,23 @@ pub(crate) struct Saving {
     saved: Folder,
     /// Its folder; none for a built-in scenario, a lesson, or copies of conf files.
     place: Option<PathBuf>,
+    pub(super) data_keeper: Option<Arc<dyn DataKeeper>>,
     pub(super) dialog: Option<Dialog>,
     /// A save that waits for the user's answer, and the names of the files that another program has changed meanwhile.
     pub(super) conflict: Option<(Transaction, Vec<String>)>,
+}
+
+/// Knows where systems keep their data. A browser and a lesson have none.
+pub(crate) trait DataKeeper: std::fmt::Debug + Send + Sync {
+    /// Makes room for the data of a system that was just saved in a new folder.
+    fn saved_as(&self, folder: &Path) -> Result<NewData, String>;
+}
+
+/// Where a system goes on after *Save as*.
+pub(crate) struct NewData {
+    pub draft: PathBuf,
+    /// The data folder for its brokers; `None` in simulated time.
+    pub folder: Option<PathBuf>,
 }
 
 /// The entries of the menu.
@@ -49,11 +65,11 @@ pub(crate) enum SaveAction {
 impl Saving {
     pub(crate) fn new(files: &Files) -> Self {
         let folder = &files.source.folder;
-        let origin = files.origin.as_ref();
-        let before_draft = if files.is_resumed { origin.and_then(Origin::folder) } else { None };
+        let before_draft = if files.is_resumed { files.origin.folder() } else { None };
         Self {
             saved: before_draft.unwrap_or_else(|| folder.clone()),
-            place: origin.and_then(|origin| origin.place.clone()),
+            place: files.origin.place.clone(),
+            data_keeper: None,
             dialog: None,
             conflict: None,
         }
@@ -78,6 +94,12 @@ impl Saving {
     /// Carries out an entry of the menu. A plain *Save* writes at once, if it has a place and needs
     /// no address or secret. Everything else opens the dialog.
     pub(crate) fn begin(&mut self, action: SaveAction, files: &mut Files) {
+        // A folder that was moved or deleted is not created again: the dialog asks for a new one.
+        if files.origin.path().is_some_and(|path| !path.is_dir()) {
+            self.place = None;
+            self.saved.originals = None;
+            files.source.folder.originals = None;
+        }
         if self.place.is_none()
             && self.saved.originals.is_some()
             && let Err(why) = files.system()
@@ -170,7 +192,13 @@ impl Saving {
     }
 
     fn write_or_ask(&mut self, changes: Transaction, files: &mut Files) {
-        let conflicts = changes.conflicts();
+        let mut conflicts = changes.conflicts();
+        let edited = files.source.folder.own_files();
+        for name in &files.origin.conflicts {
+            if edited.get(name) != files.origin.files.get(name) && !conflicts.contains(name) {
+                conflicts.push(name.clone());
+            }
+        }
         if conflicts.is_empty() {
             self.write(&changes, files);
         } else {
@@ -210,8 +238,8 @@ impl Saving {
     fn done(&mut self, message: String, files: &mut Files) {
         self.saved = files.source.folder.clone();
         files.message = Some(Message { text: message, suggestion: None });
-        files.origin = Some(Origin::saved(self.place.clone(), &self.saved));
-        files.forget_draft();
+        files.origin = Origin::saved(self.place.clone(), &self.saved);
+        files.keep_draft();
     }
 
     /// Shows the dialog or the question while it is open.
@@ -278,11 +306,28 @@ impl Saving {
                 self.place = if IN_BROWSER { None } else { Some(path.clone()) };
                 let words = if IN_BROWSER { "Saved as" } else { "Saved. To run it: twinboard" };
                 self.done(format!("{words} {}", path.display()), files);
+                self.take_data_along(&path, files, outbox);
             }
             (None, Some(changes)) => self.write_or_ask(changes, files),
             (None, None) => {}
         }
         Ok(())
+    }
+
+    /// Lets the draft and the brokers go on in the data folder of the system's new `place`.
+    fn take_data_along(&self, place: &Path, files: &mut Files, outbox: &Outbox) {
+        let Some(keeper) = &self.data_keeper else { return };
+        match keeper.saved_as(place) {
+            Ok(NewData { draft, folder }) => {
+                files.source.draft = Some(draft);
+                if let Some(folder) = folder {
+                    outbox.send(LiveRequest::CopyDataTo(folder));
+                }
+            }
+            Err(why) => {
+                files.error = Some(format!("Only the files are saved, not the data: {why}"))
+            }
+        }
     }
 
     /// The folder of the system, if it has one.

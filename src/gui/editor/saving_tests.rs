@@ -402,10 +402,12 @@ fn unsaved_work_is_saved_into_the_folder_that_it_came_from() {
         );
         crashed.type_in(file, old, new);
         crashed.files.keep_draft();
+        drop(crashed);
         let mut next =
             Builder::with_draft(Folder::read(&draft).expect("a draft"), Some(draft.clone()));
         next.save();
         assert!(read(&root, saved).contains(new), "{folder}: {:?}", next.files.error);
+        drop(next);
         assert!(!draft.exists(), "{folder} is offered again");
     }
 }
@@ -423,6 +425,7 @@ fn an_undone_or_deleted_paste_leaves_no_password() {
         } else {
             builder.change(|folder| folder.remove_board("pasted"));
         }
+        builder.files.draft_writer.finish();
         let kept = Folder::read(&draft).expect("a draft").all_files();
         builder.save_in_dialog(Some(&root.path().join("new")), |_| {});
         for text in kept.into_values().chain([read(&root, "new/machines.json")]) {
@@ -549,6 +552,7 @@ fn resumed_work_keeps_its_password_files_when_its_draft_is_removed() {
         let mut next =
             Builder::with_draft(Folder::read(&draft).expect("a draft"), Some(draft.clone()));
         assert_eq!(next.files.reset(&next.outbox), Ok(true));
+        next.files.draft_writer.finish();
         assert!(!draft.exists());
         next.files.step(Step::Undo, &next.outbox).expect("a step");
         next.save_in_dialog(Some(&root.path().join(index.to_string())), |_| {});

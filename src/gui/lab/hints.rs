@@ -1,7 +1,6 @@
 //! Chooses what the line at the bottom of the main window tells a user who has just started. It
-//! offers a *draft* (unsaved work of an earlier start), or says what was found in the user's
-//! folder, whose brokers run here as copies. Otherwise it gives two hints, each until it was
-//! followed: to cause a message, and to cut and mend a bridge.
+//! says what was found in the user's folder, whose brokers run here as copies. Otherwise it gives
+//! two hints, each until it was followed: to cause a message, and to cut and mend a bridge.
 
 use lucide_icons::Icon;
 
@@ -31,42 +30,16 @@ pub(crate) struct Hints {
     pub(super) has_copies: bool,
     /// Whether to say that the programs have no windows of their own here, and how to open them.
     pub tells_of_one_window: bool,
-    /// The path and the name of the newest unsaved system, while it is offered.
-    pub(super) draft: Option<(String, String)>,
-    /// The path of the last unsaved system that the user did not want to open.
-    pub(super) declined_draft: String,
 }
 
 /// A hint that the user can close.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Hint {
-    Draft,
     Copies,
     NextStep,
 }
 
 impl Hints {
-    /// Offers the unsaved work of an earlier start, until the user begins to work with this system.
-    pub(super) fn offer(&mut self, snapshot: &Snapshot) -> Option<Notice> {
-        if snapshot.hosts.is_empty() || snapshot.commands_done > 0 {
-            self.draft = None;
-        }
-        let (_, name) = self.draft.as_ref().filter(|(path, _)| *path != self.declined_draft)?;
-        let notice = Notice::new(
-            Level::Normal,
-            format!("{name}. It opens with what its brokers have saved."),
-        )
-        .titled("Continue your work?");
-        let notice =
-            notice.with(Button::primary("Continue").of("the unsaved work"), Action::OpenDraft);
-        Some(
-            notice.closable(
-                "Not now. You can open it later with \"Open\"",
-                Action::Close(Hint::Draft),
-            ),
-        )
-    }
-
     /// The hint to show now; `None` when all were followed or closed.
     pub(super) fn notice(&mut self, snapshot: &Snapshot) -> Option<Notice> {
         // The note about the single window ends with the user's first command.
@@ -94,7 +67,6 @@ impl Hints {
 
     pub(super) fn close(&mut self, hint: Hint) {
         match hint {
-            Hint::Draft => self.declined_draft = self.draft.take().unwrap_or_default().0,
             Hint::Copies => self.has_copies = false,
             Hint::NextStep => {
                 self.are_done = true;

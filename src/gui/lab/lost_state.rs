@@ -11,7 +11,6 @@ use super::notice_line::Action;
 use crate::gui::context::view::ViewContext;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::gui::widgets::button::Button;
 use crate::program::SensorName;
 use crate::program::sensor::list;
 use crate::system::{NodeName, System, Target};
@@ -49,7 +48,7 @@ fn first_group<'a>(losses: &[&'a LostState]) -> Vec<&'a LostState> {
     let Some(first) = losses.first() else { return Vec::new() };
     let has_same_reason = |loss: &LostState| match (&first.reason, &loss.reason) {
         (LossReason::NoPersistence(_), LossReason::NoPersistence(_))
-        | (LossReason::EditedSystem, LossReason::EditedSystem) => true,
+        | (LossReason::DiskFull, LossReason::DiskFull) => true,
         (one, other) => one == other && loss.program == first.program,
     };
     losses.iter().copied().filter(|loss| has_same_reason(loss)).collect()
@@ -71,21 +70,19 @@ pub(super) fn title(losses: &[&LostState]) -> String {
     visible(capitalized(&text))
 }
 
-/// The notice about the first loss and all with the same reason; `None` without losses. `has_draft`
-/// says whether an unsaved system can be opened.
-pub(super) fn notice(system: &System, losses: &[&LostState], has_draft: bool) -> Option<Notice> {
-    let losses = first_group(losses);
-    let first = losses.first()?;
-    let mut notice = Notice::new(Level::Warn, reason(system, &losses, has_draft));
-    if first.reason == LossReason::EditedSystem && has_draft {
-        notice = notice.with(Button::primary("Continue").of("the unsaved work"), Action::OpenDraft);
+/// The notice about the first loss and all with the same reason; `None` without losses.
+pub(super) fn notice(system: &System, losses: &[&LostState]) -> Option<Notice> {
+    if losses.is_empty() {
+        return None;
     }
+    let losses = first_group(losses);
+    let notice = Notice::new(Level::Warn, reason(system, &losses));
     let notice = notice.titled(format!("{}.", title(&losses)));
     Some(notice.closable("Close the note about lost states", Action::CloseLosses))
 }
 
 /// Says why these states were lost. `losses` must not be empty, and must have the same reason.
-fn reason(system: &System, losses: &[&LostState], has_draft: bool) -> String {
+fn reason(system: &System, losses: &[&LostState]) -> String {
     let program = names::part(system, losses[0].program.as_str());
     match &losses[0].reason {
         LossReason::NeverSent => {
@@ -115,15 +112,9 @@ fn reason(system: &System, losses: &[&LostState], has_draft: bool) -> String {
                 names::part(system, broker.as_str())
             )
         }
-        LossReason::EditedSystem => {
-            let way_back = if has_draft {
-                "\"Continue\" brings both back."
-            } else {
-                "Open that system to get them back."
-            };
-            format!(
-                "You edited the system last time, and the brokers' disks belong to the edited one. {way_back}"
-            )
+        LossReason::DiskFull => {
+            "The disk with the data folder was full, so the broker could not save the change."
+                .to_owned()
         }
         LossReason::NothingRestored => {
             format!("{program} restored no state after its start, so it uses its default.")

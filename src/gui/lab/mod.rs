@@ -7,6 +7,7 @@
 
 mod demo;
 mod details;
+mod earlier_work;
 mod fates;
 mod findings;
 mod header;
@@ -33,6 +34,7 @@ use egui::{Rect, Ui};
 use serde::{Deserialize, Serialize};
 
 use self::demo::Demos;
+use self::earlier_work::EarlierWork;
 use self::fates::Fates;
 use self::hints::Hints;
 use self::notice_line::Line;
@@ -43,7 +45,7 @@ use self::testing::Testing;
 use self::verdict::Verdict;
 use super::context::outbox::Outbox;
 use super::context::truth;
-use super::dialogs::chooser::{Choice, Chooser, Scenarios};
+use super::dialogs::chooser::{Choice, Chooser};
 use super::dialogs::consent;
 use super::dialogs::export::Export;
 use super::dialogs::fresh_start::FreshStart;
@@ -89,6 +91,7 @@ pub(crate) struct Lab {
     /// The line at the bottom, for hints and errors.
     line: Line,
     pub hints: Hints,
+    earlier_work: EarlierWork,
     /// *Play demo*, which plays the scenario's script step by step.
     demos: Demos,
     /// The button *Test*, which checks that a user's MQTT client recovers from failures.
@@ -156,7 +159,7 @@ impl Lab {
             saved.unwrap_or_default();
         let mut lab = Self { answers, ..Self::default() };
         lab.hints.are_done = knows_hints;
-        lab.hints.declined_draft = declined_draft;
+        lab.earlier_work.declined_draft = declined_draft;
         lab.map.rearrange(grid);
         lab.console.kept = console_buttons;
         lab
@@ -166,27 +169,11 @@ impl Lab {
         let saved = Saved {
             grid: self.map.custom_grid().cloned(),
             knows_hints: self.hints.are_done,
-            declined_draft: self.hints.declined_draft.clone(),
+            declined_draft: self.earlier_work.declined_draft.clone(),
             answers: self.answers.clone(),
             console_buttons: self.console.lines_to_save(),
         };
         eframe::set_value(storage, KEY, &saved);
-    }
-
-    /// Lists these scenarios in the chooser. If an earlier start has left a *draft* (unsaved edits)
-    /// of the open system, a hint offers the newest one, unless the user has declined it before.
-    pub(crate) fn offer(&mut self, scenarios: Scenarios) {
-        self.chooser.offer(scenarios);
-        self.hints.draft = match self.editor.files() {
-            None => None,
-            Some(files) if files.is_resumed => {
-                // The open system is itself a draft, so there is nothing to offer. An earlier "no"
-                // is forgotten, so that the next start can offer this draft again.
-                self.hints.declined_draft.clear();
-                None
-            }
-            Some(files) => self.chooser.newest_draft(|draft| files.is_origin_of(draft)),
-        };
     }
 
     /// The names of the lessons that were finished.
@@ -222,6 +209,7 @@ impl Lab {
     pub(crate) fn show(&mut self, ui: &mut Ui, frame: FrameContext<'_>) -> Option<LabRequest> {
         theme::adapt_to_screen(ui);
         let FrameContext { cx, outbox, .. } = frame;
+        self.note_archive_of_reset(cx);
         self.demos.advance(ui, frame);
         self.testing.advance(ui, frame);
         // These are the places where a display shows another state than its sensor has.
@@ -251,7 +239,7 @@ impl Lab {
             self.handle_action(ui, action, frame);
         }
         self.keys(ui, frame);
-        let choice = self.show_dialogs(ui, frame);
+        let choice = self.show_dialogs(ui, frame).and_then(|choice| self.open_here(choice, frame));
         self.line.keep_failure(ui, old_failure);
         choice.map(LabRequest::Open).or(request)
     }

@@ -35,6 +35,7 @@ use crate::verdict::ledger::SessionKey;
 use crate::verdict::{Cause, Diagnosis};
 use crate::world::Snapshot;
 use crate::world::snapshot::RunState;
+use crate::world::stored_data::Unassigned;
 
 /// How long the line confirms what the user has done, in seconds.
 const CONFIRMATION_TIME: f64 = 10.0;
@@ -105,7 +106,9 @@ pub(super) enum Action {
     PlayDemo,
     Demo(DemoAction),
     Help,
-    OpenDraft,
+    ContinueDraft,
+    UseData(Unassigned),
+    CloseEarlierWork,
     ToggleWindows,
     Close(Hint),
     /// A button of a callout.
@@ -253,7 +256,7 @@ fn is_before(ui: &Ui, time: f64) -> bool {
 }
 
 impl Lab {
-    /// Chooses what the line shows now: an urgent notice, or else the offer of unsaved work, or
+    /// Chooses what the line shows now: an urgent notice and what earlier starts have left, or
     /// else the first of the news and hints at the end of this function. A lesson has the line only
     /// for errors.
     pub(super) fn notice(&mut self, ui: &Ui, frame: FrameContext<'_>) -> Option<Notice> {
@@ -278,10 +281,8 @@ impl Lab {
         let command = self.line.command(ui, snapshot);
         self.make_way_for_callout(ui);
         let urgent = self.urgent_notice(ui, frame, &errors);
-        if self.line.confirmation.is_some() {
-            self.hints.draft = None;
-        }
-        if let Some(urgent) = urgent.or_else(|| self.hints.offer(snapshot)) {
+        self.earlier_work.is_closed |= self.line.confirmation.is_some();
+        if let Some(urgent) = self.earlier_work.notice(urgent, snapshot) {
             return Some(urgent);
         }
         let hint = self.hints.notice(snapshot);
@@ -358,7 +359,7 @@ impl Lab {
             return None;
         }
         let losses = self.line.known_losses.undismissed(cx);
-        lost_state::notice(&cx.system, &losses, self.hints.draft.is_some())
+        lost_state::notice(&cx.system, &losses)
     }
 
     /// The callout for which the map has no room, as a notice.
@@ -444,11 +445,9 @@ impl Lab {
             Action::PlayDemo => self.play_demo(frame),
             Action::Demo(action) => self.demos.act(action, frame),
             Action::Help => self.shows_help = true,
-            Action::OpenDraft => {
-                if let Some((path, _)) = self.hints.draft.take() {
-                    self.chooser.open_folder(&path, cx.run_status.is_some());
-                }
-            }
+            Action::ContinueDraft => self.continue_draft(frame),
+            Action::UseData(data) => self.use_data(data, frame),
+            Action::CloseEarlierWork => self.earlier_work.decline(),
             Action::ToggleWindows => outbox.request(AppRequest::ToggleWindows),
             Action::Close(hint) => self.hints.close(hint),
             Action::Map(request) => self.handle_map_request(ui, request, frame),

@@ -24,8 +24,11 @@ use crate::world::Snapshot;
 pub(super) struct BeforeReset {
     /// Where the user had put the boards on the map; `None` for the automatic layout.
     grid: Option<Grid>,
-    /// The newest archived state at that time. The reset adds a newer one.
-    archived: Option<PathBuf>,
+    /// The archives at that time.
+    older_archives: Vec<PathBuf>,
+    /// The one that the reset has added, once a snapshot has shown it. After *Save as*, snapshots
+    /// list those of the new folder.
+    archive: Option<PathBuf>,
     has_changed_files: bool,
     /// How many changes of the files could be undone after the reset. Later ones are undone first.
     depth: usize,
@@ -78,12 +81,23 @@ impl Lab {
         self.export.keep(cx, outbox);
         self.before_reset = Some(BeforeReset {
             grid: self.map.custom_grid().cloned(),
-            archived: cx.archived_states.first().cloned(),
+            older_archives: cx.archived_states.clone(),
+            archive: None,
             has_changed_files,
             depth: self.editor.files().map_or(0, Files::undo_depth),
             sent: outbox.sent(),
         });
         Ok(())
+    }
+
+    /// Finds the archive of the last reset: the oldest of those that were made since.
+    pub(super) fn note_archive_of_reset(&mut self, snapshot: &Snapshot) {
+        if let Some(BeforeReset { older_archives, archive: archive @ None, .. }) =
+            &mut self.before_reset
+        {
+            let mut all = snapshot.archived_states.iter();
+            *archive = all.rfind(|state| !older_archives.contains(state)).cloned();
+        }
     }
 
     /// Gives up the undo of a reset whose archive the next fresh start would drop: a simulated run
@@ -93,7 +107,7 @@ impl Lab {
             let newer = snapshot
                 .archived_states
                 .iter()
-                .take_while(|state| Some(*state) != before.archived.as_ref());
+                .filter(|state| !before.older_archives.contains(state));
             snapshot.run_status.is_some() && newer.count() >= MAX_ARCHIVED
         });
     }
@@ -118,7 +132,7 @@ impl Lab {
         &mut self,
         ui: &Ui,
         step: Step,
-        FrameContext { cx, outbox, .. }: FrameContext<'_>,
+        FrameContext { outbox, .. }: FrameContext<'_>,
     ) {
         let undoes_reset = step == Step::Undo && self.is_reset_last();
         let changes_files = match &self.before_reset {
@@ -134,11 +148,9 @@ impl Lab {
         if !undoes_reset {
             return;
         }
-        let Some(BeforeReset { grid, archived, .. }) = self.before_reset.take() else { return };
-        // The reset's own archive is the oldest of those that were made since.
-        let newer = cx.archived_states.iter().take_while(|state| Some(*state) != archived.as_ref());
-        if let Some(aside) = newer.last() {
-            outbox.send(Command::RestoreState { aside: aside.clone() });
+        let Some(BeforeReset { grid, archive, .. }) = self.before_reset.take() else { return };
+        if let Some(aside) = archive {
+            outbox.send(Command::RestoreState { aside });
         }
         self.map.rearrange(grid);
         self.editor.take_message();

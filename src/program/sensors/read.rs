@@ -146,6 +146,7 @@ pub(super) fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     };
     keys.tiles = TileReader::all(&settings.sensors, &settings.topics, &keys.own_topics);
     keys.sensors.clone_from(&settings.sensors);
+    keys.sensor_topics.clone_from(&settings.topics);
     let (mut facts, start) = facts(settings, remote, &about, false);
     facts.session.clean_session = keys.flag("clean_session");
     Some((facts, start))
@@ -160,6 +161,7 @@ pub(super) fn built_in(keys: &mut Keys, built_in: &str, about: &str) -> Option<(
     debug_assert_eq!(own_keys.into_mistakes(), []);
     let (settings, remote) = settings?;
     keys.sensors.clone_from(&settings.sensors);
+    keys.sensor_topics.clone_from(&settings.topics);
     Some(facts(SensorSettings { forgets, ..settings }, remote, about, true))
 }
 

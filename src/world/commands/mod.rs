@@ -518,6 +518,36 @@ async fn restart_everything<W: WorldBackend>(
     started
 }
 
+/// Restarts the brokers that have files open, and calls `meanwhile` when none of them runs. All
+/// other nodes go on, and all faults stay.
+#[cfg(feature = "live")]
+pub(super) async fn restart_disk_users<W: WorldBackend>(
+    world: &mut W,
+    meanwhile: impl FnOnce(&mut W) -> Result<(), String>,
+) -> Result<(), String> {
+    let system = Arc::clone(world.system());
+    let mut ended = Vec::new();
+    for (index, _, broker) in system.brokers() {
+        if broker.uses_disk() && world.run_state(index).is_alive() {
+            ended.push((index, *world.run_state(index) == RunState::Frozen));
+        }
+    }
+    let mut result = Ok(());
+    for &(index, is_frozen) in &ended {
+        record_request(world, index, if is_frozen { Action::Kill } else { Action::Stop });
+        result = result.and(end(world, index, !is_frozen).await);
+    }
+    result = meanwhile(world).and(result);
+    for (index, is_frozen) in ended {
+        let name = &system.node(index).name;
+        result = result.and(act_on_node(world, name, Action::Start).await);
+        if is_frozen {
+            result = result.and(act_on_node(world, name, Action::Freeze).await);
+        }
+    }
+    result.and(retry_bridges(world))
+}
+
 /// Ends the nodes that the new system does not have, or has in another way, and starts those that
 /// are new in it. What was stopped by hand stays stopped.
 async fn change_system<W: WorldBackend>(world: &mut W, new: Arc<System>) -> Result<(), String> {

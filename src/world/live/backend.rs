@@ -312,7 +312,7 @@ impl WorldBackend for World {
     }
 
     fn restore_state(&mut self, aside: &Path) -> Result<String, String> {
-        let moved = self.data.restore_state(aside, self.local_time());
+        let moved = self.data.restore_or_copy(aside, self.local_time());
         self.forget_old_state();
         moved.map_err(|error| error.to_string())?;
         Ok(format!("The state of {} is back", aside.display()))
@@ -423,7 +423,7 @@ impl World {
     }
 
     /// The local time, for the names of folders.
-    fn local_time(&self) -> OffsetDateTime {
+    pub(super) fn local_time(&self) -> OffsetDateTime {
         OffsetDateTime::now_utc().to_offset(self.epoch.offset())
     }
 }

@@ -2,90 +2,114 @@
 //! of the lab can say which of them are lost (`reading/lost_states.rs`). The programs never read
 //! that file: they must get their states back from their brokers.
 
-use std::fs;
-use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::data::Data;
+use super::data::{Data, json};
+use crate::compat;
 use crate::program::Origin;
 use crate::world::Snapshot;
-use crate::world::reading::lost_states::{EarlierStates, LastState, LastStates};
+use crate::world::reading::lost_states::{LastState, LastStates, engine_of};
+
+/// The file ends with so many spaces for each sensor, so that it has room when the disk is full.
+const RESERVE_PER_SENSOR: usize = 256;
 
 pub(super) struct LastStatesFile {
     path: PathBuf,
     /// What the file had when it was opened.
-    pub(super) earlier: Arc<EarlierStates>,
-    /// What the file has now.
-    written: LastStates,
+    pub(super) earlier: Arc<LastStates>,
+    /// What the file is to have.
+    states: LastStates,
+    is_written: bool,
+    has_warned: bool,
     /// A state from before this time belongs to other data: that before a fresh start, for example.
     opened_at: Duration,
 }
 
 impl LastStatesFile {
-    /// Reads the states of the previous start. If the user edited the system then, the file has
-    /// moved away with the brokers' state, and has left a copy that is read only once.
+    /// Reads the states of the previous start.
     pub(super) fn open(data: &Data, now: Duration) -> Self {
         let path = data.last_states();
-        let of_this_system = read(&path);
-        let of_edited_system = read(&data.states_of_edited_system());
-        if of_edited_system.is_some()
-            && let Err(error) = fs::remove_file(data.states_of_edited_system())
-        {
-            tracing::warn!(%error, "the next start will name the same lost states");
-        }
-        let earlier = EarlierStates {
-            are_of_edited_system: of_this_system.is_none() && of_edited_system.is_some(),
-            sensors: of_this_system.clone().or(of_edited_system).unwrap_or_default(),
-        };
-        let written = of_this_system.unwrap_or_default();
-        Self { path, earlier: Arc::new(earlier), written, opened_at: now }
+        let states = json::read(&path).or_else(|| compat::data_folders::last_states(data));
+        let states = states.unwrap_or_default();
+        let earlier = Arc::new(states.clone());
+        Self { path, earlier, states, is_written: false, has_warned: false, opened_at: now }
     }
 
-    /// Writes the file if a sensor has changed. A default and a measured value are not worth
-    /// noting.
+    /// Writes to another data folder from now on, which has a copy of the state.
+    pub(super) fn go_on_in(&mut self, data: &Data) {
+        self.path = data.last_states();
+    }
+
+    /// Writes the file if a sensor has changed, or if the last attempt has failed. A default and a
+    /// measured value are not worth noting.
     pub(super) fn update(&mut self, snapshot: &Snapshot) {
-        let mut has_changed = false;
+        let mut count = 0;
+        // The engine, the program and the sensor of each new state.
+        let mut changed = Vec::new();
         for (_, program) in snapshot.programs() {
+            if program.state.own_sensors.is_empty() {
+                continue;
+            }
+            count += program.state.own_sensors.len();
+            let engine = engine_of(snapshot, program);
+            let programs = self.states.entry(engine.clone()).or_default();
+            let sensors = programs.entry(program.name.to_string()).or_default();
             for sensor in &program.state.own_sensors {
                 let Some((origin, at)) = sensor.origin else { continue };
                 if at < self.opened_at {
                     continue;
                 }
                 let name = sensor.name.as_str();
-                if matches!(origin, Origin::Clicked | Origin::Restored) {
-                    let state =
-                        LastState { value: sensor.words().to_owned(), unsent: sensor.unsent };
-                    let sensors = self.written.entry(program.name.to_string()).or_default();
-                    has_changed |= sensors.insert(name.to_owned(), state.clone()) != Some(state);
-                } else if let Some(sensors) = self.written.get_mut(program.name.as_str()) {
-                    has_changed |= sensors.remove(name).is_some();
+                let is_same =
+                    |last: &LastState| last.value == sensor.words() && last.unsent == sensor.unsent;
+                if !matches!(origin, Origin::Clicked | Origin::Restored) {
+                    self.is_written &= sensors.remove(name).is_none();
+                } else if !sensors.get(name).is_some_and(is_same) {
+                    let value = sensor.words().to_owned();
+                    let state = LastState { value, unsent: sensor.unsent, disk_was_full: false };
+                    sensors.insert(name.to_owned(), state);
+                    changed.push([engine.clone(), program.name.to_string(), name.to_owned()]);
                 }
             }
         }
-        if has_changed && let Err(error) = self.write() {
-            tracing::warn!(%error, "the next start cannot say which states are lost");
+        if count == 0 || (self.is_written && changed.is_empty()) {
+            return;
+        }
+        let written = match json::write_padded(&self.path, &self.states, count * RESERVE_PER_SENSOR)
+        {
+            Err(error)
+                if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) =>
+            {
+                self.write_to_full_disk(&changed)
+            }
+            written => written,
+        };
+        self.is_written = written.is_ok();
+        if let Err(error) = written
+            && !std::mem::replace(&mut self.has_warned, true)
+        {
+            tracing::warn!(%error, "the next start may not say which states are lost");
         }
     }
 
-    /// Replaces the file by a rename, so that it is never half written.
-    fn write(&self) -> io::Result<()> {
-        let new = self.path.with_extension("new");
-        self.path.parent().map_or(Ok(()), fs::create_dir_all)?;
-        fs::write(&new, serde_json::to_vec(&self.written)?)?;
-        fs::rename(new, &self.path)
-    }
-}
-
-/// None if there is no such file, or it cannot be read.
-fn read(path: &Path) -> Option<LastStates> {
-    match fs::read(path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
-        Ok(states) => Some(states),
-        Err(error) if error.kind() == ErrorKind::NotFound => None,
-        Err(error) => {
-            tracing::warn!(%error, "the Lab cannot say which states are lost: {}", path.display());
-            None
+    /// Marks the new states, and overwrites the file in place, which needs no free space.
+    fn write_to_full_disk(&mut self, changed: &[[String; 3]]) -> io::Result<()> {
+        for [engine, program, sensor] in changed {
+            let programs = self.states.get_mut(engine);
+            if let Some(state) = programs.and_then(|all| all.get_mut(program)?.get_mut(sensor)) {
+                state.disk_was_full = true;
+            }
         }
+        let room = fs::read(&self.path)?.len();
+        let mut bytes = serde_json::to_vec(&self.states)?;
+        if bytes.len() > room {
+            return Err(ErrorKind::StorageFull.into());
+        }
+        bytes.resize(room, b' ');
+        File::options().write(true).open(&self.path)?.write_all(&bytes)
     }
 }

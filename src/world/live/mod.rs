@@ -52,7 +52,8 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 
 use self::cables::ObserverFactory;
-use self::data::Data;
+use self::data::last_use::LastUse;
+use self::data::{Data, FolderLock};
 use self::host::{Host, LiveNode};
 use self::host_thread::HostThread;
 use self::last_states::LastStatesFile;
@@ -65,6 +66,7 @@ use super::record::WorldRecord;
 use super::request::{Launch, MAX_WAITING_REQUESTS, Request};
 use super::running::RunningWorld;
 use super::snapshot::Snapshot;
+use super::stored_data::{StartNote, Unassigned};
 use crate::engine::rumqttd;
 use crate::mqtt::ClientId;
 use crate::net::{Clock, ConnectionCounter};
@@ -121,6 +123,11 @@ pub(crate) struct LabOptions {
     /// This machine's addresses in its networks.
     pub network: fn() -> Vec<IpAddr>,
     pub rumqttd: rumqttd::Purpose,
+    /// For the Lab: the lock of its data folder. The world holds it, because *Save as* leads to
+    /// another folder, and notes there how the windows use it.
+    pub lock: Option<FolderLock>,
+    pub start_notes: Vec<StartNote>,
+    pub unassigned: Vec<Unassigned>,
 }
 
 impl Default for LabOptions {
@@ -132,6 +139,9 @@ impl Default for LabOptions {
             has_one_client: false,
             network: requests::network_addresses,
             rumqttd: rumqttd::Purpose::Board,
+            lock: None,
+            start_notes: Vec::new(),
+            unassigned: Vec::new(),
         }
     }
 }
@@ -236,6 +246,10 @@ struct WorldContext<'a> {
 struct World {
     system: Arc<System>,
     data: Data,
+    /// See [`LabOptions::lock`].
+    lock: Option<FolderLock>,
+    start_notes: Arc<[StartNote]>,
+    unassigned: Arc<[Unassigned]>,
     clock: Clock,
     epoch: OffsetDateTime,
     hosts: Vec<Host>,
@@ -330,6 +344,9 @@ impl World {
             archived_states: data.archived_states(),
             last_states: LastStatesFile::open(&data, clock.now()),
             data,
+            lock: lab.lock,
+            start_notes: lab.start_notes.into(),
+            unassigned: lab.unassigned.into(),
             snapshot_sender,
             entries,
         };
@@ -358,7 +375,14 @@ impl World {
         let known_sessions = &self.left_sessions | &sessions(&old_system);
         self.left_sessions = &known_sessions - &sessions(&system);
         self.open_boards.retain(|board| system.host_index(board).is_ok());
+        self.note_use();
         Ok(())
+    }
+
+    fn note_use(&self) {
+        if self.lock.is_some() {
+            LastUse::note_windows(&self.data, &self.system);
+        }
     }
 
     /// Replaces the nodes that differ in a new system, and connects the cables again. This part of
@@ -494,17 +518,12 @@ impl World {
         self.snapshot_sender.close();
     }
 
-    /// Carries out a request. For an edited system, it first notes the folder of its files, or, if
-    /// they are not saved, that the brokers' state belongs to them now.
+    /// Carries out a request. For an edited system, it first notes the folder of its files.
     async fn carry_out(&mut self, request: Request) {
-        if let Request::Command(Command::ChangeSystem(_, files)) = &request {
-            if let Some(folder) = files.path() {
-                folder.clone_into(&mut self.folder);
-            } else if files.originals.is_none()
-                && let Err(error) = self.data.note_edit(files)
-            {
-                tracing::warn!(%error, "the state will stay with the original system");
-            }
+        if let Request::Command(Command::ChangeSystem(_, files)) = &request
+            && let Some(folder) = files.path()
+        {
+            folder.clone_into(&mut self.folder);
         }
         execute(self, request).await;
     }

@@ -1,6 +1,7 @@
 //! Carries out the requests that only the live world has (`LiveRequest`). A person at a window can
 //! allow or decline the programs that a scenario wants to execute, cut off one client from outside,
-//! open a board's broker to the network, and send an HTTP request to it.
+//! open a board's broker to the network, send an HTTP request to it, and save the system under
+//! another name.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -9,6 +10,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::World;
+use super::data::Data;
 use super::host::LiveNode;
 use crate::broker::transport::Protocol;
 use crate::cable::CableCommand;
@@ -17,6 +19,7 @@ use crate::system::{CableName, HostName, NodeIndex, NodeName};
 use crate::trace::Event;
 use crate::verdict::ledger::SessionKey;
 use crate::world::backend::WorldBackend;
+use crate::world::commands::restart_disk_users;
 use crate::world::request::{HttpCall, Launch, LiveRequest};
 
 /// The timeout of an HTTP request. A listener answers sooner, unless a fault swallows its packets.
@@ -48,9 +51,32 @@ impl World {
                 self.update_network(&board).await?;
             }
             LiveRequest::SendHttp(board, call) => self.send_http(&board, call)?,
+            LiveRequest::CopyDataTo(folder) => self.copy_data_to(Data::at(folder)).await?,
             LiveRequest::Trial(request) => self.carry_out_trial_step(request).await?,
         }
         Ok(())
+    }
+
+    /// Goes on with a copy of the state in another data folder. After an error, the world goes on
+    /// in the old one.
+    async fn copy_data_to(&mut self, data: Data) -> Result<(), String> {
+        if data.folder() == self.data.folder() {
+            return Ok(());
+        }
+        let failed = |error| format!("the saved system has not got the data: {error}");
+        let lock = data.lock().map_err(failed)?;
+        let copy = |world: &mut Self| {
+            if world.data.state().exists() {
+                data.copy_state_from(&world.data.state(), world.local_time()).map_err(failed)?;
+            }
+            world.archived_states = data.archived_states();
+            world.last_states.go_on_in(&data);
+            world.data = data;
+            world.lock = Some(lock);
+            world.note_use();
+            Ok(())
+        };
+        restart_disk_users(self, copy).await
     }
 
     /// Sends an HTTP request to the public port of a board's broker, like any other client. The

@@ -95,10 +95,7 @@ fn states_and_sessions_are_found_again_at_other_ports() {
 
 /// Makes sensor 2 fail in one start of the world, and returns what the next start calls lost: the
 /// title of each sensor, its lost state, and the reason.
-fn lost_at_the_second_start(
-    folder: &Folder,
-    between_the_starts: impl Fn(&Data),
-) -> Vec<(String, String, LossReason)> {
+fn lost_at_the_second_start(folder: &Folder) -> Vec<(String, String, LossReason)> {
     let data = tempfile::tempdir().expect("a folder");
     let world = start(folder, PortChoice::Free, data.path());
     wait_until(&world, |snapshot| all_show_sensor_2(snapshot, true));
@@ -106,7 +103,6 @@ fn lost_at_the_second_start(
     world.commands.send(Command::Toggle { program, sensor: 2.into() }).expect("it runs");
     wait_until(&world, |snapshot| all_show_sensor_2(snapshot, false));
     world.end();
-    between_the_starts(&Data::new(Some(data.path()), "dual-board").expect("a root is given"));
 
     let world = start(folder, PortChoice::Free, data.path());
     let has_restored = |snapshot: &Snapshot| {
@@ -122,22 +118,14 @@ fn lost_at_the_second_start(
 fn a_second_start_names_the_states_that_it_has_lost() {
     let original = Folder::builtin("dual-board").expect("a built-in scenario");
     let lost_ko = |reason| vec![("sensor 2".to_owned(), "KO".to_owned(), reason)];
-    assert_eq!(lost_at_the_second_start(&original, |_| {}), []);
+    assert_eq!(lost_at_the_second_start(&original), []);
 
     let mut diskless = original.clone();
     for text in diskless.files.values_mut() {
         *text = text.replace("persistence true", "persistence false");
     }
     let no_disk = LossReason::NoPersistence(HostName::new("board1"));
-    assert_eq!(lost_at_the_second_start(&diskless, |_| {}), lost_ko(no_disk));
-
-    // The stored state goes with an edited scenario, so the original one starts without it.
-    let edit_without_saving = |data: &Data| {
-        data.note_edit(&diskless).expect("a note");
-        data.claim_state(&original, time::OffsetDateTime::UNIX_EPOCH).expect("no error");
-    };
-    let lost = lost_at_the_second_start(&original, edit_without_saving);
-    assert_eq!(lost, lost_ko(LossReason::EditedSystem));
+    assert_eq!(lost_at_the_second_start(&diskless), lost_ko(no_disk));
 }
 
 #[test]

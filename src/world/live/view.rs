@@ -131,6 +131,8 @@ impl World {
             requests: self.requests.clone(),
             programs: programs.collect(),
             earlier_states: std::sync::Arc::clone(&self.last_states.earlier),
+            start_notes: self.start_notes.clone(),
+            unassigned: self.unassigned.clone(),
             awaiting_consent: self.awaiting_consent.clone(),
             cut_clients: cut.collect(),
             network: network.collect(),

@@ -50,31 +50,37 @@ pub(crate) enum LossReason {
     NotRetained,
     /// The broker of this board has ended since, and has no disk.
     NoPersistence(HostName),
-    /// The user has edited the system, and the brokers' stored state now belongs to that copy.
-    EditedSystem,
+    /// This machine's disk was full when the sensor got the state.
+    DiskFull,
     /// The program has started with its default.
     NothingRestored,
     /// The message from which it has restored had another state.
     OtherMessage,
 }
 
-/// The sensors at the end of the lab's previous start. The live world keeps them in the data
-/// folder, for the windows only.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct EarlierStates {
-    pub sensors: LastStates,
-    /// Whether they belong to an edited system, which has taken the brokers' disks with it.
-    pub are_of_edited_system: bool,
-}
+/// The sensors at the end of the lab's last start with each engine, by [`engine_of`]. The live world
+/// keeps them in the data folder, for the windows only.
+pub(crate) type LastStates = BTreeMap<String, StatesOfEngine>;
 
 /// By the names of the program and of its sensor.
-pub(crate) type LastStates = BTreeMap<String, BTreeMap<String, LastState>>;
+pub(crate) type StatesOfEngine = BTreeMap<String, BTreeMap<String, LastState>>;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LastState {
     /// As [`SensorState::words`].
     pub value: String,
     pub unsent: bool,
+    #[serde(default)]
+    pub disk_was_full: bool,
+}
+
+/// The engine in whose data a program's states are. Behind a balancer, that of the first broker
+/// stands for all.
+pub(crate) fn engine_of(snapshot: &Snapshot, program: &ProgramView) -> String {
+    let board = snapshot.broker_of(program);
+    let own = snapshot.system.brokers().find(|(_, host, _)| Some(&host.name) == board);
+    let broker = own.or_else(|| snapshot.system.brokers().next());
+    broker.map(|(.., broker)| broker.engine.to_string()).unwrap_or_default()
 }
 
 /// All states that are lost now. A loss ends when its sensor changes, or comes back unchanged after
@@ -138,9 +144,10 @@ impl Sensor<'_> {
                 // The sensor has no earlier change in this start of the lab, so the previous one
                 // counts.
                 let earlier = &self.snapshot.lab.live.as_ref()?.earlier_states;
-                let sensors = earlier.sensors.get(self.program.name.as_str())?;
+                let programs = earlier.get(&engine_of(self.snapshot, self.program))?;
+                let sensors = programs.get(self.program.name.as_str())?;
                 let last = sensors.get(self.state.name.as_str()).filter(|last| last.value != is)?;
-                (last.value.clone(), None, self.earlier_reason(earlier, last))
+                (last.value.clone(), None, self.earlier_reason(last))
             }
         };
         let reason = reason.unwrap_or(match self.state.origin {
@@ -162,15 +169,15 @@ impl Sensor<'_> {
     }
 
     /// Why a state from the lab's previous start is lost; `None` if no reason is known.
-    fn earlier_reason(&self, earlier: &EarlierStates, last: &LastState) -> Option<LossReason> {
+    fn earlier_reason(&self, last: &LastState) -> Option<LossReason> {
         let board = self.snapshot.broker_of(self.program);
         if let Some(board) = board.filter(|board| !self.is_persistent(board)) {
             return Some(LossReason::NoPersistence(board.clone()));
         }
-        if last.unsent {
-            return Some(LossReason::NotAcknowledged);
+        if last.disk_was_full {
+            return Some(LossReason::DiskFull);
         }
-        earlier.are_of_edited_system.then_some(LossReason::EditedSystem)
+        last.unsent.then_some(LossReason::NotAcknowledged)
     }
 
     /// Why no broker has kept a change; none if the trace does not show a reason.

@@ -1,36 +1,35 @@
-//! Manages the folder in which the live brokers of a scenario keep their state between runs: locks
-//! it, archives the state for a fresh start, and restores it.
-//!
-//! When the user edits a running scenario without saving it, the state belongs to the edited system
-//! from then on. That system has no folder yet, so it is known by a digest of its files.
+//! Manages the *data folder* of one system, which has all that it keeps between runs: locks it,
+//! archives the state for a fresh start, and restores it. `cli/data/mod.rs` says which folder a
+//! system has.
 //!
 //! ```text
-//! DATA/<scenario>/state/<board>/broker.db     the state of a native broker
-//! DATA/<scenario>/state/<board>/<engine>/…    the state of another engine, in its own format
-//! DATA/<scenario>/state/.last-states.json     what the sensors showed last, to name those that a start has lost
-//! DATA/<scenario>/aside/<day and time>/…      a state that a fresh start archived
-//! DATA/<scenario>/edited-by                   the digest of the unsaved system that `state` belongs to
-//! DATA/<scenario>/edited/<digest>/…           the state of such a system, until that is opened again
-//! DATA/<scenario>/edited-states.json          what its sensors showed last, until the next start of the original
-//! DATA/<scenario>/in-use                      locked by the process that runs the scenario
+//! state/<board>/broker.db          the state of a native broker
+//! state/<board>/<engine>/…         the state of another engine, in its own format
+//! state/.sensors.json              what the sensors showed last, to name those that a start has lost
+//! aside/<day and time>/…           a state that a fresh start archived
+//! unsaved/system <day and time>/…  a draft
+//! owner.json                       the path of the system's folder
+//! last-use.json                    its last engines and sensors, and whether a script has run since
+//! windows.ron                      the places of the windows, and the console's buttons
+//! in-use                           locked by the process that runs the system
 //! ```
+
+pub(crate) mod json;
+pub(crate) mod last_use;
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
-use sha2::{Digest, Sha256};
 use thiserror::Error;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-use crate::conf::scenario::SCENARIO_FILE;
-use crate::files::folder::Folder;
+use crate::files::folder::{DRAFT, draft_time};
+use crate::os::fsync;
 use crate::system::name::HostName;
 use crate::text::visible;
-
-const EDITED_BY: &str = "edited-by";
-const EDITED: &str = "edited";
 
 /// A folder could not be used.
 #[derive(Debug, Error)]
@@ -45,7 +44,16 @@ pub struct DataError {
 /// The lock on a scenario's folder. It ends with the process at the latest.
 #[derive(Debug)]
 pub struct FolderLock {
-    _locked: File,
+    file: File,
+}
+
+impl Drop for FolderLock {
+    /// Closing the file is not enough: a child process that is just starting may have a copy of it.
+    fn drop(&mut self) {
+        if let Err(error) = self.file.unlock() {
+            tracing::debug!(%error, "the lock ends when its file is closed");
+        }
+    }
 }
 
 /// The folder of a scenario's state.
@@ -60,7 +68,15 @@ impl Data {
     /// # Errors
     /// If the operating system names no data folder.
     pub fn new(root: Option<&Path>, scenario: &str) -> Result<Self, String> {
-        Ok(Self { folder: Self::root(root)?.join(folder_name(scenario)) })
+        Ok(Self::named(&Self::root(root)?, scenario))
+    }
+
+    pub(crate) fn named(root: &Path, name: &str) -> Self {
+        Self::at(root.join(folder_name(name)))
+    }
+
+    pub(crate) fn at(folder: PathBuf) -> Self {
+        Self { folder }
     }
 
     /// The folder with the data of all scenarios: the given one, or that of the user.
@@ -105,7 +121,7 @@ impl Data {
         file.set_len(0)
             .and_then(|()| file.write_all(std::process::id().to_string().as_bytes()))
             .map_err(cannot())?;
-        Ok(FolderLock { _locked: file })
+        Ok(FolderLock { file })
     }
 
     /// The folder of this scenario.
@@ -125,12 +141,24 @@ impl Data {
 
     /// The file with the last states of the sensors. No board can have its name.
     pub(super) fn last_states(&self) -> PathBuf {
-        self.state().join(".last-states.json")
+        self.state().join(".sensors.json")
     }
 
-    /// A copy of that file, which stays here when the state goes with an edited system.
-    pub(super) fn states_of_edited_system(&self) -> PathBuf {
-        self.folder.join("edited-states.json")
+    pub(crate) fn settings_file(&self) -> PathBuf {
+        self.folder.join("windows.ron")
+    }
+
+    /// The folders of the drafts; the one that was changed last comes last.
+    pub(crate) fn drafts(&self) -> Vec<PathBuf> {
+        let mut drafts = subfolders(&self.folder.join(DRAFT).with_file_name(""));
+        drafts.retain(|path| draft_time(path).is_some());
+        drafts.sort_by_cached_key(|path| last_change(path));
+        drafts
+    }
+
+    /// The folder for a draft that begins now.
+    pub(crate) fn new_draft(&self, now: OffsetDateTime) -> PathBuf {
+        self.folder.join(format!("{DRAFT} {}", exact_time(now)))
     }
 
     /// What a board's own broker has in its file. It must not run.
@@ -168,92 +196,21 @@ impl Data {
         let mut done = fs::read_to_string(&list).unwrap_or_default();
         let folder_of = |name| state.join(folder_name(name));
         let temporary = |new| state.join(format!("{new}.renamed"));
-        let move_folder = |from: PathBuf, to: PathBuf| {
-            if from.exists() && !to.exists() {
-                fs::rename(from, &to).map_err(error("cannot move the state to", &to))
-            } else {
-                Ok(())
-            }
+        let move_if_free = |from: PathBuf, to: PathBuf| {
+            if from.exists() && !to.exists() { move_folder(&from, &to) } else { Ok(()) }
         };
         let before = done.len();
         for (old, new) in names {
             let line = format!("[{old} {new}]\n");
             if !done.contains(&line) {
-                move_folder(folder_of(old), temporary(new))?;
+                move_if_free(folder_of(old), temporary(new))?;
                 done += &line;
             }
         }
         if done.len() > before {
             fs::write(&list, done).map_err(error("cannot write", &list))?;
         }
-        names.iter().try_for_each(|(_, new)| move_folder(temporary(new), folder_of(new)))
-    }
-
-    /// Notes that the state belongs to these files from now on. They have no folder of their own
-    /// yet.
-    pub(crate) fn note_edit(&self, files: &Folder) -> Result<(), DataError> {
-        let path = self.folder.join(EDITED_BY);
-        fs::write(&path, digest(files)).map_err(error("cannot write", &path))
-    }
-
-    /// Finds the right state before `files` are run. A state here that belongs to an edited system
-    /// is put away. If `files` are themselves the result of an edit, their state is fetched from
-    /// the scenario in which they were edited. Returns whether such a state was fetched.
-    pub(crate) fn claim_state(
-        &self,
-        files: &Folder,
-        now: OffsetDateTime,
-    ) -> Result<bool, DataError> {
-        let digest = digest(files);
-        self.put_edited_state_away()?;
-        let has_own_state = self.state().exists() && !files.is_draft();
-        if has_own_state {
-            return Ok(false);
-        }
-        let scenarios = fs::read_dir(self.folder.parent().unwrap_or(&self.folder));
-        for entry in scenarios.into_iter().flatten().flatten() {
-            let other = Self { folder: entry.path() };
-            // A system that still runs keeps its state.
-            if other.edited_by().as_ref() == Some(&digest)
-                && let Ok(_lock) = other.lock()
-            {
-                other.put_edited_state_away()?;
-            }
-            let from = other.folder.join(EDITED).join(&digest);
-            if from.is_dir() {
-                return self.restore_state(&from, now).map(|()| true);
-            }
-        }
-        Ok(false)
-    }
-
-    /// The digest of the edited system that the state belongs to, if there is one.
-    fn edited_by(&self) -> Option<String> {
-        let text = fs::read_to_string(self.folder.join(EDITED_BY)).ok()?;
-        let is_digest = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-        is_digest.then_some(text)
-    }
-
-    /// Moves the state to `edited/<digest>`, if it belongs to an edited system.
-    fn put_edited_state_away(&self) -> Result<(), DataError> {
-        let Some(digest) = self.edited_by() else { return Ok(()) };
-        let edited = self.folder.join(EDITED);
-        let note = self.folder.join(EDITED_BY);
-        let to = edited.join(digest);
-        if self.state().exists() {
-            fs::create_dir_all(&edited).map_err(error("cannot make the folder", &edited))?;
-            if to.exists() {
-                // The same edit was made before. Its state is the older one.
-                let older = free_name(&edited, OffsetDateTime::now_utc());
-                fs::rename(&to, &older).map_err(error("cannot move the state to", &older))?;
-            }
-            if self.last_states().exists() {
-                let copy = self.states_of_edited_system();
-                fs::copy(self.last_states(), &copy).map_err(error("cannot write", &copy))?;
-            }
-            fs::rename(self.state(), &to).map_err(error("cannot move the state to", &to))?;
-        }
-        fs::remove_file(&note).map_err(error("cannot remove", &note))
+        names.iter().try_for_each(|(_, new)| move_if_free(temporary(new), folder_of(new)))
     }
 
     /// Archives the state and returns its new folder; `None` if there was no state.
@@ -261,21 +218,21 @@ impl Data {
     /// # Errors
     /// If a folder cannot be created or moved. Then nothing has changed.
     pub fn archive_state(&self, now: OffsetDateTime) -> Result<Option<PathBuf>, DataError> {
-        let of_edited_system = self.states_of_edited_system();
-        if of_edited_system.exists() {
-            // The user has asked for another state, so the next start must not call these states
-            // lost.
-            fs::remove_file(&of_edited_system)
-                .map_err(error("cannot remove", &of_edited_system))?;
-        }
         if !self.state().exists() {
             return Ok(None);
         }
-        let aside = self.folder.join("aside");
-        fs::create_dir_all(&aside).map_err(error("cannot make the folder", &aside))?;
-        let to = free_name(&aside, now);
-        fs::rename(self.state(), &to).map_err(error("cannot move the state to", &to))?;
-        Ok(Some(to))
+        self.add_archive(&self.state(), now).map(Some)
+    }
+
+    /// Moves a state among the archives, and returns its new folder.
+    pub(crate) fn add_archive(
+        &self,
+        state: &Path,
+        time: OffsetDateTime,
+    ) -> Result<PathBuf, DataError> {
+        let to = free_name(&self.folder.join("aside"), "", time);
+        move_folder(state, &to)?;
+        Ok(to)
     }
 
     /// Puts an archived state back, and archives the present one.
@@ -292,35 +249,100 @@ impl Data {
         fs::rename(from, self.state()).map_err(error("cannot restore the state from", from))
     }
 
+    /// Puts back one of this folder's archives. Any other state is copied, so that it is still
+    /// there if its own system comes back.
+    pub(super) fn restore_or_copy(
+        &self,
+        from: &Path,
+        now: OffsetDateTime,
+    ) -> Result<(), DataError> {
+        if from.starts_with(&self.folder) || !from.is_dir() {
+            return self.restore_state(from, now);
+        }
+        let other = Self::at(from.with_file_name(""));
+        let _lock = if other.state() == from { Some(other.lock()?) } else { None };
+        self.copy_state_from(from, now)
+    }
+
+    /// Takes a copy of a state that no broker uses, and archives the present one.
+    pub(crate) fn copy_state_from(
+        &self,
+        from: &Path,
+        now: OffsetDateTime,
+    ) -> Result<(), DataError> {
+        // The copy becomes the state only when it is complete.
+        let copy = self.folder.join("copying");
+        if copy.exists() {
+            fs::remove_dir_all(&copy).map_err(error("cannot remove", &copy))?;
+        }
+        copy_folder(from, &copy).map_err(error("cannot copy the state from", from))?;
+        self.restore_state(&copy, now)
+    }
+
     /// The archived states, newest first. Empty if the folder cannot be read.
     pub fn archived_states(&self) -> Vec<PathBuf> {
-        let Ok(entries) = fs::read_dir(self.folder.join("aside")) else { return Vec::new() };
-        let mut found: Vec<_> = entries.filter_map(|entry| Some(entry.ok()?.path())).collect();
-        found.sort();
+        let mut found = subfolders(&self.folder.join("aside"));
         found.reverse();
         found
     }
 
-    fn state(&self) -> PathBuf {
+    /// Whether a broker has stored anything.
+    pub(crate) fn has_state(&self) -> bool {
+        !subfolders(&self.state()).is_empty()
+    }
+
+    pub(crate) fn state(&self) -> PathBuf {
         self.folder.join("state")
     }
 }
 
-/// A hash of the files that make a system, whatever its name and its place are.
-fn digest(folder: &Folder) -> String {
-    let is_conf = |name: &str| {
-        Path::new(name).extension().is_some_and(|extension| extension == "conf")
-            && !name.contains('/')
-    };
-    let mut hasher = Sha256::new();
-    for (name, text) in
-        folder.files.iter().filter(|(name, _)| *name == SCENARIO_FILE || is_conf(name))
-    {
-        hasher.update(format!("{name}\0{text}\0").as_bytes());
+/// The folders in a folder, sorted by name. Empty if it cannot be read.
+pub(crate) fn subfolders(folder: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let mut found: Vec<_> =
+        entries.map(|entry| entry.path()).filter(|path| path.is_dir()).collect();
+    found.sort();
+    found
+}
+
+/// When a file in or below this folder was last written.
+pub(crate) fn last_change(folder: &Path) -> Option<SystemTime> {
+    let times = fs::read_dir(folder).ok()?.flatten().filter_map(|entry| {
+        let metadata = entry.metadata().ok()?;
+        if metadata.is_dir() { last_change(&entry.path()) } else { metadata.modified().ok() }
+    });
+    times.max()
+}
+
+/// Moves a folder in one step, after making the folders above its new place.
+pub(crate) fn move_folder(from: &Path, to: &Path) -> Result<(), DataError> {
+    let made = to.parent().map_or(Ok(()), fs::create_dir_all);
+    made.and_then(|()| fs::rename(from, to)).map_err(error("cannot move the data to", to))
+}
+
+/// The files keep their times, one of which is a store's [`NewestTime`](crate::store::NewestTime).
+pub(crate) fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
+    fs::create_dir_all(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let metadata = entry.metadata()?;
+        let copy = to.join(entry.file_name());
+        if metadata.is_dir() {
+            copy_folder(&entry.path(), &copy)?;
+        } else {
+            fs::copy(entry.path(), &copy)?;
+            let file = File::options().write(true).open(copy)?;
+            file.set_modified(metadata.modified()?)?;
+            fsync::sync_all(&file)?;
+        }
     }
-    let hash = hasher.finalize();
-    let first_bytes = hash.iter().take(8).fold(0_u64, |all, byte| all << 8 | u64::from(*byte));
-    format!("{first_bytes:016x}")
+    Ok(())
+}
+
+/// A time for the name of a folder that no other process chooses.
+pub(crate) fn exact_time(now: OffsetDateTime) -> String {
+    let format = format_description!("[year]-[month]-[day] [hour].[minute].[second].[subsecond]");
+    now.format(&format).expect("a date has all these parts")
 }
 
 /// The name of the folder for a scenario or a board.
@@ -336,9 +358,9 @@ fn is_device_name(name: &str) -> bool {
 }
 
 /// A free name that sorts by time.
-fn free_name(folder: &Path, now: OffsetDateTime) -> PathBuf {
+pub(crate) fn free_name(folder: &Path, prefix: &str, now: OffsetDateTime) -> PathBuf {
     let format = format_description!("[year]-[month]-[day] [hour].[minute].[second]");
-    let name = now.format(&format).expect("a date has all these parts");
+    let name = prefix.to_owned() + &now.format(&format).expect("a date has all these parts");
     let first = folder.join(&name);
     let others = (2..).map(|number| folder.join(format!("{name} ({number})")));
     let mut names = std::iter::once(first).chain(others);
@@ -346,7 +368,10 @@ fn free_name(folder: &Path, now: OffsetDateTime) -> PathBuf {
 }
 
 /// A function for `map_err` that adds what has failed, and the path.
-fn error<'a>(what: &'static str, path: &'a Path) -> impl Fn(io::Error) -> DataError + 'a {
+pub(crate) fn error<'a>(
+    what: &'static str,
+    path: &'a Path,
+) -> impl Fn(io::Error) -> DataError + 'a {
     move |why| DataError { what, path: path.to_owned(), why, advice: "" }
 }
 
@@ -402,30 +427,5 @@ mod tests {
     fn the_device_names_of_windows_are_known() {
         assert!(["aux", "CON", "Com1", "lpt9", "nul.x"].into_iter().all(is_device_name));
         assert!(!["aux1", "com", "com10", "board1", ""].into_iter().any(is_device_name));
-    }
-
-    #[test]
-    fn the_state_of_an_edited_system_goes_with_it() {
-        let root = tempfile::tempdir().expect("a folder");
-        let now = OffsetDateTime::UNIX_EPOCH;
-        let data = |name| Data::new(Some(root.path()), name).expect("a root is given");
-        let original = Folder::builtin("dual-board").expect("built in");
-        for opens_original_first in [true, false] {
-            let built_in = data("dual-board");
-            let saved = data(if opens_original_first { "one" } else { "two" });
-            let mut edited = original.clone();
-            edited.files.insert("third.conf".to_owned(), "listener 1885".to_owned());
-            fs::create_dir_all(built_in.state().join("third")).expect("a state");
-            fs::create_dir_all(saved.folder()).expect("a folder");
-            built_in.note_edit(&edited).expect("a note");
-            if opens_original_first {
-                assert!(
-                    !built_in.claim_state(&original, now).expect("no error")
-                        && !built_in.state().exists()
-                );
-            }
-            assert!(saved.claim_state(&edited, now).expect("no error"));
-            assert!(saved.state().join("third").is_dir() && !built_in.state().exists());
-        }
     }
 }

@@ -1,0 +1,334 @@
+//! Carries out a user's steps: with a command line, with the Lab's buttons, or with a file manager.
+//! The brokers and the data folder are real. Only the windows are not, and a new process is a new
+//! world in this one.
+
+use std::ffi::OsString;
+use std::fs;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use clap::Parser;
+use egui::{Event, Key, Modifiers};
+use tempfile::TempDir;
+use time::UtcOffset;
+
+use super::model::{BUILT_IN, Design, Step, View};
+use crate::cli::Cli;
+use crate::cli::data::DataRoot;
+use crate::cli::windows::{RunningLab, Windows, next_arguments};
+use crate::files::folder::Folder;
+use crate::gui::{Choice, TestApp};
+use crate::system::{Action, Command};
+use crate::world::Snapshot;
+use crate::world::request::Request;
+
+const COMMENT: &str = "# From an editor\n";
+const MISTAKE: &str = "listner 1\n";
+const RULES: [&str; 2] = ["topic sensors/card1 in 2", "topic sensors/card1 in 1"];
+
+/// A person with a home folder, and at most one open Lab.
+pub(super) struct User {
+    lab: Option<OpenLab>,
+    home: TempDir,
+}
+
+pub(super) struct OpenLab {
+    pub app: TestApp,
+    pub snapshot: Arc<Snapshot>,
+    command_line: Windows,
+    running: RunningLab,
+    next: Arc<OnceLock<Choice>>,
+    /// How many requests the world has got.
+    sent: u64,
+}
+
+impl User {
+    pub(super) fn new() -> Self {
+        let home = tempfile::tempdir().expect("a folder");
+        for day in ["monday", "tuesday"] {
+            fs::create_dir(home.path().join(day)).expect("a folder");
+        }
+        Self { lab: None, home }
+    }
+
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.home.path().join(name)
+    }
+
+    pub(super) fn data_root(&self) -> DataRoot {
+        DataRoot { path: self.path("data"), is_by_name: false }
+    }
+
+    /// How the user names a system to the program.
+    fn argument(&self, place: &str) -> String {
+        if place == BUILT_IN { place.to_owned() } else { self.path(place).display().to_string() }
+    }
+
+    pub(super) fn lab(&mut self) -> &mut OpenLab {
+        self.lab.as_mut().expect("the Lab is open")
+    }
+
+    pub(super) fn start(&mut self, arguments: impl IntoIterator<Item: Into<OsString>>) {
+        self.lab = Some(self.open_lab(arguments));
+    }
+
+    pub(super) fn open_lab(&self, arguments: impl IntoIterator<Item: Into<OsString>>) -> OpenLab {
+        let first = ["twinboard", "--ports=auto"].map(OsString::from).into_iter();
+        let command_line =
+            Cli::parse_from(first.chain(arguments.into_iter().map(Into::into))).windows;
+        let root = match command_line.scenario_args.data {
+            Some(_) => command_line.scenario_args.data_root().expect("it is given"),
+            None => self.data_root(),
+        };
+        let folder = command_line.scenario.folder().expect("a system");
+        let program = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/as-mosquitto.sh").into();
+        let started = command_line.start(folder, root, program, UtcOffset::UTC, Box::new(|| {}));
+        let (running, options) = started.expect("it starts");
+        let snapshot = running.world.snapshots.recv().expect("a snapshot");
+        let (app, next) = TestApp::opened(options, running.keeper.clone(), &snapshot);
+        let mut lab = OpenLab { app, snapshot, command_line, running, next, sent: 0 };
+        lab.settle();
+        lab
+    }
+
+    pub(super) fn take(&mut self, step: &Step) {
+        match *step {
+            Step::Start { place, engine, is_fresh } => {
+                let mut arguments = vec![self.argument(place), format!("--engine={engine}")];
+                if is_fresh {
+                    arguments.push("--fresh".to_owned());
+                }
+                return self.start(arguments);
+            }
+            Step::New(place) => {
+                let files = Folder::builtin(BUILT_IN).expect("built in");
+                files.save_as(&self.path(place)).expect("a new folder");
+            }
+            Step::Copy { from, to } => {
+                let files = Folder::read(&self.path(from)).expect("a system");
+                files.save_as(&self.path(to)).expect("a new folder");
+            }
+            Step::Move { from, to } => fs::rename(self.path(from), self.path(to)).expect("moved"),
+            Step::Delete(place) => fs::remove_dir_all(self.path(place)).expect("deleted"),
+            Step::EditOutside(place) => {
+                let file = self.path(place).join("board1.conf");
+                let text = fs::read_to_string(&file).expect("a file") + COMMENT;
+                fs::write(file, text).expect("written");
+            }
+            Step::Quit => self.quit(),
+            Step::Kill => {
+                self.lab().kill_all_nodes();
+                self.quit();
+            }
+            Step::SaveAs(place) => {
+                let path = self.argument(place);
+                let app = &mut self.lab().app;
+                app.choose("Save as…");
+                app.write("New folder", &path);
+                app.press(Key::Enter);
+            }
+            Step::Open(place) => {
+                let path = self.argument(place);
+                let app = &mut self.lab().app;
+                app.click("Open");
+                app.write("Folder to open", &path);
+                app.press(Key::Enter);
+            }
+            _ => self.lab().work(step),
+        }
+        self.wait();
+    }
+
+    pub(super) fn take_all(&mut self, steps: &[Step]) {
+        for step in steps {
+            self.take(step);
+        }
+    }
+
+    pub(super) fn press(&mut self, buttons: &[&str]) {
+        self.lab().app.click_all(buttons);
+        self.wait();
+    }
+
+    /// Changes a file with another program.
+    pub(super) fn replace_in(&self, folder: &str, file: &str, old: &str, new: &str) {
+        let file = self.path(folder).join(file);
+        let text = fs::read_to_string(&file).expect("a file");
+        fs::write(file, text.replace(old, new)).expect("written");
+    }
+
+    /// The sensors that are KO: "2 3".
+    pub(super) fn failed_sensors(&mut self) -> String {
+        Vec::from_iter(self.lab().view().failed_sensors).join(" ")
+    }
+
+    /// Waits for the effect of the last clicks, which may be that another system opens.
+    fn wait(&mut self) {
+        let Some(lab) = &mut self.lab else { return };
+        let Some(next) = lab.next.get() else { return lab.settle() };
+        let arguments = next_arguments(next, &lab.command_line.scenario_args.engine);
+        self.quit();
+        self.start(arguments);
+    }
+
+    fn quit(&mut self) {
+        if let Some(lab) = self.lab.take() {
+            lab.close();
+        }
+    }
+}
+
+impl Drop for User {
+    fn drop(&mut self) {
+        self.quit();
+    }
+}
+
+impl OpenLab {
+    pub(super) fn close(self) {
+        drop(self.app);
+        self.running.end();
+    }
+
+    pub(super) fn view(&self) -> View {
+        let brokers: Vec<_> = self.snapshot.system.brokers().map(|(.., broker)| broker).collect();
+        let programs = self.snapshot.programs();
+        let sensors: Vec<_> = programs.flat_map(|(_, view)| &view.state.own_sensors).collect();
+        let failed = sensors.iter().filter(|sensor| sensor.state == Some(false));
+        let text = self.app.find("Text of board2.conf").and_then(|field| field.value());
+        View {
+            engine: brokers[0].engine.name(),
+            design: Design {
+                has_qos_1: brokers.iter().any(|broker| broker.conf.text.contains(RULES[1])),
+                added_sensor: sensors.get(6).map(|sensor| sensor.name.to_string()),
+                comments: brokers[0].conf.text.matches(COMMENT).count(),
+            },
+            failed_sensors: failed.map(|sensor| sensor.name.to_string()).collect(),
+            has_typed_mistake: text.is_some_and(|text| text.contains(MISTAKE)),
+        }
+    }
+
+    /// Takes a step that stays within the open system.
+    fn work(&mut self, step: &Step) {
+        match step {
+            Step::Continue => self.app.click("Continue the unsaved work"),
+            Step::Click(sensor) => self.click_sensor(sensor),
+            Step::EditRule => {
+                let qos = if self.view().design.has_qos_1 { 2 } else { 1 };
+                let switch = format!("QoS {qos} for *");
+                if self.app.find(&switch).is_none() {
+                    self.app.select("bridge_to_broker1");
+                }
+                let is_first = |name: &String| name.starts_with(&format!("QoS {qos} for "));
+                let first = self.app.names().into_iter().find(is_first);
+                self.app.click(&first.unwrap_or(switch));
+            }
+            Step::TypeRule => {
+                let old = usize::from(self.view().design.has_qos_1);
+                self.type_text(|text| text.replace(RULES[old], RULES[1 - old]));
+                while self.app.shows("Checking…") {
+                    self.app.frames(1);
+                }
+                self.app.click_all(&["Apply", "Console"]);
+            }
+            Step::TypeMistake => self.type_text(|text| format!("{text}{MISTAKE}")),
+            Step::AddBoard => self.app.click_all(&["Add board", "Sensor board"]),
+            Step::RenameSensor(name) => {
+                if self.app.find("Name of sensor *").is_none() {
+                    self.app.select("Board 3");
+                }
+                self.app.target("Name of sensor *").focus();
+                self.replace_text(name.clone());
+                self.app.press(Key::Enter);
+            }
+            Step::Undo => self.app.click("Undo: *"),
+            Step::Reset => self.app.click("Reset"),
+            Step::PlayDemo => self.app.click_all(&["Play demo", "End the demo"]),
+            Step::Save => {
+                self.app.choose("Save");
+                // A new board gets the address that the dialog proposes.
+                if self.app.shows("The real machines") {
+                    self.app.click("Save");
+                }
+                if self.app.find("Overwrite").is_some() {
+                    self.app.click("Overwrite");
+                }
+            }
+            _ => unreachable!("{step:?} leaves the system"),
+        }
+    }
+
+    pub(super) fn click_sensor(&mut self, sensor: &str) {
+        let before = self.view().failed_sensors;
+        let is_tile =
+            |name: &String| name.starts_with("Click ") && name.contains(&format!(" {sensor} of "));
+        let tile = self.app.names().into_iter().find(is_tile);
+        self.app.click(tile.as_deref().unwrap_or(sensor));
+        self.wait_until(|lab| lab.view().failed_sensors != before);
+    }
+
+    /// Changes the text of `board2.conf` in the tab *Files*.
+    fn type_text(&mut self, change: impl Fn(&str) -> String) {
+        let field = "Text of board2.conf";
+        self.app.click("Files");
+        if self.app.find(field).is_none() {
+            self.app.click_all(&["Bridge to edit", "Board 2: bridge_to_broker1"]);
+        }
+        let text = change(&self.app.target(field).value().expect("a text"));
+        self.app.target(field).focus();
+        self.replace_text(text);
+    }
+
+    /// Replaces the text of the field that has the focus.
+    fn replace_text(&mut self, text: String) {
+        self.app.frames(1);
+        self.app.harness.key_press_modifiers(Modifiers::COMMAND, Key::A);
+        self.app.harness.event(Event::Paste(text));
+        self.app.frames(2);
+    }
+
+    /// Leaves the disks as `kill -9` does.
+    fn kill_all_nodes(&mut self) {
+        let snapshot = Arc::clone(&self.snapshot);
+        for node in snapshot.hosts.iter().flat_map(|host| &host.nodes) {
+            self.send(Command::Node { node: node.name().clone(), action: Action::Kill }.into());
+        }
+        self.wait_until(|_| true);
+    }
+
+    pub(super) fn send(&mut self, request: Request) {
+        self.running.world.requests.send(request).expect("the world runs");
+        self.sent += 1;
+    }
+
+    /// Waits until each sensor has a state, its broker has that, and all programs show the same.
+    fn settle(&mut self) {
+        self.wait_until(|lab| {
+            let programs = || lab.snapshot.programs().map(|(_, program)| program);
+            let sensors = || programs().flat_map(|program| program.state.sensors());
+            programs().all(|program| program.state.connection.is_online())
+                && sensors().all(|sensor| {
+                    let mut copies = sensors().filter(|other| other.name == sensor.name);
+                    let is_stored = sensor.state.is_some() && !sensor.unsent;
+                    is_stored && copies.all(|copy| copy.state == sensor.state)
+                })
+        });
+        self.app.update(&self.snapshot);
+    }
+
+    /// Lets the world carry out what the Lab has requested, and waits for the condition.
+    fn wait_until(&mut self, holds: impl Fn(&Self) -> bool) {
+        while let Ok(request) = self.app.requests.try_recv() {
+            self.send(request);
+        }
+        let deadline = Instant::now() + Duration::from_mins(1);
+        while self.snapshot.commands_done < self.sent || !holds(self) {
+            let Ok(snapshot) = self.running.world.snapshots.recv_deadline(deadline) else {
+                self.app.update(&self.snapshot);
+                panic!("the system does not get there: {:?}", self.app.names());
+            };
+            self.snapshot = snapshot;
+        }
+    }
+}

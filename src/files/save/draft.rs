@@ -1,0 +1,139 @@
+//! A *draft* is the unsaved work on a system, kept on the disk for a later start. This file has its
+//! format, and applies it to files that may have changed since. It does not choose its place.
+//!
+//! A draft's folder is a scenario with the files that ran last, so it can always be opened. Text
+//! that was typed but not applied may have mistakes, and is in `origin.json`, with the [`Origin`].
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::origin::{Origin, Texts};
+use crate::conf::scenario::SCENARIO_FILE;
+use crate::conf::text_file;
+use crate::files::folder::home::{HOME_FILE, ORIGIN_FILE};
+use crate::files::folder::{Folder, transaction};
+
+#[derive(Debug, Clone)]
+pub(crate) struct Draft {
+    /// The files that ran.
+    pub folder: Folder,
+    /// The files with typed text that was not applied.
+    pub typed: Texts,
+    pub origin: Origin,
+}
+
+/// The content of [`ORIGIN_FILE`].
+#[derive(Serialize, Deserialize)]
+struct OriginFile {
+    #[serde(flatten)]
+    origin: Origin,
+    #[serde(default)]
+    typed: Texts,
+}
+
+impl OriginFile {
+    /// `None` for the drafts of the first releases, which have none.
+    fn read(draft: &Path) -> Option<Self> {
+        let text = text_file::read(&transaction::current(draft, &draft.join(ORIGIN_FILE))).ok()?;
+        serde_json::from_str(&text).ok()
+    }
+
+    fn add_to(&self, mut folder: Folder) -> Result<Folder, String> {
+        let text = serde_json::to_string(self).map_err(|error| error.to_string())?;
+        folder.files.insert(ORIGIN_FILE.to_owned(), text);
+        Ok(folder)
+    }
+}
+
+impl Draft {
+    pub(crate) fn read(path: &Path) -> Result<Self, String> {
+        let folder = Folder::read(path).map_err(|error| error.to_string())?;
+        Self::of(&folder).ok_or_else(|| format!("{} has no unsaved work", path.display()))
+    }
+
+    /// The draft from whose folder these files were read; `None` for any other files. The result
+    /// does not depend on that folder, which is removed when nothing is unsaved.
+    pub(crate) fn of(stored: &Folder) -> Option<Self> {
+        if !stored.is_draft() {
+            return None;
+        }
+        let (origin, typed) = match OriginFile::read(stored.path()?) {
+            Some(OriginFile { origin, typed }) => (origin, typed),
+            None => (Origin::unknown(), Texts::new()),
+        };
+        let place = origin.place.clone().filter(|place| place.is_dir());
+        let mut folder = stored.clone();
+        // Further files, such as password files, stay in the system's own folder if they were there.
+        for (name, text) in stored.all_files() {
+            let is_in_place = place.as_ref().is_some_and(|place| place.join(&name).exists());
+            if name != HOME_FILE && (origin.files.contains_key(&name) || !is_in_place) {
+                folder.files.insert(name, text);
+            }
+        }
+        folder.originals.clone_from(&origin.originals);
+        folder.set_path(place);
+        Some(Self { folder, typed, origin })
+    }
+
+    /// The files that are written to the draft's folder.
+    pub(crate) fn stored(&self) -> Result<Folder, String> {
+        let file = OriginFile { origin: self.origin.clone(), typed: self.typed.clone() };
+        file.add_to(self.folder.clone())
+    }
+
+    /// Tells the draft at `path` where its system's folder is now, or that this is not known.
+    #[cfg(feature = "live")]
+    pub(crate) fn redirect(path: &Path, system: Option<&Path>) -> Result<(), String> {
+        let Some(mut file) = OriginFile::read(path) else { return Ok(()) };
+        let system = system.map(Path::to_owned);
+        if system.as_deref().is_some_and(crate::files::folder::is_scenario) {
+            file.origin.place = system;
+        } else {
+            file.origin.place = None;
+            file.origin.originals = system;
+        }
+        file.add_to(Folder::read(path).map_err(|error| error.to_string())?)?.keep(path)
+    }
+
+    /// The files as the editor showed them.
+    pub(crate) fn edited(&self) -> Folder {
+        let mut folder = self.folder.clone();
+        folder.files.extend(self.typed.clone());
+        folder
+    }
+
+    /// The same edits of the files that `saved` has. A file that this draft has not changed keeps
+    /// its saved text. A file that has changed in both gets the draft's text, and is a conflict.
+    pub(crate) fn applied_to(&self, saved: &Origin) -> Result<Self, String> {
+        let mut origin = Origin { conflicts: self.origin.conflicts.clone(), ..saved.clone() };
+        // The files of two releases may not fit together.
+        if self.origin.may_be_built_in {
+            return Ok(Self { origin, ..self.clone() });
+        }
+        let before = &self.origin.files;
+        let after = self.folder.own_files();
+        let has_own_scenario = after.get(SCENARIO_FILE) != before.get(SCENARIO_FILE);
+        let mut files = saved.files.clone();
+        for name in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
+            let edited = self.typed.get(name).or(after.get(name));
+            if let Some(on_disk) = saved.files.get(name)
+                && edited != before.get(name)
+                && ![before.get(name), edited].contains(&Some(on_disk))
+            {
+                origin.conflicts.insert(name.clone());
+            }
+            // The draft's scenario may still have a board that was deleted on the disk.
+            let is_missing = has_own_scenario && !files.contains_key(name);
+            if after.get(name) != before.get(name) || is_missing {
+                match after.get(name) {
+                    Some(text) => files.insert(name.clone(), text.clone()),
+                    None => files.remove(name),
+                };
+            }
+        }
+        let folder = Folder::with_home(&saved.name, files).map_err(|why| why.to_string())?;
+        Ok(Self { folder, typed: self.typed.clone(), origin })
+    }
+}

@@ -1,0 +1,33 @@
+//! What the windows get to know about stored data, besides the system's own archives. Only a live
+//! world has any.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use crate::system::sensor_keys::RenamedSensor;
+
+/// Why the states after a start may not be those that the user has left.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only a live world has data"))]
+pub(crate) enum StartNote {
+    /// The names of the engines, on the boards where they have changed.
+    OtherEngine {
+        before: BTreeSet<String>,
+        now: BTreeSet<String>,
+    },
+    /// `twinboard run` has used the data since the windows did.
+    ScriptRan,
+    Renamed(RenamedSensor),
+    /// The system has no data, and a folder with the same boards has vanished.
+    MayHaveMoved(Unassigned),
+}
+
+/// A stored state whose system is gone, or is not known.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Unassigned {
+    /// The last path of its system, or else what is known of it.
+    pub label: String,
+    pub state: PathBuf,
+    /// The newest draft of its system.
+    pub draft: Option<PathBuf>,
+}
