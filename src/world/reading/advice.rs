@@ -49,9 +49,13 @@ pub(super) fn add_advice(snapshot: &Snapshot, journey: &mut Journey) {
             hop.state = HopState::NoRule { direction: Direction::In, local };
         }
         hop.in_mosquitto = in_mosquitto(snapshot, crossing, hop, visit);
+        // Behind a bridge that renames topics, `#` does not tell which name the subscriber expects.
+        let wants = |filter: &Filter, topic: &Topic| {
+            filter.matches(topic) && !(crossing.renames() && filter.as_str() == "#")
+        };
         if !has_rule
             && let Some((rule, reached)) = crossings.new_rule(crossing, &visit.topic, hop.qos)
-            && reached.iter().any(|(broker, topic)| has_subscriber(snapshot, broker, topic))
+            && reached.iter().any(|(broker, topic)| filters_at(snapshot, broker).iter().any(|filter| wants(filter, topic)))
             // With publishers on both sides, one direction is a decision and no mistake.
             && !reached.iter().any(|(broker, topic)| has_publisher(snapshot, broker, topic))
         {
@@ -99,8 +103,8 @@ fn in_mosquitto(
     }
 }
 
-/// Whether a program or a client from outside subscribes to a topic at a broker.
-fn has_subscriber(snapshot: &Snapshot, broker: &HostName, topic: &Topic) -> bool {
+/// The filters to which programs and clients from outside subscribe at a broker.
+fn filters_at<'a>(snapshot: &'a Snapshot, broker: &HostName) -> Vec<&'a Filter> {
     let programs = snapshot.programs().map(|(_, program)| program);
     let mut filters: Vec<&Filter> = programs
         .filter(|program| snapshot.broker_of(program) == Some(broker))
@@ -112,7 +116,7 @@ fn has_subscriber(snapshot: &Snapshot, broker: &HostName, topic: &Topic) -> bool
             filters.extend(client.subscriptions.keys());
         }
     }
-    filters.iter().any(|filter| filter.matches(topic))
+    filters
 }
 
 /// Whether a client publishes a topic at a broker: by its settings, or lately.
@@ -194,6 +198,13 @@ mod tests {
         assert_eq!(advice(&pair, &[SUBSCRIBE, PUBLISH]), ["topic t both 1"]);
         let other_side = "mosquitto_pub -p 1884 -t t -m 2";
         assert_eq!(advice(&pair, &[SUBSCRIBE, other_side, PUBLISH]), [""; 0]);
+    }
+
+    #[test]
+    fn a_bridge_with_prefixes_gets_a_rule_without_them_only_if_somebody_asks_for_that_name() {
+        let pair = brokers(&[&bridge(1884, "topic other out 1 \"\" garden/"), ""]);
+        assert_eq!(advice(&pair, &["mosquitto_sub -p 1884 -t '#'", PUBLISH]), [""; 0]);
+        assert_eq!(advice(&pair, &[SUBSCRIBE, PUBLISH]), ["topic t out 1"]);
     }
 
     #[test]

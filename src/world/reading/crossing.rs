@@ -69,6 +69,11 @@ impl<'a> Crossing<'a> {
         self.bridge.rules.kept(self.direction).next().is_some()
     }
 
+    /// Whether a rule for this direction has a prefix.
+    pub(super) fn renames(&self) -> bool {
+        self.bridge.rules.kept(self.direction).any(|(_, rule)| rule.has_prefix())
+    }
+
     /// The name of a topic after the bridge; none if no rule forwards it.
     pub(crate) fn forward(&self, topic: &Topic) -> Option<Topic> {
         Some(self.bridge.rules.forward(self.direction, topic)?.1)
