@@ -80,6 +80,10 @@ pub(crate) struct Visit {
 }
 
 impl Visit {
+    pub(crate) fn expires_at(&self) -> Option<Duration> {
+        self.message.as_ref()?.expires_at
+    }
+
     /// Whether the trace shows how the message came to this broker.
     pub(crate) fn is_new(&self) -> bool {
         self.message.as_ref().is_some_and(|message| !message.is_restored())
@@ -200,6 +204,7 @@ pub(crate) enum Loss {
     OnCable,
     /// The receiver was offline, and had no session.
     NoSession {
+        /// Whether its subscription has ended with a clean session. Otherwise it had none.
         is_clean: bool,
     },
     SessionEnded,

@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::{Hop, HopState, InMosquitto, Journey, Loss, Origin, Receiver, Refusal, Visit};
 use crate::broker::event::DropReason;
 use crate::mqtt::{ClientId, Filter, QoS};
-use crate::system::{NodeName, System};
+use crate::system::{Broker, NodeName, System};
 use crate::text::{capitalized, joined, listed};
 use crate::trace::{Endpoint, names};
 
@@ -76,7 +76,7 @@ fn words_of_state(
     let topic = visit.map_or(&hop.topic, |visit| &visit.topic);
     match state {
         HopState::Delivered => Words::new(format!("delivered to {to}"), ""),
-        HopState::InFlight => Words::new(format!("not delivered to {to} yet"), ""),
+        HopState::InFlight => Words::new(format!("in flight to {to}"), ""),
         HopState::Queued => Words::new(
             format!("queued at {broker}"),
             format!(
@@ -185,9 +185,12 @@ pub(crate) fn held(cable: &str, system: &System) -> Words {
     Words::new(what, "It goes on when the held packets are released.")
 }
 
+fn find_broker<'a>(system: &'a System, broker: &Endpoint) -> Option<&'a Broker> {
+    system.find(&NodeName::new(broker.name()))?.as_broker()
+}
+
 fn conf_file<'a>(system: &'a System, broker: &Endpoint) -> &'a str {
-    let broker = system.find(&NodeName::new(broker.name())).and_then(|node| node.as_broker());
-    broker
+    find_broker(system, broker)
         .map(|broker| broker.conf.file_name())
         .filter(|file| !file.is_empty())
         .unwrap_or("its config file")
@@ -210,18 +213,7 @@ fn loss_words(hop: &Hop, visit: Option<&Visit>, loss: Loss, to: &str, system: &S
             if hop.qos == QoS::AtMostOnce { NEVER_AGAIN } else { CLEAN_SESSION },
         ),
         Loss::NoSession { .. } | Loss::SessionLost => {
-            let session = match loss {
-                Loss::NoSession { is_clean: true } => "which was offline and has a clean session",
-                Loss::SessionLost => "whose session the broker has lost",
-                _ => "which had no session with a subscription there yet",
-            };
-            let why = format!("The broker queued nothing for {to}, {session}.");
-            if visit.is_some_and(|visit| visit.retain) {
-                let why = format!("{why} The retained message is sent at the next subscription.");
-                Words::new(format!("not queued for {to}"), why)
-            } else {
-                Words::new(format!("lost for {to}"), why)
-            }
+            no_session_words(hop, visit, loss, to, system)
         }
         Loss::SessionEnded => Words::new(
             format!("lost for {to}"),
@@ -240,6 +232,38 @@ fn loss_words(hop: &Hop, visit: Option<&Visit>, loss: Loss, to: &str, system: &S
             format!("The broker has accepted it, and has not delivered it to {to}."),
         ),
     }
+}
+
+/// Explains a message for which the broker had no session of the receiver `to`.
+fn no_session_words(
+    hop: &Hop,
+    visit: Option<&Visit>,
+    loss: Loss,
+    to: &str,
+    system: &System,
+) -> Words {
+    let broker = visit.and_then(|visit| find_broker(system, &visit.broker));
+    let can_be_queued = hop.qos > QoS::AtMostOnce
+        || broker.is_some_and(|broker| broker.settings.limits.queue_qos0_messages);
+    let lacks_subscription = loss == Loss::NoSession { is_clean: false };
+    let mut why = if lacks_subscription {
+        format!("When it reached the broker, {to} had no subscription there.")
+    } else if !can_be_queued {
+        drop_reason(DropReason::Away, to)
+    } else if loss == Loss::SessionLost {
+        format!("The broker queued nothing for {to}, whose session the broker has lost.")
+    } else {
+        format!("The broker queued nothing for {to}, which was offline and has a clean session.")
+    };
+    let Some(retained) = visit.filter(|visit| visit.retain) else {
+        if lacks_subscription {
+            why += " It is not retained.";
+        }
+        return Words::new(format!("lost for {to}"), why);
+    };
+    why += " The retained message is sent at the next subscription";
+    why += if retained.expires_at().is_some() { ", unless it expires first." } else { "." };
+    Words::new(format!("not queued for {to}"), why)
 }
 
 /// Why a broker does not send a message to `reader`.
@@ -435,7 +459,7 @@ pub(crate) fn route<'a>(hops: impl IntoIterator<Item = &'a Hop>, system: &System
 pub(crate) fn label(state: &HopState) -> String {
     match state {
         HopState::Delivered => "delivered".to_owned(),
-        HopState::InFlight => "not delivered yet".to_owned(),
+        HopState::InFlight => "in flight".to_owned(),
         HopState::Queued => "queued".to_owned(),
         HopState::Interrupted => "not delivered: the connection ended first".to_owned(),
         HopState::Unacknowledged => {

@@ -30,7 +30,7 @@ pub(crate) struct Follower<'a> {
 struct Subscriber {
     to: Receiver,
     broker: HostName,
-    filters: Vec<Filter>,
+    subscriptions: Vec<(Filter, QoS)>,
     is_persistent: bool,
     /// Whether it is a plain client, whose user may expect any message.
     is_plain: bool,
@@ -39,6 +39,12 @@ struct Subscriber {
 }
 
 impl Subscriber {
+    /// The QoS with which the broker of a visit would send the message to this subscriber.
+    fn qos(&self, visit: &Visit) -> QoS {
+        let matching = self.subscriptions.iter().filter(|(filter, _)| filter.matches(&visit.topic));
+        matching.map(|(_, qos)| visit.qos.min(*qos)).max().unwrap_or(visit.qos)
+    }
+
     /// Whether a hop already tells what became of the message for this subscriber. A retained copy
     /// alone does not: it leaves open why the subscriber missed the live message.
     fn is_served_by(&self, hop: &Hop) -> bool {
@@ -60,7 +66,7 @@ impl Snapshot {
                     program: Some(program.name.clone()),
                 },
                 broker: self.broker_of(program)?.clone(),
-                filters: facts.subscribes.iter().map(|(filter, _)| filter.clone()).collect(),
+                subscriptions: facts.subscribes.clone(),
                 is_persistent: !facts.session.clean_session,
                 is_plain: program.setup.can("received"),
                 is_peer: false,
@@ -80,12 +86,14 @@ impl Snapshot {
                     settings.cleansession
                 };
                 let Endpoint::Board(broker) = from else { continue };
-                let filters =
-                    bridge.rules.subscribing(direction).map(|(_, rule)| rule.filter(direction));
+                let subscriptions = bridge
+                    .rules
+                    .subscribing(direction)
+                    .map(|(_, rule)| (rule.filter(direction).clone(), rule.qos()));
                 subscribers.push(Subscriber {
                     to: Receiver::Bridge { cable: bridge.cable.clone(), to: to.clone(), session },
                     broker: broker.clone(),
-                    filters: filters.cloned().collect(),
+                    subscriptions: subscriptions.collect(),
                     is_persistent: !is_clean,
                     is_plain: false,
                     is_peer: settings.peer,
@@ -278,7 +286,8 @@ impl Follower<'_> {
             }
             if let Some(state) = self.absent_state(subscriber, visit) {
                 let to = subscriber.to.clone();
-                absent.push(Hop::new(Some(index), to, visit.topic.clone(), visit.qos, state));
+                let qos = subscriber.qos(visit);
+                absent.push(Hop::new(Some(index), to, visit.topic.clone(), qos, state));
             }
         }
         // The hop that says that nobody has subscribed has no visit after it, so another one can
@@ -296,9 +305,10 @@ impl Follower<'_> {
 
     /// Why a subscriber without a hop did not get the message; none if that needs no explanation.
     fn absent_state(&self, subscriber: &Subscriber, visit: &Visit) -> Option<HopState> {
-        match subscriber.filters.iter().find(|filter| filter.matches(&visit.topic)) {
-            None if subscriber.is_plain && !subscriber.filters.is_empty() => {
-                Some(HopState::OtherTopics(subscriber.filters.clone()))
+        let filters = || subscriber.subscriptions.iter().map(|(filter, _)| filter);
+        match filters().find(|filter| filter.matches(&visit.topic)) {
+            None if subscriber.is_plain && !subscriber.subscriptions.is_empty() => {
+                Some(HopState::OtherTopics(filters().cloned().collect()))
             }
             // A node of a cluster subscribes only to what its clients want.
             Some(_) if subscriber.is_peer && self.is_cluster_node(&subscriber.broker) => None,
@@ -306,7 +316,10 @@ impl Follower<'_> {
                 Some(HopState::UnknownSubscriptions)
             }
             Some(filter) if filter.group().is_none() && self.was_away(subscriber, visit) => {
-                Some(HopState::Lost(Loss::NoSession { is_clean: !subscriber.is_persistent }))
+                // Before the first connection, a persistent session would not exist either.
+                let has_connected = self.last_connection(subscriber, visit).is_some();
+                let is_clean = has_connected && !subscriber.is_persistent;
+                Some(HopState::Lost(Loss::NoSession { is_clean }))
             }
             _ => None,
         }
