@@ -157,6 +157,7 @@ fn focus(task: &Task) -> Focus {
         readers: readers.collect(),
         handshakes: cable(&HANDSHAKE),
         connection: cable(&[PacketKind::CONNACK]),
+        is_exercise: matches!(task.answer, Answer::Change(_)),
     }
 }
 
@@ -237,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn a_result_has_the_deliveries_first_and_nothing_red() {
+    fn a_result_has_the_loss_first_and_nothing_red() {
         let result = |name, parts| {
             let story = finish(load(name).story(parts)).expect("a run");
             story
@@ -246,14 +247,37 @@ mod tests {
                 .map(|scene| (scene.caption.place.id().to_owned(), scene.caption.tone))
                 .collect::<Vec<_>>()
         };
-        assert_eq!(result("whose-in", 2).last(), Some(&("bridge".to_owned(), Tone::Ends)));
-        assert_eq!(result("qos", 1).last(), Some(&("board1".to_owned(), Tone::Ends)));
+        assert_eq!(result("whose-in", 2).first(), Some(&("bridge".to_owned(), Tone::Ends)));
+        assert_eq!(result("qos", 1).first(), Some(&("board1".to_owned(), Tone::Ends)));
         assert_eq!(result("false-defaults", 1), [("display".to_owned(), Tone::Ends)]);
         assert_eq!(result("first-message", 1), [("ben".to_owned(), Tone::Delivered)]);
         assert_eq!(
             result("who-remembers", 2),
-            [("persistent".to_owned(), Tone::Delivered), ("broker".to_owned(), Tone::Ends)]
+            [("broker".to_owned(), Tone::Ends), ("persistent".to_owned(), Tone::Delivered)]
         );
+    }
+
+    /// The same run with a persistent session shows whether the clean one was the cause.
+    #[test]
+    fn a_clean_session_is_blamed_only_if_a_persistent_one_would_have_helped() {
+        for (name, old, new) in [
+            ("retained", "", ""),
+            ("who-remembers", "", ""),
+            ("who-remembers", "qos = 1", "qos = 0"),
+            ("who-remembers", "= true", "= true, qos = 0"),
+        ] {
+            let mut loaded = load(name);
+            let mut reason_after = |old: &str, new: &str| {
+                let text = loaded.folder.files.get_mut("scenario.toml").expect("a file");
+                *text = text.replace(old, new);
+                let scenes = finish(loaded.story(1)).expect("a run").scenes;
+                let lost = scenes.into_iter().rfind(|scene| scene.caption.tone == Tone::Lost);
+                lost.map(|scene| scene.caption.why)
+            };
+            let why = reason_after(old, new).expect("a loss");
+            let helps = reason_after("clean_session = true", "clean_session = false").is_none();
+            assert_eq!(why.contains("clean session"), helps, "{name}, {new}: {why}");
+        }
     }
 
     #[test]

@@ -83,9 +83,10 @@ impl Story {
             first_step = done.len();
             since = player.snapshot.entries.last_number() + 1;
             unmet = None;
+            let mut has_failed = false;
             // After a step that fails, the rest of the act is played as a new script.
             while let Some(remaining @ [_, ..]) = steps.get(done.len() - first_step..) {
-                let has_failed = play_until_failure(&mut player, remaining, &mut done).await;
+                has_failed = play_until_failure(&mut player, remaining, &mut done).await;
                 if has_failed
                     && unmet.is_none()
                     && let Some(Step { action: StepAction::WaitUntil { condition, .. }, .. }) =
@@ -97,7 +98,10 @@ impl Story {
                     break;
                 }
             }
-            let Ok(_) = player.wait_for(expectations, SETTLE);
+            // If the last step has run out of time, the map must show that moment.
+            if !has_failed {
+                let Ok(_) = player.wait_for(expectations, SETTLE);
+            }
             unmet = first_unmet(expectations, &player.snapshot).or(unmet);
         }
         end_slice().await;

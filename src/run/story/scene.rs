@@ -58,6 +58,8 @@ pub(super) enum Stop {
     Queued(String),
     /// This program or bridge does not get it.
     Missed(String),
+    /// The broker does not let a program or bridge connect.
+    Refused,
     /// Nobody gets it from this broker.
     Here,
 }
@@ -83,11 +85,21 @@ pub(crate) struct Caption {
     pub why: String,
     pub(super) stop: Option<Stop>,
     pub(super) detail: Option<Detail>,
+    /// Whether a program receives a message that it has received before.
+    pub(super) is_duplicate: bool,
 }
 
 impl Caption {
     pub(super) fn new(place: Place, tone: Tone, words: impl Into<String>) -> Self {
-        Self { place, tone, words: words.into(), why: String::new(), stop: None, detail: None }
+        Self {
+            place,
+            tone,
+            words: words.into(),
+            why: String::new(),
+            stop: None,
+            detail: None,
+            is_duplicate: false,
+        }
     }
 
     pub(super) fn at(id: impl Display, tone: Tone, words: impl Into<String>) -> Self {

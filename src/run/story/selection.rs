@@ -206,7 +206,8 @@ fn one_round(all: &[Scene], focus: &Focus) -> Vec<Scene> {
     played
 }
 
-/// What stays on the map: the last delivery to each program of the question, and what was lost.
+/// What stays on the map: what was refused or lost, and the last delivery to each program of the
+/// question. The most important scene is first, because the map may lack room for the others.
 /// Nothing of it is red, because a right answer may be that a message is lost.
 pub(super) fn result(played: &[Scene], focus: &Focus, snapshot: &Snapshot) -> Vec<Scene> {
     let mut result = last_deliveries(played, focus);
@@ -220,13 +221,16 @@ pub(super) fn result(played: &[Scene], focus: &Focus, snapshot: &Snapshot) -> Ve
         last.caption.why = format!("This state is wrong: {description}.");
     }
     let last_delivery = result.last().map(|scene| scene.at);
-    if let Some(mut scene) = final_stop(played, last_delivery).cloned() {
+    for mut scene in final_stops(played, last_delivery).into_iter().cloned() {
         scene.caption.tone = Tone::Ends;
         result.push(scene);
     }
     result
+        .sort_by_key(|scene| (scene.caption.tone == Tone::Delivered, !scene.caption.is_duplicate));
+    result
 }
 
+/// For each program of the question, its last duplicate, or else its last delivery.
 fn last_deliveries(played: &[Scene], focus: &Focus) -> Vec<Scene> {
     let mut deliveries: Vec<Scene> = Vec::new();
     for (index, scene) in played.iter().enumerate().rev() {
@@ -237,17 +241,24 @@ fn last_deliveries(played: &[Scene], focus: &Focus) -> Vec<Scene> {
         if scene.caption.tone == Tone::Delivered
             && !played[index..].iter().any(is_step_there)
             && (focus.readers.is_empty() || focus.readers.contains(name))
-            && deliveries.iter().all(|later| later.caption.place.id() != name)
         {
-            deliveries.insert(0, scene.clone());
+            match deliveries.iter_mut().find(|later| later.caption.place.id() == name) {
+                None => deliveries.insert(0, scene.clone()),
+                Some(later) if scene.caption.is_duplicate && !later.caption.is_duplicate => {
+                    later.clone_from(scene);
+                }
+                Some(_) => {}
+            }
         }
     }
     deliveries.truncate(MAX_RESULTS);
     deliveries
 }
 
-/// The scene that best explains a message that has not arrived, if there is one.
-fn final_stop(played: &[Scene], last_delivery: Option<Duration>) -> Option<&Scene> {
+/// The scenes that explain what has not arrived: a refused connection, a loss, and an unwanted
+/// message, in this order.
+fn final_stops(played: &[Scene], last_delivery: Option<Duration>) -> Vec<&Scene> {
+    let refused = played.iter().rfind(|scene| scene.caption.stop == Some(Stop::Refused));
     // A loss is not final if the same message reaches that receiver later.
     let is_final = |index: usize| match &played[index].caption.stop {
         Some(Stop::Missed(name)) => !played[index..].iter().any(|later| {
@@ -272,5 +283,5 @@ fn final_stop(played: &[Scene], last_delivery: Option<Duration>) -> Option<&Scen
     let unwanted = unwanted.filter(|unwanted| {
         unwanted.message.is_some() || lost.is_none_or(|lost| lost.at < unwanted.at)
     });
-    unwanted.or(lost)
+    [refused, lost, unwanted].into_iter().flatten().collect()
 }

@@ -14,6 +14,7 @@ use super::Teller;
 use crate::broker::Event as BrokerEvent;
 use crate::broker::reasons::Ending;
 use crate::cable::Direction;
+use crate::mqtt::Filter;
 use crate::run::story::scene::{Caption, Detail, Place, Tone};
 use crate::system::HostName;
 use crate::trace::{Endpoint, Entry, Event, names};
@@ -57,7 +58,7 @@ impl<'a> Teller<'a> {
                     names::cable(system, name)
                 );
                 Caption::at(board, Tone::Ends, words)
-                    .because("The broker has no retained message for this subscription.")
+                    .because(self.why_nothing_is_retained(entry, board, filter))
             }
             (BrokerEvent::BridgeUp { bridge, .. }, _) => {
                 self.memory.bridges_up.insert(bridge.as_str());
@@ -88,6 +89,23 @@ impl<'a> Teller<'a> {
             _ => return,
         };
         self.add(caption, None);
+    }
+
+    /// Why the subscription in this entry gets no retained message from the broker on `board`.
+    fn why_nothing_is_retained(&self, entry: &Entry, board: &HostName, filter: &Filter) -> String {
+        let visits = self.memory.journeys.values().flatten().flat_map(|journey| &journey.visits);
+        let retained = visits.filter(|visit| {
+            visit.retain
+                && visit.entry < entry.number
+                && visit.broker.as_board() == Some(board)
+                && filter.matches(&visit.topic)
+        });
+        if let Some(last) = retained.max_by_key(|visit| visit.entry)
+            && last.expires_at().is_some_and(|at| at <= entry.at)
+        {
+            return format!("The retained message on {} has expired.", last.topic);
+        }
+        "The broker has no retained message for this subscription.".to_owned()
     }
 
     /// Adds the PINGREQ that a silent cut has swallowed. The trace lacks it, because it has only

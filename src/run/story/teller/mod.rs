@@ -48,6 +48,8 @@ pub(crate) struct Focus {
     pub handshakes: Option<String>,
     /// The cable whose new connections are not left out as routine.
     pub connection: Option<String>,
+    /// Whether the learner has a goal. No rule is advised then, because it might miss that goal.
+    pub is_exercise: bool,
 }
 
 /// The scenes from the entry `since` on. `steps` have the times at which they were done.
@@ -133,6 +135,8 @@ struct TraceMemory<'a> {
     /// When each client gets its last retained message, in the whole trace.
     retained_at: BTreeMap<&'a ClientId, Duration>,
     bursts: BTreeMap<JourneyKey, Burst>,
+    /// The messages that programs have received, each with the program's cable.
+    received: BTreeSet<(JourneyKey, &'a str)>,
     cables: CableFaults,
     /// The cables on which CONNACK was the last packet of a scene.
     reconnected: BTreeSet<&'a str>,
@@ -160,11 +164,16 @@ impl<'a> Teller<'a> {
     /// The journey that an entry is about.
     fn journey(&mut self, entry: &Entry) -> Option<Rc<Journey>> {
         let key = self.end.lab.journeys.key_of(entry)?;
-        self.memory
-            .journeys
-            .entry(key)
-            .or_insert_with(|| self.follower.journey(key).map(Rc::new))
-            .clone()
+        let journey = self.memory.journeys.entry(key).or_insert_with(|| {
+            let mut journey = self.follower.journey(key)?;
+            if self.focus.is_exercise {
+                for hop in &mut journey.hops {
+                    hop.missing_rule = None;
+                }
+            }
+            Some(Rc::new(journey))
+        });
+        journey.clone()
     }
 
     /// Adds a scene, or counts it in an equal one since the last step. `message` is what the scene

@@ -35,7 +35,10 @@ impl<'a> Teller<'a> {
         let (tone, words) = match packet {
             Packet::Publish(publish) => return self.tell_publish(entry, event, publish),
             Packet::ConnAck(answer) if answer.reason.is_error() => {
-                (Tone::Waits, format!("CONNACK: refused, {}", answer.reason))
+                let client = self.name(event.receiver());
+                let words = format!("CONNACK: {client} is refused, {}", answer.reason);
+                let caption = self.passage(event, Tone::Waits, words, false);
+                return self.add(caption.stops(Stop::Refused), None);
             }
             Packet::ConnAck(answer) => {
                 self.memory.reconnected.insert(cable);
@@ -52,7 +55,7 @@ impl<'a> Teller<'a> {
                         .setup(cable)
                         .is_some_and(|setup| setup.facts.session.will.is_some()) =>
             {
-                (Tone::Normal, "DISCONNECT: the broker discards the will message".to_owned())
+                (Tone::Ends, "DISCONNECT: the broker discards the will message".to_owned())
             }
             _ if packet.kind() == PacketKind::DISCONNECT
                 || event.outcome != PacketOutcome::Arrived
@@ -95,12 +98,23 @@ impl<'a> Teller<'a> {
             hop.delay == Some(HopState::Queued)
                 && hop.publishes().next().is_some_and(|(first, _)| first.number == entry.number)
         });
+        let tone =
+            if event.receiver().as_board().is_some() { Tone::Normal } else { Tone::Delivered };
+        let mut is_duplicate = false;
+        // A retained copy answers a new subscription, so it is no duplicate.
+        if tone == Tone::Delivered && event.outcome.arrived() && !publish.retain {
+            let is_first = self.memory.received.insert((journey.key, cable));
+            // The receiver recognizes a resent PUBLISH with QoS 2 [MQTT-4.3.3-2].
+            let is_recognized = publish.dup && publish.qos == QoS::ExactlyOnce;
+            is_duplicate = !is_first && !is_recognized;
+        }
         let marks = [
             (journey.is_will(), ", will message"),
             (self.focus.handshakes.as_deref() == Some(cable), ", PUBLISH"),
             (publish.retain, ", retained"),
             (publish.dup, ", DUP"),
             (is_from_queue, ", from the queue"),
+            (is_duplicate, ", duplicate"),
         ];
         let marks = marks.map(|(is_set, mark)| if is_set { mark } else { "" }).concat();
         let expiry = publish
@@ -108,10 +122,8 @@ impl<'a> Teller<'a> {
             .message_expiry_s()
             .map(|seconds| format!(", expires in {seconds} s"));
         let words = format!(", {}{marks}{}", publish.qos, expiry.unwrap_or_default());
-        let tone =
-            if event.receiver().as_board().is_some() { Tone::Normal } else { Tone::Delivered };
         let caption = self.passage(event, tone, words, publish.qos > QoS::AtMostOnce);
-        self.add(caption, Some((&journey, topic)));
+        self.add(Caption { is_duplicate, ..caption }, Some((&journey, topic)));
         // Twinboard's own broker reports an arrival as an event. Of others, there is only this
         // packet.
         let mut brokers =
