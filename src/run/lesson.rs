@@ -16,9 +16,10 @@ use super::spec::{HOST, RunSpec};
 use crate::cable::CableCommand;
 use crate::conf::scenario::lesson::{Answer, DecisivePacket, LESSON_FILE, Lesson, Solution, Task};
 use crate::conf::scenario::{Step, StepAction};
-use crate::conf::{Engine, Mistake};
+use crate::conf::{ConfError, Engine, Mistake, MistakeKind};
 use crate::files::folder::Folder;
 use crate::system::{BridgeName, System};
+use crate::text::brief;
 use crate::trace::{Entry, Event};
 use crate::world::Snapshot;
 use crate::world::condition::holds;
@@ -141,6 +142,44 @@ pub(crate) fn solved(
         Some(line) => (folder.clone(), task.with_line(line)),
         None => (changed(folder, solution)?, task.clone()),
     })
+}
+
+/// Checks the `edited` files of a learner before an exercise is played with them.
+///
+/// # Errors
+/// The first mistake, or the first line that does not do what it says. The lines of the `original`
+/// files and of the author's `solution` are not held against the learner.
+pub(crate) fn check_edit(
+    original: &Folder,
+    solution: &Solution,
+    edited: &Folder,
+) -> Result<(), String> {
+    let misleading = |folder: &Folder| -> Result<Vec<Mistake>, ConfError> {
+        let notes = folder.open(HOST)?.confs.into_iter().flat_map(|conf| conf.notes);
+        Ok(notes.filter(|note| note.kind == MistakeKind::Misleading).collect())
+    };
+    let mut by_author = misleading(original).unwrap_or_default();
+    if let Some(solved) = change(original, solution) {
+        by_author.extend(misleading(&solved).unwrap_or_default());
+    }
+    let is_new = |note: &Mistake| by_author.iter().all(|known| known.text != note.text);
+    let mistake = match misleading(edited) {
+        Ok(notes) => notes.into_iter().find(|note| is_new(note) && !is_set_twice(edited, note)),
+        Err(error) => error.mistakes.into_iter().next(),
+    };
+    let Some(Mistake { file, line, message, help, .. }) = mistake else { return Ok(()) };
+    let line = line.map(|line| format!(", line {line}")).unwrap_or_default();
+    let fix = help.map(|help| format!("\nFix: {}", brief(&help))).unwrap_or_default();
+    Err(format!("{file}{line}: {}.{fix}", brief(&message)))
+}
+
+/// Whether the option in the line of a note has another line in its file. To add a line that
+/// replaces an earlier one is as good as to change that one.
+fn is_set_twice(folder: &Folder, note: &Mistake) -> bool {
+    let option = note.text.split_whitespace().next();
+    let file = folder.files.iter().find(|(name, _)| folder.shown_name(name) == note.file);
+    let Some((_, text)) = file else { return false };
+    text.lines().filter(|line| line.split_whitespace().next() == option).count() > 1
 }
 
 pub(super) fn system(folder: &Folder) -> Result<System, String> {
@@ -313,9 +352,12 @@ impl Checker<'_> {
         };
         let mut unsolved = world(self.folder)?;
         let Ok(mut player) = ScriptPlayer::new(&mut unsolved);
-        let Ok(()) = player.play(self.task.steps.clone(), |_, _, _, _| {});
+        let mut has_timed_out = false;
+        let Ok(()) = player.play(self.task.steps.clone(), |step, _, _, why| {
+            has_timed_out |= step.action.is_wait() && why.is_some();
+        });
         let Ok(unmet) = player.wait_for(&self.task.expectations, SETTLE);
-        if unmet.is_empty() {
+        if unmet.is_empty() && !has_timed_out {
             self.add(self.task.line, "the goal is reached without a change".to_owned());
         }
         let mut solved = match world(&changed) {
@@ -354,6 +396,8 @@ fn is_on_map(snapshot: &Snapshot, name: &str) -> bool {
 
 #[cfg(test)]
 mod built_in_tests;
+#[cfg(test)]
+mod exercise_tests;
 
 #[cfg(test)]
 mod tests {

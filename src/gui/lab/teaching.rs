@@ -120,7 +120,8 @@ impl Lab {
         } else {
             vec2(space::M, space::S)
         };
-        let mut lab = Surroundings { snapshot: cx, clicked, files, outbox };
+        let unplaced = &self.map.unplaced_scenes;
+        let mut lab = Surroundings { snapshot: cx, clicked, unplaced, files, outbox };
         let requests =
             controls::show_in(ui, "lesson", page.shrink2(margin), |ui| lesson.show(ui, &mut lab));
         self.map.hides_arrows = lesson.is_asking();

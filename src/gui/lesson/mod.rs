@@ -36,7 +36,7 @@ use super::texts::scene_text;
 use super::widgets::button::Button;
 use super::widgets::comparison::Comparison;
 use super::widgets::job::{self, Job};
-use super::widgets::{controls, dialog};
+use super::widgets::{controls, dialog, findings};
 use crate::conf::scenario::lesson::{Answer, Part, Solution, Task};
 use crate::files::folder::Folder;
 use crate::run::loaded_lesson::LoadedLesson;
@@ -127,6 +127,8 @@ pub(crate) struct Surroundings<'a> {
     pub snapshot: &'a Snapshot,
     /// The part of the map that was clicked just now.
     pub clicked: Option<&'a str>,
+    /// The scenes of the result for which the map has no room.
+    pub unplaced: &'a [Scene],
     /// The files that the learner edits.
     pub files: &'a mut Folder,
     pub outbox: &'a Outbox,
@@ -436,6 +438,11 @@ impl LessonPage {
         if is_explained {
             show_text(ui, &part.explanation);
         }
+        if self.page.run.is_some() {
+            for scene in lab.unplaced {
+                show_sentence(ui, scene, scene_text::tint(palette, scene.caption.tone).0);
+            }
+        }
         if let Some(stored) = self.tries() {
             *stored = tries;
         }
@@ -450,9 +457,6 @@ impl LessonPage {
         snapshot: &Snapshot,
     ) -> Option<(String, Color32)> {
         let palette = theme::palette(ui);
-        if let Some(why) = &self.page.error {
-            return Some((why.clone(), palette.bad));
-        }
         if tries.is_shown {
             return Some((task::right_sentence(snapshot, &task.answer), palette.accent));
         }
@@ -478,7 +482,9 @@ impl LessonPage {
 
     /// Shows whether the last try was right, and the hint.
     fn show_result(&self, ui: &mut Ui, task: &Task, tries: &Tries, snapshot: &Snapshot) {
-        if let Some((text, colour)) = self.result_text(ui, task, tries, snapshot) {
+        if let Some(why) = &self.page.error {
+            ui.add(Label::new(findings::with_code(ui, why, theme::palette(ui).bad)).wrap());
+        } else if let Some((text, colour)) = self.result_text(ui, task, tries, snapshot) {
             ui.add(Label::new(RichText::new(text).color(colour)).wrap());
         }
         if let Some(hint) = &self.loaded.extras[self.answers.page - 1].hint
@@ -539,6 +545,7 @@ impl LessonPage {
             Button::primary("Try it").icon(Icon::Play).clicked(ui)
         });
         if row.inner || is_entered {
+            lesson::check_edit(&self.loaded.folder, solution, lab.files)?;
             let task = match solution.console_line() {
                 Some(right) => {
                     let line = task::typed_line(&self.page.typed, right, lab.files)?;
@@ -662,7 +669,11 @@ fn show_scene(ui: &mut Ui, part: Option<&Part>, scene: &Scene) {
         }
         show_text(ui, part.task.as_ref().map_or(&part.text, |task| &task.text));
     }
-    theme::strip(theme::palette(ui).accent_fill).show(ui, |ui| {
+    show_sentence(ui, scene, theme::palette(ui).accent_fill);
+}
+
+fn show_sentence(ui: &mut Ui, scene: &Scene, fill: Color32) {
+    theme::strip(fill).show(ui, |ui| {
         ui.set_min_width(ui.available_width());
         ui.add(Label::new(scene_text::sentence(scene)).wrap());
     });

@@ -109,8 +109,9 @@ pub(crate) fn show_fields(
     all.retain(|keys| programs.iter().any(|name| name == program::name(keys)));
     for keys in &all {
         for (key, value) in program::show(ui, keys) {
+            // An invalid value is kept, too, so that the learner can correct it.
+            files.set_program_key(program::name(keys), key, value.clone())?;
             program::check(key, &value)?;
-            files.set_program_key(program::name(keys), key, value)?;
         }
     }
     Ok(!all.is_empty())

@@ -12,6 +12,7 @@
 
 use egui_kittest::kittest::Queryable;
 
+use super::SCROLL_FRAMES;
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::Answer;
 use crate::files::folder::Folder;
@@ -68,7 +69,9 @@ fn the_run_of_what_if_is_below_the_first_run() {
     let mut learner = TestApp::playing("lower-qos", PHONE);
     learner.click_all(&["Next"]);
     learner.write("Your answer", "10");
-    learner.click_all(&["Answer", "Skip", "What if…?"]);
+    learner.click_all(&["Answer", "Skip"]);
+    learner.frames(SCROLL_FRAMES.into());
+    learner.click("What if…?");
     learner.frames(20);
     let top = |text| learner.harness.get_by_label_contains(text).rect().top();
     assert!(
@@ -89,6 +92,7 @@ fn wrong_answers_get_a_second_try_and_survive_a_reload() {
             && learner.shows_part("Hint: ")
             && learner.shows_part("Answer first")
     );
+    learner.frames(SCROLL_FRAMES.into());
     learner.click_all(&["No", "Next", "Yes", "Skip", "Show the answer"]);
     learner.expect(&["The right answer is \"No\"."]);
     let lab = &mut learner.harness.state_mut().lab;
@@ -349,4 +353,73 @@ fn the_hint_stays_after_an_error() {
     learner.write("Your line for the console", "mosquitto_sub --will-topic pump/state");
     learner.click("Try it");
     learner.expect(&["Hint: Begin with"]);
+}
+
+/// The expected words are the reasons that the lessons' explanations give.
+#[test]
+fn the_reason_that_decides_has_a_label_and_no_result_is_left_out() {
+    for (name, part, answer, reason) in [
+        ("who-remembers", 1, "10", "has a clean session"),
+        ("who-remembers", 2, "30", "The queue of Persistent is full"),
+        ("lower-qos", 1, "10", "does not queue QoS 0"),
+        ("four-packets", 2, "1", "Number 1 on qos1, QoS 1, duplicate"),
+        ("qos", 2, "Twice with QoS 1, once with QoS 2", "on qos1, QoS 1, duplicate"),
+        ("passwords", 1, "No", "Ben is refused"),
+        ("passwords", 2, "The broker acknowledges and drops it", "The ACL does not allow its"),
+        ("too-late", 1, "No", "expired in the queue"),
+        ("too-late", 2, "No", "on state has expired"),
+        ("last-will", 1, "No", "DISCONNECT: the broker discards"),
+        ("retained", 1, "Only the temperature", "Late had no subscription"),
+    ] {
+        let mut learner = at_part(name, part, LAPTOP);
+        if learner.find("Your answer").is_some() {
+            learner.write("Your answer", answer);
+            learner.click("Answer");
+        } else {
+            learner.click(answer);
+        }
+        learner.click("Skip");
+        learner.frames(3);
+        let snapshot = learner.snapshot();
+        let result = learner.harness.state_mut().lab.lesson_mut().scenes(&snapshot);
+        let first = super::scene_text::text(&result[0].0);
+        assert!(first.contains(reason), "{name}, part {part}: {first}");
+        let painted = learner.painted().concat();
+        // Only a label on the map has its reason in a line of its own.
+        let (scene, _) = &result[0];
+        let label = format!("{}\n{}", scene.predicate(), scene.caption.why);
+        assert!(painted.contains(label.trim_end()), "{name}, part {part}: {label}");
+        for (scene, _) in result {
+            for text in [scene.predicate(), scene.caption.why] {
+                assert!(painted.contains(&text), "{name}, part {part}: {text}");
+            }
+        }
+    }
+}
+
+#[test]
+fn an_invalid_filter_stays_in_its_field() {
+    let mut learner = at_part("topics", 4, LAPTOP);
+    learner.write("Topics of Carla", "house/#/x");
+    learner.press(egui::Key::Enter);
+    learner.frames(2);
+    assert!(learner.painted().contains(&"house/#/x"), "{:?}", learner.painted());
+    learner.click("Try it");
+    assert!(learner.find("Skip").is_none(), "the old filter is not tried");
+    learner.write("Topics of Carla", "house/#");
+    learner.click_all(&["Try it", "Skip"]);
+    learner.expect(&["You have reached the goal."]);
+}
+
+#[test]
+fn a_mistake_in_a_file_is_shown_without_the_marks_of_a_terminal() {
+    let mut learner = at_part("who-remembers", 3, LAPTOP);
+    learner.click("Edit the file");
+    learner.write("Text of broker.conf", "max_queued_mesages 50");
+    learner.click("Try it");
+    let painted = learner.painted();
+    let text = painted.iter().find(|text| text.starts_with("broker.conf, line 1: "));
+    let text = text.expect("the mistake");
+    assert!(text.contains("max_queued_messages"), "{text}");
+    assert!(!text.contains('`') && !text.contains("help:"), "{text}");
 }

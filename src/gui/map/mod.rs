@@ -152,6 +152,8 @@ pub(crate) struct Map {
     /// The scenes that a lesson shows in place of the packets, each with its progress from 0 to 1.
     /// The progress is `None` for a result, in which nothing moves.
     pub scenes: Vec<(Scene, Option<f32>)>,
+    /// The scenes of a result whose callouts had too little room. The lesson's page shows them.
+    pub unplaced_scenes: Vec<Scene>,
     /// The callouts that explain the effects of the last click.
     pub callouts: Vec<Callout>,
     /// The first callout for which the map had no room. The line at the bottom shows it instead.
@@ -520,8 +522,15 @@ impl Map {
             cable.show_label(canvas, *place, &wire.text);
         }
         network::show_labels(canvas, &cards.taps, places);
-        for callout in moving {
-            canvas.scene_callout(callout, cards, places);
+        let unplaced_before = std::mem::take(&mut self.unplaced_scenes).len();
+        for (callout, (scene, done)) in moving.into_iter().zip(&self.scenes) {
+            if !canvas.scene_callout(callout, cards, places) && done.is_none() {
+                self.unplaced_scenes.push(scene.clone());
+            }
+        }
+        if self.unplaced_scenes.len() != unplaced_before {
+            // The lesson's page was painted before the map.
+            canvas.ui.ctx().request_repaint();
         }
         if let Some((board, title)) = dragged {
             self.drag(canvas, board, &title, corner);

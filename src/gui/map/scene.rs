@@ -47,13 +47,20 @@ impl Canvas<'_> {
         Callout::new(caption.place.id(), caption.tone, title, caption.why.clone())
     }
 
-    /// Shows the callout of a scene, or only its title if there is no room for more.
-    pub(super) fn scene_callout(&mut self, mut callout: Callout, cards: &Cards, places: &Places) {
-        if !self.callout(&callout, cards, places) {
-            // The page of the lesson has all of the text.
-            callout.text.clear();
-            self.callout(&callout, cards, places);
+    /// Shows the callout of a scene, or only its title if there is no room for more. Returns whether
+    /// all of it is shown.
+    pub(super) fn scene_callout(
+        &mut self,
+        mut callout: Callout,
+        cards: &Cards,
+        places: &Places,
+    ) -> bool {
+        if self.callout(&callout, cards, places) {
+            return true;
         }
+        callout.text.clear();
+        self.callout(&callout, cards, places);
+        false
     }
 
     /// Paints a packet. Returns whether the user has clicked it.

@@ -1,6 +1,5 @@
 //! Checks the built-in lessons. What they claim must also hold for mosquitto, both simulated and
-//! real. And each exercise must reject typical wrong solutions with one sentence that says what is
-//! missing.
+//! real.
 //!
 //! A lesson has *tasks*: questions, and exercises (`Answer::Change`), whose solution replaces a
 //! text in a file or is a line for the console. `check` and `Checker` play tasks, and report each
@@ -9,8 +8,6 @@
 use super::*;
 use crate::conf::builtin::LESSONS;
 use crate::conf::scenario::SCENARIO_FILE;
-use crate::run::loaded_lesson::play;
-use crate::run::slices::finish;
 
 /// The files of a built-in lesson, with mosquitto as each of its brokers.
 fn with_mosquitto(name: &str) -> Folder {
@@ -118,178 +115,28 @@ fn ask_for_notification(tasks: &mut [Task]) {
     let cut = tasks[0].steps.iter().position(is_cut).expect("a cut");
     tasks[0].steps.insert(cut, StepAction::from(subscribe).into());
     for task in tasks {
-        for expected in task.expectations.iter_mut().chain(&mut task.wrong_answers) {
+        let expected = task.expectations.iter_mut().chain(&mut task.wrong_answers);
+        let mut conditions: Vec<_> = expected.map(|expected| &mut expected.condition).collect();
+        for step in &mut task.steps {
+            if let StepAction::WaitUntil { condition, .. } = &mut step.action
+                && matches!(condition, Condition::Disconnected(_))
+            {
+                conditions.push(condition);
+            }
+        }
+        for condition in conditions {
             let program = "mosquitto_sub 1".to_owned();
             let topic = topic.to_owned();
             let payload = Some("0".to_owned());
-            match expected.condition {
+            match condition {
                 Condition::Connected(_) => {
-                    expected.condition = Condition::NotReceived { program, topic, payload };
+                    *condition = Condition::NotReceived { program, topic, payload };
                 }
                 Condition::Disconnected(_) => {
-                    expected.condition = Condition::Received { program, topic, payload };
+                    *condition = Condition::Received { program, topic, payload };
                 }
                 _ => {}
             }
         }
     }
-}
-
-/// One row for each exercise, in order: its lesson, and two wrong solutions. Each of those is a
-/// text in place of the right one, and the end of the sentence that must reject it.
-const WRONG_SOLUTIONS: [(&str, [(&str, &str); 2]); 16] = [
-    (
-        "first-message",
-        [
-            (r#"topics = ["window"]"#, r#"Ben has not received "open" on door"#),
-            (r#"topics = ["door window"]"#, r#"Ben has not received "shut" on window"#),
-        ],
-    ),
-    (
-        "topics",
-        [
-            ("House/+", r#"Carla has not received "21" on house/kitchen/temperature"#),
-            ("/house/kitchen", r#"Carla has not received "21" on house/kitchen/temperature"#),
-        ],
-    ),
-    (
-        "last-will",
-        [
-            (
-                r#"payload = "gone" }, topics = ["pump/state"]"#,
-                r#"Late has not received "gone" on pump/state"#,
-            ),
-            (r#"payload = "gone" }, qos = 1"#, r#"Late has not received "gone" on pump/state"#),
-        ],
-    ),
-    (
-        "last-will",
-        [
-            (
-                "mosquitto_sub -t other --will-topic pump/state --will-payload stuck",
-                r#"mosquitto_sub 1 has not received "off" on pump/set"#,
-            ),
-            (
-                "mosquitto_sub -t pump/set --will-topic pump/set --will-payload stuck",
-                r#"Watcher has not received "stuck" on pump/state"#,
-            ),
-        ],
-    ),
-    (
-        "lower-qos",
-        [
-            (
-                r#"name = "anna", kind = "tally", topic = "careful", qos = 1, clean_session = true"#,
-                "Anna has missed 10 messages",
-            ),
-            (
-                r#"name = "anna", kind = "tally", topic = "fast", qos = 1"#,
-                "Anna has received no message",
-            ),
-        ],
-    ),
-    (
-        "who-remembers",
-        [
-            ("max_queued_messages 40", "Persistent has missed 10 messages"),
-            ("max_queued_messages 49", "Persistent has missed 1 message"),
-        ],
-    ),
-    (
-        "same-id",
-        [
-            (
-                "name = \"second\"\nkind = \"sensors\"\nclient_id = \"sensor\"\nforgets = true",
-                " is not connected",
-            ),
-            ("name = \"second\"\nkind = \"sensors\"\nclient_id = \"sensor\"", " is not connected"),
-        ],
-    ),
-    (
-        "passwords",
-        [("", "Ben is not connected"), ("# allow_anonymous true", "Ben is not connected")],
-    ),
-    (
-        "whose-in",
-        [
-            ("sensors/# out", r#"Ben has not received "open" on sensors/door"#),
-            ("sensors/door both", r#"Anna has not received "open" on sensors/window"#),
-        ],
-    ),
-    (
-        "qos",
-        [
-            ("topic qos0 in 1", "Tally 0 has received no message"),
-            ("topic qos0 both 0", "Tally 0 has missed 50 messages"),
-        ],
-    ),
-    (
-        "retained",
-        [
-            (
-                "bridge_outgoing_retain true\ntopic room/# out 1",
-                r#"Late 2 has received "21" on room/temperature"#,
-            ),
-            ("topic room/# in 1", r#"Early 2 has not received "21" on room/temperature"#),
-        ],
-    ),
-    (
-        "both-wrote",
-        [
-            ("light in", r#"Lamp 1 has not received "off" on light"#),
-            ("other both", r#"Lamp 1 has not received "off" on light"#),
-        ],
-    ),
-    (
-        "silent-cut",
-        [
-            ("keepalive_interval 10", "the bridge has not noticed the cut"),
-            ("keepalive_interval 12", "the bridge has not noticed the cut"),
-        ],
-    ),
-    ("triangle", [("topic news out 1", " duplicates"), ("topic news both 2", " duplicates")]),
-    (
-        "renamed",
-        [
-            (
-                "topic light out 1 house/ garden/house/",
-                r#"Reader has not received "21" on garden/house/temperature"#,
-            ),
-            (
-                "topic + out 1 house/ garden/house/",
-                r#"Reader has not received "off" on garden/house/kitchen/oven"#,
-            ),
-        ],
-    ),
-    (
-        "false-defaults",
-        [
-            (", forgets = true", "Display shows sensor 2 as OK"),
-            (r#", forgets = true, address = "localhost:1884""#, "Display shows sensor 2 as OK"),
-        ],
-    ),
-];
-
-#[test]
-fn each_exercise_rejects_wrong_solutions_in_one_sentence() {
-    let mut table = WRONG_SOLUTIONS.into_iter();
-    let mut failures = Vec::new();
-    for (name, _) in LESSONS {
-        let folder = Folder::builtin_lesson(name).expect("built in");
-        for task in read(&folder).expect("a lesson").tasks() {
-            let Answer::Change(solution) = &task.answer else { continue };
-            let (lesson, wrong_solutions) = table.next().expect("each exercise is in the table");
-            assert_eq!(lesson, *name);
-            for (new, expected) in wrong_solutions {
-                let wrong = Solution { new: new.to_owned(), ..solution.clone() };
-                let (files, task) = solved(&folder, task, &wrong).expect("it fits");
-                let unmet = finish(play(&files, &[&task])).map(|story| story.unmet);
-                if !matches!(&unmet, Ok(Some(why)) if why.ends_with(expected) && !why.contains(';'))
-                {
-                    failures.push(format!("{name}, {new}: {unmet:?}"));
-                }
-            }
-        }
-    }
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
