@@ -3,7 +3,7 @@
 //! and losses*. The kind of the part decides which are shown. On the map, a bridge is selected as
 //! its *cable*, and a broker or a program as a *node*.
 
-use egui::Ui;
+use egui::{Id, Ui, UiBuilder};
 
 use super::bridge;
 use super::{Editor, SystemEditor};
@@ -58,7 +58,10 @@ impl SystemEditor {
         }
         let mut result = Ok(None);
         if has_form && controls::section(ui, "settings", "Settings", is_about_files) {
-            result = editor.show_form(ui, snapshot, selected, outbox);
+            // With an id of its own, a field keeps the focus when findings appear above it.
+            let form = UiBuilder::new().scope_id(Id::unique("form of the selected part"));
+            result =
+                ui.scope_builder(form, |ui| editor.show_form(ui, snapshot, selected, outbox)).inner;
         }
         if is_about_files
             && controls::section(ui, "effects", "Routes and losses", selected.is_none())
