@@ -39,6 +39,32 @@ pub(crate) fn with_slashes(path: impl AsRef<Path>) -> String {
     path.as_ref().to_string_lossy().replace(MAIN_SEPARATOR, "/")
 }
 
+/// A word of a command line, quoted if the platform's shell needs that.
+pub(crate) fn shell_word(word: impl Display) -> String {
+    let word = visible(word);
+    let signs = if cfg!(windows) { "_-./:=\\~" } else { "_-./:=" };
+    if !word.is_empty()
+        && word.chars().all(|letter| letter.is_alphanumeric() || signs.contains(letter))
+    {
+        return word;
+    }
+    if cfg!(windows) {
+        // A path has no quotation marks there.
+        return format!("\"{word}\"");
+    }
+    format!("'{}'", word.replace('\'', "'\\''"))
+}
+
+/// A path as an argument of `twinboard`. A bare name could be taken for an option, a command or a
+/// built-in system, so it gets `./`.
+pub(crate) fn path_argument(path: &Path) -> String {
+    let is_bare = path.file_stem() == Some(path.as_os_str());
+    if is_bare || path.to_string_lossy().starts_with('-') {
+        return shell_word(Path::new(".").join(path).display());
+    }
+    shell_word(path.display())
+}
+
 fn escaped(text: String, must_escape: impl Fn(char) -> bool) -> String {
     if !text.contains(&must_escape) {
         return text;
@@ -175,6 +201,24 @@ pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[cfg(unix)]
+    #[test]
+    fn a_real_shell_reads_a_printed_path_as_that_path() {
+        for (path, expected) in [
+            ("a/my lab", "a/my lab"),
+            ("/Anna's (old) lab", "/Anna's (old) lab"),
+            ("~/$HOME/*;\"&!", "~/$HOME/*;\"&!"),
+            ("a\\b/küche #2", "a\\b/küche #2"),
+            ("check", "./check"),
+            ("-x.toml", "./-x.toml"),
+            ("mine.toml", "mine.toml"),
+        ] {
+            let line = format!("printf '[%s]' {}", path_argument(path.as_ref()));
+            let output = std::process::Command::new("sh").args(["-c", &line]).output().expect("sh");
+            assert_eq!(String::from_utf8_lossy(&output.stdout), format!("[{expected}]"));
+        }
+    }
 
     #[test]
     fn wrapping_keeps_a_quoted_line_whole() {

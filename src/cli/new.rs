@@ -12,7 +12,7 @@ use crate::conf::builtin;
 use crate::conf::nearest::suggestion;
 use crate::files::folder::Folder;
 use crate::program::KINDS;
-use crate::text::visible;
+use crate::text::{path_argument, visible};
 
 /// Write a small scenario with comments to a folder, for you to change.
 #[derive(Debug, Args)]
@@ -35,9 +35,9 @@ pub(crate) fn new(args: &New) -> anyhow::Result<ExitCode> {
         );
     };
     folder.save_as(&args.folder).map_err(|error| anyhow!(visible(error)))?;
-    let path = args.folder.display();
+    let path = visible(args.folder.display());
     outln!("{path} has {}.", folder.files.keys().cloned().collect::<Vec<_>>().join(", "));
-    outln!("Open its windows with: twinboard {path}");
+    outln!("Open its windows with: twinboard {}", path_argument(&args.folder));
     Ok(ExitCode::SUCCESS)
 }
 

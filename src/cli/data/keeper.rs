@@ -9,8 +9,8 @@ use time::{OffsetDateTime, UtcOffset};
 use super::DataRoot;
 use super::owner::{Owner, Record};
 use crate::cli::recent;
-use crate::conf::builtin;
 use crate::conf::paths::name;
+use crate::conf::{EngineOverride, builtin};
 use crate::files::save::in_place::forget;
 use crate::gui::{DataKeeper, Mode, NewData};
 use crate::world::live::data::Data;
@@ -61,6 +61,17 @@ impl Keeper {
 }
 
 impl DataKeeper for Keeper {
+    fn options(&self, engines: &[EngineOverride]) -> Vec<String> {
+        let mut options = Vec::new();
+        if self.root.is_by_name {
+            options.extend(["--data".to_owned(), self.root.path.display().to_string()]);
+        }
+        if self.mode == Mode::Real {
+            options.extend(engines.iter().map(|choice| format!("--engine={choice}")));
+        }
+        options
+    }
+
     fn saved_as(&self, folder: &Path) -> Result<NewData, String> {
         recent::add(&self.root.path, folder);
         let owner = Owner::at(folder);

@@ -268,7 +268,7 @@ impl Project {
                 "{} is used instead of {}: choose with `--variant {}`.",
                 files[0],
                 listed(files[1..].iter().cloned()),
-                files[1]
+                crate::text::shell_word(&files[1])
             ));
         }
         lines.extend(self.guesses());

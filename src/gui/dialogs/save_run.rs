@@ -79,7 +79,10 @@ impl SaveRun {
                 ui.label(RichText::new(text).small().color(palette.weak));
             }
             Some(Ok(path)) => {
-                let text = format!("Saved. To replay it: twinboard replay {}", path.display());
+                let text = format!(
+                    "Saved. To replay it: twinboard replay {}",
+                    crate::text::path_argument(path)
+                );
                 ui.add(Label::new(RichText::new(text).color(palette.good)).wrap());
             }
             Some(Err(reason)) => {

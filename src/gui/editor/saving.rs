@@ -16,6 +16,7 @@ use lucide_icons::Icon;
 
 use super::files::{Files, Message};
 use super::save_dialog::Dialog;
+use crate::conf::EngineOverride;
 use crate::files::discover::listed;
 use crate::files::folder::Folder;
 use crate::files::folder::transaction::Transaction;
@@ -26,6 +27,7 @@ use crate::gui::context::outbox::Outbox;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::typed_path;
 use crate::gui::widgets::{IN_BROWSER, dialog};
+use crate::text::{path_argument, shell_word};
 use crate::world::request::LiveRequest;
 
 /// What was last saved and where, and the dialog or question that is open.
@@ -45,6 +47,9 @@ pub(crate) struct Saving {
 pub(crate) trait DataKeeper: std::fmt::Debug + Send + Sync {
     /// Makes room for the data of a system that was just saved in a new folder.
     fn saved_as(&self, folder: &Path) -> Result<NewData, String>;
+
+    /// The options that a later start needs to find the data of these engines.
+    fn options(&self, engines: &[EngineOverride]) -> Vec<String>;
 }
 
 /// Where a system goes on after *Save as*.
@@ -246,11 +251,7 @@ impl Saving {
     pub(crate) fn show(&mut self, ui: &Ui, files: &mut Files, outbox: &Outbox) {
         if let Some((changes, conflicts)) = self.conflict.take() {
             let modal = dialog::show(ui, "Overwrite these changes?", dialog::SMALL, |ui| {
-                let text = format!(
-                    "Another program has changed {}. Nothing is saved yet.",
-                    listed(conflicts.clone())
-                );
-                ui.add(Label::new(text).wrap());
+                ui.add(Label::new(conflict_text(&conflicts)).wrap());
                 let buttons = [
                     Button::new("Overwrite"),
                     Button::primary("Save as…"),
@@ -296,7 +297,12 @@ impl Saving {
         }
         files.source.folder.home = chosen.home;
         if chosen.files != files.source.folder.files {
-            files.change("Added the settings for the real machines", outbox, |folder| {
+            let title = if dialog.is_about_machines {
+                "Added the settings for the real machines"
+            } else {
+                "Prepared the files for saving"
+            };
+            files.change(title, outbox, |folder| {
                 folder.files = chosen.files;
                 Ok(())
             })?;
@@ -304,14 +310,27 @@ impl Saving {
         match (path, self.changes(&files.source.folder)) {
             (Some(path), _) => {
                 self.place = if IN_BROWSER { None } else { Some(path.clone()) };
-                let words = if IN_BROWSER { "Saved as" } else { "Saved. To run it: twinboard" };
-                self.done(format!("{words} {}", path.display()), files);
+                let message = if IN_BROWSER {
+                    format!("Saved as {}", path.display())
+                } else {
+                    format!("Saved. To run it: {}", self.start_command(&path, files))
+                };
+                self.done(message, files);
                 self.take_data_along(&path, files, outbox);
             }
             (None, Some(changes)) => self.write_or_ask(changes, files),
             (None, None) => {}
         }
         Ok(())
+    }
+
+    /// The command line that opens the system at `place` with its present data.
+    fn start_command(&self, place: &Path, files: &Files) -> String {
+        let mut words = vec!["twinboard".to_owned(), path_argument(place)];
+        if let Some(keeper) = &self.data_keeper {
+            words.extend(keeper.options(&files.source.engines).iter().map(shell_word));
+        }
+        words.join(" ")
     }
 
     /// Lets the draft and the brokers go on in the data folder of the system's new `place`.
@@ -325,7 +344,7 @@ impl Saving {
                 }
             }
             Err(why) => {
-                files.error = Some(format!("Only the files are saved, not the data: {why}"))
+                files.error = Some(format!("Only the files are saved, not the data: {why}"));
             }
         }
     }
@@ -334,4 +353,20 @@ impl Saving {
     pub(crate) fn place(&self) -> Option<&PathBuf> {
         self.place.as_ref()
     }
+}
+
+/// A machine's file is made from its board's file. If they differ, either one may have been changed.
+fn conflict_text(names: &[String]) -> String {
+    let (generated, own): (Vec<_>, Vec<_>) = names
+        .iter()
+        .cloned()
+        .partition(|name| Path::new(name).starts_with(crate::files::save::machines::FOLDER));
+    let mut text = String::new();
+    if !own.is_empty() {
+        text += &format!("Another program has changed {}. ", listed(own));
+    }
+    if !generated.is_empty() {
+        text += &format!("The boards' files no longer match {}. ", listed(generated));
+    }
+    text + "Nothing is saved yet."
 }

@@ -63,7 +63,11 @@ impl World {
         if data.folder() == self.data.folder() {
             return Ok(());
         }
-        let failed = |error| format!("the saved system has not got the data: {error}");
+        let failed = |error| {
+            format!(
+                "the saved system has not got the data: {error}. The brokers keep using the old system's data until a \"Save as\" succeeds"
+            )
+        };
         let lock = data.lock().map_err(failed)?;
         let copy = |world: &mut Self| {
             if world.data.state().exists() {
