@@ -2,7 +2,8 @@
 //!
 //! - Each click and each key gets a frame of its own, at once. egui applies all clicks of a frame to the last position of
 //!   the pointer. And if a window has to wait 250 ms for its frame, eframe 0.37 takes it for hidden, and drops its input
-//!   or gives it to another window. Both happen on a busy machine.
+//!   or gives it to another window. Both happen on a busy machine. Only the characters that wait for a text field share a
+//!   frame, so that fast typing does not hold up the other windows.
 //! - Windows paints only the topmost window that needs it. While that one is animated, the others would get no frame.
 //! - A Wayland compositor asks a window that is out of sight for no frames. But egui opens and closes the other windows only
 //!   in a frame of the first one, the Lab.
@@ -17,6 +18,7 @@ use winit::application::ApplicationHandler;
 use winit::error::EventLoopError;
 use winit::event::{DeviceEvent, DeviceId, StartCause, WindowEvent};
 use winit::event_loop::{ActiveEventLoop, EventLoop};
+use winit::keyboard::{Key, NamedKey};
 use winit::platform::run_on_demand::EventLoopExtRunOnDemand;
 use winit::window::WindowId;
 
@@ -57,6 +59,8 @@ pub(crate) fn run(
         ctx: &ctx,
         needs_frame,
         press: None,
+        text_window: None,
+        characters: Vec::new(),
         windows: BTreeSet::new(),
         requested: BTreeMap::new(),
     };
@@ -90,6 +94,15 @@ impl Input {
     }
 }
 
+/// Whether this is a key that leaves the focus in a text field, unlike Enter, Tab or Escape.
+fn is_character(event: &WindowEvent) -> bool {
+    let WindowEvent::KeyboardInput { event, .. } = event else { return false };
+    matches!(
+        event.logical_key,
+        Key::Character(_) | Key::Named(NamedKey::Space | NamedKey::Backspace)
+    )
+}
+
 /// A frame that egui has asked for.
 #[derive(Debug, Clone, Copy)]
 struct RequestedFrame {
@@ -106,6 +119,10 @@ struct Handler<'a> {
     needs_frame: &'a Cell<Option<WindowId>>,
     /// A press that eframe has not got yet. If its release is the next event, both share a frame.
     press: Option<(WindowId, WindowEvent)>,
+    /// The window that had a text field in focus after its last click or key.
+    text_window: Option<WindowId>,
+    /// The keys with characters for that field that eframe has not got yet.
+    characters: Vec<WindowEvent>,
     /// All open windows. eframe does not tell which viewport each has.
     windows: BTreeSet<WindowId>,
     /// The frames that windows wait for. It stays empty unless [`STARVES_WINDOWS`] is true.
@@ -133,11 +150,23 @@ impl Handler<'_> {
         for event in events {
             self.eframe.window_event(event_loop, window, event);
         }
+        let Some(ctx) = self.ctx.get() else { return self.paint(event_loop, window) };
+        let passes = ctx.cumulative_pass_nr_for(ViewportId::ROOT);
         self.paint(event_loop, window);
+        // Only the first window has text fields.
+        let is_first_window = ctx.cumulative_pass_nr_for(ViewportId::ROOT) > passes;
+        self.text_window =
+            if is_first_window && ctx.text_edit_focused() { Some(window) } else { None };
     }
 
-    /// Gives the press that was held back a frame of its own.
-    fn paint_press(&mut self, event_loop: &ActiveEventLoop) {
+    /// Gives the characters or the press that were held back a frame.
+    fn paint_held_input(&mut self, event_loop: &ActiveEventLoop) {
+        if let Some(window) = self.text_window
+            && !self.characters.is_empty()
+        {
+            let characters = std::mem::take(&mut self.characters);
+            self.paint_with(event_loop, window, characters);
+        }
         if let Some((window, press)) = self.press.take() {
             self.paint_with(event_loop, window, [press]);
         }
@@ -170,7 +199,7 @@ impl Handler<'_> {
 
 impl ApplicationHandler<UserEvent> for Handler<'_> {
     fn about_to_wait(&mut self, event_loop: &ActiveEventLoop) {
-        self.paint_press(event_loop);
+        self.paint_held_input(event_loop);
         if let Some(window) = self.needs_frame.take() {
             self.paint(event_loop, window);
         }
@@ -199,13 +228,16 @@ impl ApplicationHandler<UserEvent> for Handler<'_> {
         } else {
             self.windows.insert(window);
         }
+        if self.text_window == Some(window) && self.press.is_none() && is_character(&event) {
+            return self.characters.push(event);
+        }
         let input = Input::of(&event);
         if input == Input::Release
             && let Some((_, press)) = self.press.take_if(|(pressed_in, _)| *pressed_in == window)
         {
             return self.paint_with(event_loop, window, [press, event]);
         }
-        self.paint_press(event_loop);
+        self.paint_held_input(event_loop);
         match input {
             Input::Press => self.press = Some((window, event)),
             Input::Release => self.paint_with(event_loop, window, [event]),

@@ -1,7 +1,7 @@
 //! The dialog that exports the run: its packets, a report, its messages, and a picture of the map.
 //!
 //! A background job writes the first three. The picture is a screenshot, and takes several frames:
-//! the dialog closes and fades, [`Export::take_picture`] orders it, and a later frame saves it.
+//! the dialog closes and fades, [`Export::take_picture`] orders it, and another job saves it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -55,6 +55,8 @@ pub(crate) struct Export {
     /// Whether the picture is taken after that.
     includes_picture: bool,
     picture: Option<Picture>,
+    /// The job that encodes and writes the picture, and returns its name.
+    writing_picture: Option<Job<Result<String, String>>>,
     /// The run before the last reset, and how many commands were sent when it ended.
     earlier: Option<(Arc<Snapshot>, u64)>,
     exports_earlier: bool,
@@ -100,7 +102,16 @@ impl Export {
             self.picture = None;
             return Some(Err(why));
         }
-        if self.is_open || self.picture.is_some() || self.saved.is_empty() {
+        match job::take_result(&mut self.writing_picture, ui.ctx()) {
+            Some(Ok(name)) => self.saved.push(name),
+            Some(Err(why)) => return Some(Err(why)),
+            None => {}
+        }
+        if self.is_open
+            || self.picture.is_some()
+            || self.writing_picture.is_some()
+            || self.saved.is_empty()
+        {
             return None;
         }
         let place = if IN_BROWSER {
@@ -219,14 +230,19 @@ impl Export {
 
     fn receive_picture(&mut self, ui: &Ui, snapshot: &Snapshot) -> Result<(), String> {
         let Some(Picture { asked, ordered }) = &self.picture else { return Ok(()) };
-        ui.ctx().request_repaint();
+        ui.ctx().request_repaint_after_secs(0.1);
         match ordered.as_ref().and_then(|(receiver, rect)| Some((receiver.try_recv().ok()?, *rect)))
         {
             Some((image, rect)) => {
                 self.picture = None;
-                let bytes = encode(&image, rect * ui.pixels_per_point(), snapshot)
-                    .map_err(|why| format!("the picture cannot be encoded: {why}"))?;
-                self.saved.push(write(Kind::Picture, snapshot, &self.folder(), &bytes)?);
+                let pixels = rect * ui.pixels_per_point();
+                let snapshot = snapshot.clone();
+                let folder = self.folder();
+                self.writing_picture = Some(Job::new(async move {
+                    let bytes = encode(&image, pixels, &snapshot)
+                        .map_err(|why| format!("the picture cannot be encoded: {why}"))?;
+                    write(Kind::Picture, &snapshot, &folder, &bytes)
+                }));
                 Ok(())
             }
             None if ui.input(|input| input.time) > asked + PICTURE_TIMEOUT => {

@@ -14,6 +14,8 @@ use crate::run::story::{Scene, Story, Tone};
 
 /// So many scenes are shown from the first packet that differs on: a whole handshake of QoS 2.
 const FIRST_SCENES: usize = 4;
+/// The time between two frames of the animation.
+const FRAME_PAUSE: std::time::Duration = std::time::Duration::from_millis(60);
 /// How long each of them takes, in seconds.
 const SCENE_TIME: f32 = 0.7;
 
@@ -58,7 +60,8 @@ impl Comparison {
 
     /// Shows both sides: the first at once, and the second as far as its time has come.
     pub(crate) fn show(&mut self, ui: &mut Ui) {
-        self.age += ui.input(|input| input.stable_dt);
+        // A late frame skips no scene.
+        self.age += ui.input(|input| input.unstable_dt).min(SCENE_TIME);
         let progress = [f32::MAX, if self.shows_all { f32::MAX } else { self.age / SCENE_TIME }];
         let count = if ui.available_width() < NARROW { 1 } else { 2 };
         ui.columns(count, |columns| {
@@ -137,7 +140,7 @@ impl Side {
         }
         if progress < 0.0 {
             ui.set_invisible();
-            ui.ctx().request_repaint();
+            ui.ctx().request_repaint_after(FRAME_PAUSE);
         }
         left_out(ui, next, self.scenes.len());
         let end = if self.states.is_empty() {
