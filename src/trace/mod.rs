@@ -26,6 +26,7 @@ pub use connection::{Connection, Endpoint};
 pub use entry::{Entry, EntryHandler};
 pub use entry_log::EntryLog;
 pub use event::Event;
+pub(crate) use packet::answers_text;
 pub use packet::{PacketEvent, payload_preview, remark};
 
 use std::collections::VecDeque;

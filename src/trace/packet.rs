@@ -201,6 +201,23 @@ impl PacketEvent {
         self.describe_with("persistent")
     }
 
+    /// As [`Self::describe`], for a row of a window: with `summary` in place of the start of a
+    /// payload, and without repeating equal answers.
+    pub(crate) fn describe_briefly(&self, summary: fn(&[u8]) -> String) -> String {
+        let Some(packet) = self.packet() else { return self.describe() };
+        let mut words = packet.name().to_owned();
+        match packet {
+            Packet::Publish(publish) => {
+                self.write_publish(&mut words, publish, &summary(&publish.payload));
+            }
+            Packet::SubAck(answers) | Packet::UnsubAck(answers) => {
+                add(&mut words, format_args!("{}", answers_text(answers)));
+            }
+            _ => return self.describe(),
+        }
+        visible(words.trim_end())
+    }
+
     /// `persistent` is the word for a persistent session.
     fn describe_with(&self, persistent: &str) -> String {
         let packet = match &self.decoded.packet {
@@ -223,7 +240,9 @@ impl PacketEvent {
                 }
                 write_reason(&mut words, answer.reason);
             }
-            Packet::Publish(publish) => self.write_publish(&mut words, publish),
+            Packet::Publish(publish) => {
+                self.write_publish(&mut words, publish, &payload_preview(&publish.payload));
+            }
             Packet::PubAck(ack)
             | Packet::PubRec(ack)
             | Packet::PubRel(ack)
@@ -249,7 +268,7 @@ impl PacketEvent {
         visible(words)
     }
 
-    fn write_publish(&self, words: &mut String, publish: &Publish) {
+    fn write_publish(&self, words: &mut String, publish: &Publish, payload: &str) {
         if let Some(id) = publish.packet_id {
             add(words, format_args!("{id}"));
         }
@@ -263,7 +282,7 @@ impl PacketEvent {
                 add(words, format_args!("{word}"));
             }
         }
-        add(words, format_args!("{}", payload_preview(&publish.payload)));
+        add(words, format_args!("{payload}"));
     }
 
     fn write_ack(&self, words: &mut String, ack: &Ack) {
@@ -294,6 +313,16 @@ fn write_connect(words: &mut String, connect: &Connect, persistent: &str) {
 fn write_answers(words: &mut String, answers: &FilterAck) {
     for reason in &answers.reasons {
         add(words, format_args!("{reason}"));
+    }
+}
+
+/// The answers in the order of the filters, or only one if all are equal.
+pub(crate) fn answers_text(answers: &FilterAck) -> String {
+    match &answers.reasons[..] {
+        [first, rest @ ..] if !rest.is_empty() && rest.iter().all(|other| other == first) => {
+            format!("{first} for each filter")
+        }
+        all => all.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
     }
 }
 

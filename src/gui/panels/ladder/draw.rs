@@ -165,6 +165,10 @@ impl<'a> Diagram<'a> {
         match &row.what {
             RowContent::Arrow { from, to, text, remark, passage } => {
                 let ends = (self.x(left, *from), self.x(left, *to));
+                let text = match &entry.event {
+                    Event::Packet(packet) => &super::packet_text(packet),
+                    _ => text,
+                };
                 let text = if remark.is_empty() { text } else { &format!("{remark}: {text}") };
                 canvas.arrow(ends, passage.arrived(), colour);
                 canvas.label_above(f32::midpoint(ends.0, ends.1), whole, &marked(text), colour);
@@ -194,15 +198,16 @@ fn colour(palette: &Palette, entry: &Entry) -> Color32 {
     }
 }
 
-/// The time and the whole text of an entry, in up to three lines.
+/// The time and the text of an entry, in as many lines as the row has room for.
 fn draw_text_row(ui: &Ui, rect: Rect, time: &str, text: &str, colour: Color32) {
     let palette = theme::palette(ui);
     let font = theme::sizes(ui).small_font();
     let mut job = LayoutJob::default();
+    job.wrap.max_rows =
+        text::how_many(rect.height(), ui.fonts_mut(|fonts| fonts.row_height(&font)).round());
     job.append(time, 0.0, TextFormat::simple(font.clone(), palette.weak));
     job.append(text, space::S, TextFormat::simple(font, colour));
     job.wrap.max_width = rect.width() - space::L;
-    job.wrap.max_rows = 3;
     let at = rect.left_center() + vec2(space::S, 0.0);
     text::put(ui.painter(), at, Align2::LEFT_CENTER, ui.painter().layout_job(job), colour);
     ui.painter().hline(rect.x_range(), rect.top(), (1.0, palette.edge));

@@ -6,6 +6,7 @@ use super::payload;
 use crate::mqtt::packet::{Connect, ProtocolLevel, Publish, Subscribe};
 use crate::mqtt::{Packet, Property, QoS, Reason, Topic};
 use crate::program::fence::is_fence;
+use crate::trace::answers_text;
 
 /// The name, the value, and what that means.
 pub(crate) type Field = (&'static str, String, &'static str);
@@ -59,13 +60,13 @@ pub(crate) fn of(packet: &Packet, topic: Option<&Topic>) -> Vec<Field> {
         }
         Packet::SubAck(answers) | Packet::UnsubAck(answers) => {
             fields.push(("Packet id", answers.id.to_string(), ID));
-            fields.extend(answers.reasons.iter().map(|code| {
-                (
+            if !answers.reasons.is_empty() {
+                fields.push((
                     "Reason",
-                    code.to_string(),
-                    "The broker's answer for one filter, in the order of the filters.",
-                )
-            }));
+                    answers_text(answers),
+                    "The broker answers in the order of the filters.",
+                ));
+            }
             &answers.properties
         }
         Packet::Disconnect(notice) | Packet::Auth(notice) => {

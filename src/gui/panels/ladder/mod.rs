@@ -48,9 +48,10 @@ use crate::gui::texts::event_text::EventText;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
+use crate::run::story::payload_text;
 use crate::system::{CableName, System};
 use crate::text::visible;
-use crate::trace::{Endpoint, Entry, Event, remark};
+use crate::trace::{Endpoint, Entry, Event, PacketEvent, payload_preview, remark};
 use crate::verdict::journey::{self, Journey};
 use crate::verdict::ladder::Columns;
 use crate::world::Snapshot;
@@ -87,6 +88,8 @@ pub(crate) struct LadderView {
     is_held: bool,
     /// The first row that the last frame drew.
     top: usize,
+    /// The entry in that row, which is kept while the rows are made again.
+    top_entry: Option<u64>,
     /// The height of the rows above the view, in points.
     offset: f32,
     /// The height of the view in the last frame, in points.
@@ -119,9 +122,18 @@ impl LadderView {
     /// Shows the ladder in all of `ui`.
     pub(crate) fn show(&mut self, ui: &mut Ui, cx: &ViewContext) {
         let palette = theme::palette(ui);
-        self.row_height = theme::sizes(ui).target + space::XS;
+        let sizes = theme::sizes(ui);
+        // In a narrow pane, a row has two lines of text in place of an arrow.
+        self.row_height = (sizes.target + space::XS).max((sizes.small * 2.5).ceil());
         self.show_controls(ui, cx);
         self.update(cx);
+        if self.rows.is_behind() {
+            ui.ctx().request_repaint();
+        }
+        if self.is_finding_place() {
+            controls::remark(ui, "Reading the packets…");
+            return;
+        }
         if let Some(entry) = self.selected().and_then(|number| cx.entries.get(number)) {
             let (panel, margin) = if ui.available_width() >= WIDE {
                 let panel = Panel::right("ladder details beside").exact_size(DETAILS_WIDTH);
@@ -221,17 +233,31 @@ impl LadderView {
         times(rows) * self.row_height
     }
 
+    /// Whether the rows that should be in view are not read yet.
+    fn is_finding_place(&self) -> bool {
+        !self.rows.has_read(self.top_entry.max(self.selected))
+    }
+
     /// Reads the new entries, and finds the place of the visible rows again.
     fn update(&mut self, cx: &ViewContext) {
         // Rows may come and go above the view, so its place is remembered by the entry at its top.
-        let top = self.rows.number(self.top);
+        if !self.is_finding_place() {
+            self.top_entry = self.rows.number(self.top);
+        }
         let below_top = self.offset - self.height_of(self.top);
         let went_back = self.rows.update(cx, &self.filter);
+        self.is_new_selection |= went_back;
+        if self.scrolls_to_selected
+            && self.rows.has_read(self.selected)
+            && let Some(selected) = self.selected
+        {
+            self.reveal(selected, cx);
+        }
+        if self.is_finding_place() {
+            return;
+        }
         if let Some(selected) = self.selected {
-            if self.scrolls_to_selected {
-                self.reveal(selected, cx);
-            }
-            if std::mem::take(&mut self.is_new_selection) || went_back {
+            if std::mem::take(&mut self.is_new_selection) {
                 self.message = MessagePackets::find(cx, selected);
             } else if let Some(message) = &mut self.message {
                 message.update(cx);
@@ -240,7 +266,7 @@ impl LadderView {
         let end = (self.height_of(self.rows.len()) - self.height).max(0.0);
         if !self.is_held {
             self.offset = end;
-        } else if let Some(top) = top {
+        } else if let Some(top) = self.top_entry {
             self.offset = (self.height_of(self.rows.index_of(top)) + below_top).min(end);
         }
         if self.scrolls_to_selected
@@ -525,7 +551,7 @@ fn show_details(
         ScrollArea::vertical().id_salt(("details", entry.number)).auto_shrink([false, false]);
     area.min_scrolled_height(0.0).show(ui, |ui| {
         ui.spacing_mut().item_spacing.y = 2.0;
-        ui.add(Label::new(theme::bold(text(system, &entry.event))).wrap());
+        ui.add(Label::new(theme::bold(heading(system, &entry.event))).wrap());
         let mut more = format!("{}, entry {}", cx.clock.hms_milli(entry.at), entry.number);
         let journey = message.and_then(|message| message.journey.as_ref());
         if journey.is_some_and(Journey::is_will) {
@@ -564,6 +590,30 @@ fn show_field(ui: &mut Ui, (name, value, meaning): fields::Field) {
     ui.add(Label::new(job).wrap());
 }
 
+/// The heading of the details. It has only what the fields of a packet do not say.
+fn heading(system: &System, event: &Event) -> String {
+    match event {
+        Event::Packet(packet) if packet.packet().is_some() => {
+            let [from, to] =
+                [packet.sender(), packet.receiver()].map(|end| names::endpoint(system, end));
+            let remark = remark(packet);
+            visible(format!(
+                "From {from} to {to}{}{remark}",
+                if remark.is_empty() { "" } else { ", " }
+            ))
+        }
+        _ => text(system, event),
+    }
+}
+
+/// A packet with what its message says: `PUBLISH 3 sensors/all QoS 2 retained "sensor 2 KO"`.
+fn packet_text(packet: &PacketEvent) -> String {
+    packet.describe_briefly(|payload| {
+        let summary = payload_text(payload);
+        if summary == payload_preview(payload) { summary } else { format!("\"{summary}\"") }
+    })
+}
+
 /// An event in one line: "Board 1 -> Board 2: PUBLISH 1 a QoS 2, dropped (drop)".
 fn text(system: &System, event: &Event) -> String {
     let name = |end| names::endpoint(system, end);
@@ -572,7 +622,7 @@ fn text(system: &System, event: &Event) -> String {
             "{} -> {}: {}",
             name(packet.sender()),
             name(packet.receiver()),
-            packet.describe()
+            packet_text(packet)
         ),
         (_, Some(action)) => format!("{}: {}", names::place(system, action.subject), action.short),
         (Event::Note(_) | Event::Fresh | Event::Missed { .. }, _) => event.describe(),

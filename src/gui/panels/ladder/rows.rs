@@ -18,6 +18,9 @@ use crate::world::Snapshot;
 /// The greatest number of commits that are marked between two rows.
 const MAX_COMMITS: usize = 20;
 
+/// A frame reads so many entries more than have come since the last frame.
+const CATCH_UP: u64 = 3_000;
+
 /// The rows for one filter.
 #[derive(Debug, Default)]
 pub(crate) struct RowList {
@@ -33,6 +36,8 @@ pub(crate) struct RowList {
     commits: VecDeque<u64>,
     /// The log at the last update.
     log: EntryLog,
+    /// The last entry of it that was read.
+    read_until: u64,
     /// How many entries were compared with the filter so far.
     #[cfg(test)]
     pub compared: usize,
@@ -46,6 +51,9 @@ impl RowList {
         // The rows up to this entry stay valid.
         let mut valid_until = log.last_shared(&self.log);
         let went_back = valid_until < self.log.last_number();
+        let has_come =
+            if self.is_behind() { log.last_number().saturating_sub(valid_until) } else { 0 };
+        valid_until = valid_until.min(self.read_until);
         // `folds` cannot be taken back to an earlier entry, so all rows are made again.
         if went_back || self.filter != *filter {
             self.filter = filter.clone();
@@ -61,7 +69,9 @@ impl RowList {
         // Keeps the requests from `first` to `valid_until`.
         self.http.split_off(&(valid_until + 1));
         self.http = self.http.split_off(&first);
-        for entry in log.since(valid_until + 1) {
+        let until = log.last_number().min(valid_until.max(first) + has_come + CATCH_UP);
+        self.read_until = until;
+        for entry in log.since(valid_until + 1).take_while(|entry| entry.number <= until) {
             #[cfg(test)]
             {
                 self.compared += 1;
@@ -98,6 +108,16 @@ impl RowList {
         }
         self.log = log.clone();
         went_back
+    }
+
+    /// Whether entries are left for the next frames.
+    pub(crate) fn is_behind(&self) -> bool {
+        self.read_until < self.log.last_number()
+    }
+
+    /// Whether this entry and those soon after it are read.
+    pub(crate) fn has_read(&self, number: Option<u64>) -> bool {
+        !self.is_behind() || number.is_none_or(|number| number + CATCH_UP / 2 <= self.read_until)
     }
 
     pub(crate) fn len(&self) -> usize {

@@ -336,13 +336,17 @@ fn the_details_hide_no_row_in_a_low_window() {
 }
 
 #[test]
-fn a_frame_reads_only_new_entries() {
+fn a_frame_reads_only_new_entries_and_only_a_part_of_many() {
     let mut trace = TestTrace::new();
     let event = Event::Fresh;
     for _ in 0..100_000 {
         trace.add(event.clone());
     }
-    let mut harness = harness(trace.snapshot.clone(), vec2(620.0, 250.0));
+    let mut harness = harness(TestTrace::new().snapshot, vec2(620.0, 250.0));
+    harness.state_mut().snapshot = trace.snapshot.clone();
+    harness.step();
+    assert!(harness.state().ladder.rows.compared < 10_000);
+    harness.run_steps(40);
     let compared = harness.state().ladder.rows.compared;
     harness.run_steps(5);
     assert_eq!(harness.state().ladder.rows.compared, compared);
@@ -423,4 +427,41 @@ fn a_dropped_packet_and_a_late_delivery_have_rows_of_their_own() {
             if dropped.contains("dropped") && again.contains("DUP")),
         "{over_bridge:?}"
     );
+}
+
+#[test]
+fn rows_say_what_their_messages_say_and_never_overlap() {
+    let mut trace = TestTrace::new();
+    trace.add(Event::Note("a long line of a log, ".repeat(30)));
+    trace.packet(CARD, Out, &publish(&"long/".repeat(40), 1, "x"));
+    let states = r#"{"sensor_1": true, "sensor_2": false, "sensor_3": true}"#;
+    trace.packet(CARD, Out, &publish("a", 2, states));
+    for width in [390.0, 520.0, 700.0, 1200.0] {
+        let harness = harness(trace.snapshot.clone(), vec2(width, 400.0));
+        let texts = harness.output().shapes.iter().filter_map(|clipped| match &clipped.shape {
+            egui::Shape::Text(text) => Some(text),
+            _ => None,
+        });
+        assert!(
+            texts
+                .clone()
+                .any(|text| text.galley.text().contains("sensor 2 KO") && !text.galley.elided)
+        );
+        let row_height = harness.state().ladder.row_height;
+        assert!(texts.clone().all(|text| text.galley.size().y <= row_height), "{width}");
+    }
+}
+
+#[test]
+fn the_details_of_a_suback_have_its_answer_once() {
+    let snapshot = SimLab::builtin("dual-board").snapshot();
+    let mut packets = snapshot.entries.iter().filter_map(|entry| match &entry.event {
+        Event::Packet(packet) => Some((&entry.event, packet.packet()?)),
+        _ => None,
+    });
+    let (event, packet) = packets
+        .find(|(_, packet)| matches!(packet, Packet::SubAck(answers) if answers.reasons.len() > 2))
+        .expect("a SUBACK");
+    let details = format!("{} {:?}", heading(&snapshot.system, event), fields::of(packet, None));
+    assert_eq!(details.matches("granted QoS 2").count(), 1, "{details}");
 }
