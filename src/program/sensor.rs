@@ -146,7 +146,11 @@ pub(crate) fn list<'a>(names: impl IntoIterator<Item = &'a SensorName>) -> Strin
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StateMessage {
     pub(crate) topic: Topic,
+    /// A program takes all that comes before its retained messages for [`Kept::Session`]. In a
+    /// snapshot, that is checked against the trace.
     pub(crate) kept: Option<Kept>,
+    /// Whether the topic's retained message has brought this state too.
+    pub(crate) is_retained: bool,
 }
 
 /// Where a broker had kept a message before a program got it.

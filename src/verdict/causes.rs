@@ -157,6 +157,8 @@ pub(super) struct Causes {
     found: BTreeMap<(Cause, SessionKey), Occurrences>,
     /// Why the store of each broker has last failed.
     store_failures: BTreeMap<Endpoint, String>,
+    /// The program that has first ignored a message of each client.
+    first_to_ignore: BTreeMap<SessionKey, crate::system::NodeName>,
 }
 
 /// How often a cause has happened to a session.
@@ -193,6 +195,27 @@ impl Causes {
             let found = self.found.entry(key).or_insert_with(first);
             found.count += 1;
             found.is_outdated = false;
+        }
+    }
+
+    /// Notes that a program has ignored a client's message. The text names one program, so the others
+    /// that ignore the same messages do not add to its count.
+    pub(super) fn add_ignored(
+        &mut self,
+        program: &crate::system::NodeName,
+        session: &SessionKey,
+        what: impl FnOnce() -> String,
+    ) {
+        let key = (Cause::Ignored, session.clone());
+        if let Some(found) = self.found.get_mut(&key)
+            && self.first_to_ignore.get(session) != Some(program)
+        {
+            found.is_outdated = false;
+            return;
+        }
+        self.add(Cause::Ignored, session, what);
+        if self.found.contains_key(&key) {
+            self.first_to_ignore.insert(session.clone(), program.clone());
         }
     }
 

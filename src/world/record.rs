@@ -13,7 +13,7 @@ use std::time::Duration;
 use time::OffsetDateTime;
 
 use super::console::Transcript;
-use super::snapshot::{LabView, Snapshot};
+use super::snapshot::{LabView, NodeView, Snapshot};
 use super::view::{self, HostInfo};
 use crate::broker::status::Role;
 use crate::cable::CableCommand;
@@ -215,12 +215,18 @@ impl WorldRecord {
         hosts: &[HostInfo],
         (cables, held): view::Cables,
     ) -> Snapshot {
+        let mut host_views = view::hosts(system, hosts, &cables, &self.observed);
+        for node in host_views.iter_mut().flat_map(|host| &mut host.nodes) {
+            if let NodeView::Program(program) = node {
+                self.history.correct_origins(&program.name, &mut program.state);
+            }
+        }
         Snapshot {
             system: Arc::clone(system),
             epoch: OffsetDateTime::UNIX_EPOCH,
             now,
             data: PathBuf::new(),
-            hosts: view::hosts(system, hosts, &cables, &self.observed),
+            hosts: host_views,
             cables,
             entries: self.ledger.entries().clone(),
             trace: self.trace.notable_entries(),

@@ -139,11 +139,11 @@ impl SensorFace<'_> {
         }
         // `kept` tells how a broker had stored the message: as a retained one, or in a queue.
         let (long, short) = match (sensor.origin.map(|(origin, _)| origin), &sensor.message) {
-            (_, Some(StateMessage { topic, kept: Some(Kept::Retained) })) => {
+            (_, Some(StateMessage { topic, kept: Some(Kept::Retained), .. })) => {
                 (format!("from the retained message on {topic}"), "retained")
             }
             (_, Some(StateMessage { kept: Some(Kept::Session), .. })) => {
-                ("queued in its session".to_owned(), "queued")
+                ("from its session's queue".to_owned(), "from queue")
             }
             (_, Some(_)) | (Some(Origin::Live), _) => ("arrived live".to_owned(), "live"),
             (Some(Origin::Clicked), _) => ("clicked here".to_owned(), "clicked"),
@@ -212,15 +212,15 @@ impl SensorFace<'_> {
         }
     }
 
-    /// If a broker had kept the message with the state, this paints "retained" or "queued" at the right edge of `room`, or
-    /// the icon that the broker's card has for that. `taken` is the width that must stay free. Returns the width that it has
+    /// If a broker had kept the message with the state, this paints "retained" or "from queue" at the right edge of `room`,
+    /// or an icon for that. `taken` is the width that must stay free. Returns the width that it has
     /// used. It is for a tile without a line for its origin.
     fn paint_kept(&self, painter: &Painter, room: Rect, taken: f32, colour: Color32) -> f32 {
         let is_plain = matches!(self.accuracy, Accuracy::Right | Accuracy::Late(_));
         let (word, icon) = match self.sensor.message.as_ref().and_then(|message| message.kept) {
             _ if !self.runs || !is_plain || self.sensor.text.is_some() => return 0.0,
             Some(Kept::Retained) => ("retained", Icon::Pin),
-            Some(Kept::Session) => ("queued", Icon::Mail),
+            Some(Kept::Session) => ("from queue", Icon::MailOpen),
             None => return 0.0,
         };
         let free = room.width() - taken;
@@ -236,6 +236,12 @@ impl SensorFace<'_> {
         let centre = room.right_center() - vec2(size / 2.0, 0.0);
         text::icon(painter, centre, icon, FontId { size, ..self.sizes.icon_font() }, colour);
         size
+    }
+
+    /// The width that the symbol and the value need, with a gap after them.
+    fn state_width(&self, painter: &Painter) -> f32 {
+        let value = text::line(painter, self.value(), self.sizes.bold_font(), f32::INFINITY);
+        self.sizes.text + value.size().x + 2.0
     }
 
     /// The name, the state below it, and perhaps the origin.
@@ -265,7 +271,7 @@ impl SensorFace<'_> {
         if !has_origin {
             let line =
                 room.with_min_y(top.y + name_height).with_max_y(top.y + name_height + state_height);
-            width -= self.paint_kept(painter, line, font_size, colour);
+            width -= self.paint_kept(painter, line, self.state_width(painter), colour);
         }
         self.paint_state(
             painter,
@@ -308,7 +314,7 @@ impl SensorFace<'_> {
         let whole = text::line(painter, self.value(), self.sizes.bold_font(), f32::INFINITY);
         let state = if self.sensor.text.is_some() { whole.size().x } else { font_size * 0.7 };
         let is_number = self.sensor.name.number().is_some();
-        let taken = if is_number { font_size * 1.7 } else { room.width() * 0.8 };
+        let taken = if is_number { font_size + self.state_width(painter) } else { room.width() };
         let room = room.with_max_x(room.right() - self.paint_kept(painter, room, taken, colour));
         let for_name = room.width() - state - if is_number { font_size * 2.5 } else { space::XS };
         let font = self.sizes.small_font();

@@ -98,7 +98,7 @@ impl Restore {
         Some((Arc::clone(start), format!("{subject} started: {summary}.")))
     }
 
-    /// The entry of the start, and some lines: what came back to each part, and why.
+    /// The entry of the start, and some lines: its sentence, what came back to each part, and why.
     pub(crate) fn explanation(&mut self, snapshot: &Snapshot) -> Option<(Arc<Entry>, String)> {
         let (start, summary) = self.update(snapshot)?;
         let started = started_by(snapshot, &start);
@@ -106,9 +106,7 @@ impl Restore {
         if let Some(disks) = Disks::of(snapshot, &started) {
             lines.push(format!("{}{}.", capitalized(&disks.text()), disks.queues(snapshot)));
         }
-        if lines.is_empty() {
-            lines.push(summary);
-        }
+        lines.insert(0, summary);
         lines.push(self.reasons(&started));
         Some((start, lines.join("\n")))
     }
@@ -269,7 +267,7 @@ fn last_start(snapshot: &Snapshot) -> Option<&Arc<Entry>> {
 /// Where a sensor's present state came from; `None` if it is neither restored nor a default.
 fn source(sensor: &SensorState) -> Option<Source> {
     match &sensor.message {
-        Some(StateMessage { topic, kept: Some(Kept::Retained) }) => {
+        Some(StateMessage { topic, kept: Some(Kept::Retained), .. }) => {
             Some(Source::Retained(topic.clone()))
         }
         Some(StateMessage { kept: Some(Kept::Session), .. }) => Some(Source::Session),
@@ -316,8 +314,7 @@ impl<'a> Disks<'a> {
         match broker.role {
             // This is also true of a broker that has never run before.
             _ if !broker.persistent => {
-                "the broker has no persistence, so it begins without retained messages and sessions"
-                    .to_owned()
+                "the broker has no persistence, so it has restored nothing from a disk".to_owned()
             }
             _ if !broker.reports_status => {
                 format!("the broker ({}) does not report what was on its disk", broker.engine)
@@ -417,7 +414,7 @@ mod tests {
             "Card 2 monitor started: sensors 1, 2, 3 came from a queue, sensors 4, 5, 6 from retained messages."
         );
         assert_eq!(
-            details(&mut lab).lines().next(),
+            details(&mut lab).lines().nth(1),
             Some(
                 "Card 2 monitor: sensors 1, 2, 3 came from the queue of its session, \
                  sensors 4, 5, 6 from the retained message on sensors/all."
@@ -444,7 +441,7 @@ mod tests {
             "Board 1 started: sensors 1, 2, 3 came from retained messages."
         );
         assert_eq!(
-            details(&mut lab).lines().nth(1),
+            details(&mut lab).lines().nth(2),
             Some(
                 "The disk had 2 retained messages and 2 sessions, with 1 message queued for bridge_to_broker1."
             )
@@ -460,7 +457,7 @@ mod tests {
         let mut lab = SimLab::builtin("cluster");
         assert_eq!(
             sentence(lab.power("node4", true)),
-            "Node 4 started: the broker has no persistence, so it begins without retained messages and sessions."
+            "Node 4 started: the broker has no persistence, so it has restored nothing from a disk."
         );
     }
 

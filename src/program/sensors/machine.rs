@@ -82,8 +82,8 @@ enum Backlog {
 /// What is known of one topic.
 #[derive(Debug, Clone, Default)]
 struct TopicState {
-    /// The last value of each sensor, and where the first message with it was kept. Null never overwrites a value.
-    known: BTreeMap<usize, (Value, Option<Kept>)>,
+    /// The last value of each sensor, and the first message with it. Null never overwrites a value.
+    known: BTreeMap<usize, (Value, StateMessage)>,
     was_heard: bool,
     /// Whether it must be published as soon as possible.
     must_publish: bool,
@@ -102,13 +102,9 @@ struct SourcedValue {
 
 impl SourcedValue {
     /// What a topic said last about the sensor at `place`.
-    fn on(topic: &SensorTopic, state: &TopicState, place: usize, origin: Origin) -> Option<Self> {
-        let (value, kept) = state.known.get(&place)?.clone();
-        Some(Self {
-            value,
-            origin,
-            message: Some(StateMessage { topic: topic.topic.clone(), kept }),
-        })
+    fn on(state: &TopicState, place: usize, origin: Origin) -> Option<Self> {
+        let (value, message) = state.known.get(&place)?.clone();
+        Some(Self { value, origin, message: Some(message) })
     }
 }
 
@@ -207,7 +203,7 @@ impl Sensors {
         // A broker may have kept a value from before the user changed the values of the sensor.
         let mut kept = self
             .topics_of(place)
-            .filter_map(|(topic, state)| SourcedValue::on(topic, state, place, Origin::Restored));
+            .filter_map(|(_, state)| SourcedValue::on(state, place, Origin::Restored));
         if let Some(restored) = kept.find(|found| self.settings.sensors[place].has(&found.value)) {
             return Some(restored);
         }
@@ -223,7 +219,7 @@ impl Sensors {
         let topics = if self.values[place].is_some() { 1 } else { usize::MAX };
         self.topics_of(place)
             .take(topics)
-            .find_map(|(topic, state)| SourcedValue::on(topic, state, place, origin))
+            .find_map(|(_, state)| SourcedValue::on(state, place, origin))
     }
 
     /// The topics that carry a sensor, in the order of the scenario.
@@ -314,11 +310,16 @@ impl Sensors {
         kept: Option<Kept>,
     ) {
         let known = &mut self.topics[at].known;
+        let is_retained = kept == Some(Kept::Retained);
         for (place, value) in found {
-            if let Some(place) = place
-                && known.get(place).is_none_or(|(old, _)| old != value)
-            {
-                known.insert(*place, (value.clone(), kept));
+            let Some(place) = place else { continue };
+            match known.get_mut(place) {
+                Some((old, message)) if old == value => message.is_retained |= is_retained,
+                _ => {
+                    let topic = self.settings.topics[at].topic.clone();
+                    known
+                        .insert(*place, (value.clone(), StateMessage { topic, kept, is_retained }));
+                }
             }
         }
         self.topics[at].was_heard = true;

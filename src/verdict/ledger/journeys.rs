@@ -68,6 +68,14 @@ pub(crate) struct Publication<'a> {
 }
 
 impl JourneyLog {
+    pub(super) fn published_with(&self, entry: &Entry) -> Option<u64> {
+        let JourneyKey(first) = self.key_of(entry)?;
+        match self.records.get(first)?.origin {
+            Origin::Broker | Origin::Restored => None,
+            Origin::Client(_) | Origin::Will(_) => Some(first),
+        }
+    }
+
     /// The message or the will that a client has published with this entry. Returns `None` for a
     /// repeated PUBLISH, and for the copies that brokers pass on.
     pub(super) fn publication<'a>(&'a self, entry: &'a Entry) -> Option<Publication<'a>> {

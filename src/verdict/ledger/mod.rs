@@ -214,7 +214,7 @@ impl Ledger {
                 (SessionKey { broker, client: ClientId::new(program.as_str()) }, String::new())
             }
         };
-        self.causes.add(Cause::Ignored, &session, || {
+        self.causes.add_ignored(program, &session, || {
             format!("`{program}` ignored a message{from} on {topic}: {reason}")
         });
     }
@@ -548,6 +548,12 @@ impl Ledger {
     /// repeated PUBLISH, and for the copies that brokers pass on.
     pub(crate) fn publication<'a>(&'a self, entry: &'a Entry) -> Option<Publication<'a>> {
         self.journeys.log().publication(entry)
+    }
+
+    /// The number of the entry with which a client first published the message in `entry`. `None` if
+    /// that was before all that the ledger remembers.
+    pub(crate) fn published_with(&self, entry: &Entry) -> Option<u64> {
+        self.journeys.log().published_with(entry)
     }
 
     /// The last trace entries.

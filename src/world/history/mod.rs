@@ -8,6 +8,7 @@
 //! The trace is the numbered list of all that has happened, and a cable carries the connections of
 //! one program or bridge. [`History::record`] is the entry point.
 
+mod absences;
 mod course;
 mod numbers;
 mod old_subscriptions;
@@ -116,6 +117,7 @@ pub(crate) struct History {
     /// The client ids and the numbers of the open connections of each program and bridge.
     connections: Arc<BTreeMap<Arc<str>, OpenConnections>>,
     numbers: NumbersByProgram,
+    queued_topics: Arc<absences::QueuedTopics>,
     /// The last HTTP requests to brokers.
     pub requests: Arc<Requests>,
     /// The values that devices outside the system have published.
@@ -187,6 +189,7 @@ impl History {
                     self.requests_mut().record(entry, packet, peer);
                 }
                 self.record_packet(entry, packet);
+                self.record_arrival(entry, packet, ledger);
             }
             Event::Program { program, event: ProgramEvent::Sensor { sensor, state, value } } => {
                 let text = value.as_deref().map(|text| shortened(text, MAX_CHARS).into());

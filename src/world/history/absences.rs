@@ -1,0 +1,79 @@
+//! Tells which states have come from the queue of a session: those that were published while their
+//! program was away. A program cannot know that. To it, all that arrives before the retained messages
+//! looks alike, also a message that is sent again, or an old one that a bridge has just fetched.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::{Change, ChangeKind, History, Lane, MAX_CHANGES};
+use crate::mqtt::Topic;
+use crate::program::sensor::Kept;
+use crate::program::{ProgramState, SensorState};
+use crate::system::name::NodeName;
+use crate::trace::{Endpoint, Entry, PacketEvent};
+use crate::verdict::ledger::Ledger;
+
+/// For each program, the topics on which it has got a message from its last absence, each with the
+/// number of the entry that ended that absence.
+pub(super) type QueuedTopics = BTreeMap<NodeName, VecDeque<(u64, Topic)>>;
+
+impl History {
+    /// Notes a message that reaches a program, if it was published while that was away.
+    pub(super) fn record_arrival(&mut self, entry: &Entry, packet: &PacketEvent, ledger: &Ledger) {
+        let Endpoint::Program(program) = packet.receiver() else { return };
+        let (Some(publish), Some(topic)) = (packet.message(), packet.topic()) else { return };
+        let Some(absence) = last_absence(self.part(program.as_str())) else { return };
+        // A message without a publication in this run has come from a broker's disk.
+        if publish.retain || ledger.published_with(entry).is_some_and(|at| !absence.contains(&at)) {
+            return;
+        }
+        let arrival = (absence.end, topic.clone());
+        if self.queued_topics.get(program).is_some_and(|known| known.contains(&arrival)) {
+            return;
+        }
+        let known = Arc::make_mut(&mut self.queued_topics).entry(program.clone()).or_default();
+        if known.len() == MAX_CHANGES {
+            known.pop_front();
+        }
+        known.push_back(arrival);
+    }
+
+    /// Corrects the origins of the states that `program` wrongly takes to be from its queue.
+    pub(in crate::world) fn correct_origins(&self, program: &NodeName, state: &mut ProgramState) {
+        for sensor in state.own_sensors.iter_mut().chain(&mut state.remote_sensors) {
+            let SensorState { message: Some(message), origin: Some((_, at)), .. } = sensor else {
+                continue;
+            };
+            if message.kept != Some(Kept::Session) {
+                continue;
+            }
+            let mut changes = self.part(program.as_str()).iter();
+            let Some(back) = changes.rfind(|change| is_connected(change) && change.at <= *at)
+            else {
+                continue;
+            };
+            let arrival = (back.number, message.topic.clone());
+            if !self.queued_topics.get(program).is_some_and(|known| known.contains(&arrival)) {
+                message.kept = if message.is_retained { Some(Kept::Retained) } else { None };
+            }
+        }
+    }
+}
+
+fn is_connected(change: &Change) -> bool {
+    matches!(change.what, ChangeKind::Connected(_))
+}
+
+/// The numbers of the entries between a program's last two connections. The first of them counts as
+/// ended with a command such as a cut, which its two sides may notice much later.
+fn last_absence(lane: &Lane) -> Option<Range<u64>> {
+    let back = lane.iter().rposition(is_connected)?;
+    let Some(before) = lane.range(..back).rposition(is_connected) else {
+        return Some(0..lane[back].number);
+    };
+    let left = lane
+        .range(before..back)
+        .find(|change| matches!(change.what, ChangeKind::Disconnected | ChangeKind::Command(_)));
+    Some(left.unwrap_or(&lane[before]).number..lane[back].number)
+}
