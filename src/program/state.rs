@@ -190,7 +190,29 @@ pub fn group_digits(count: u64) -> String {
     text
 }
 
+/// The count of a tally that needs time for each message: how many have arrived, and wait for that.
+pub(crate) const TO_PROCESS: &str = "to process";
+
 impl ProgramState {
+    /// Whether the program checks numbered messages.
+    pub(crate) fn is_tally(&self) -> bool {
+        self.shown.number("missing").is_some()
+    }
+
+    /// The counts, with names for people. Scripts know a tally's first count as `received`, but it
+    /// lacks the messages that are not processed yet, and those without a number.
+    pub(crate) fn captioned_counts(&self) -> Vec<Count> {
+        let mut counts = self.shown.counts.clone();
+        if self.is_tally() {
+            if self.shown.number(TO_PROCESS).is_some() {
+                counts[0].name = "processed";
+            } else if self.ignored_count > 0 {
+                counts[0].name = "numbered";
+            }
+        }
+        counts
+    }
+
     /// Own and remote sensors, in the order of the window.
     pub fn sensors(&self) -> impl Iterator<Item = &SensorState> {
         let mut all: Vec<_> = self.own_sensors.iter().chain(&self.remote_sensors).collect();

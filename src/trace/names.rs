@@ -89,6 +89,19 @@ pub(crate) fn broker(system: &System, broker: &Endpoint) -> String {
 /// The owner of a cable in a sentence. The only bridge of a system needs no name.
 pub(crate) fn cable(system: &System, id: &str) -> String {
     let bridges = || system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
+    // The bridges between peers have generated names, which the map does not show.
+    for (_, host, broker) in system.brokers() {
+        let mut own = broker.settings.bridges.iter().zip(&broker.bridges);
+        if let Some((_, bridge)) = own.find(|(settings, _)| settings.peer && settings.name == id)
+            && let Some(remote) = &bridge.remote
+        {
+            return format!(
+                "the link between {} and {}",
+                host.title,
+                board(system, remote.as_str())
+            );
+        }
+    }
     match bridges().any(|bridge| bridge.name == id) {
         true if bridges().nth(1).is_none() => "the bridge".to_owned(),
         true => format!("the bridge \"{id}\""),

@@ -22,6 +22,7 @@ use crate::trace::{Endpoint, Event};
 use crate::verdict::Verdict;
 use crate::verdict::ladder::{Ladder, Row, RowContent};
 use crate::world::Snapshot;
+use crate::world::reading::pending::Pending;
 use crate::world::snapshot::{
     BalancerView, BridgeState, BrokerView, CableState, CableView, HostView, ProgramView, RunState,
 };
@@ -236,7 +237,8 @@ fn part(name: &dyn Display, (state, style): StateText, more: String) -> Line<'st
 }
 
 fn broker(broker: &BrokerView, is_remote: bool, disk_trouble: Option<&str>) -> Line<'static> {
-    let counts = format!(" {} retained, {} queued", broker.counts.retained, broker.counts.queued);
+    let counts =
+        format!(" {} retained, {}", broker.counts.retained, Pending::of_broker(broker).short());
     let state = match (&broker.run, disk_trouble) {
         (RunState::Running, Some(_)) => ("cannot save", KO),
         (RunState::Running, None) if is_remote && broker.sessions.is_empty() => ("not known", WARN),

@@ -294,6 +294,11 @@ pub struct ProgramView {
 }
 
 impl ProgramView {
+    /// Whether it has a shared subscription, so that others get some of the messages instead.
+    pub(crate) fn shares_messages(&self) -> bool {
+        self.setup.facts.subscribes.iter().any(|(filter, _)| filter.group().is_some())
+    }
+
     /// Whether it is connected to a broker.
     pub fn is_online(&self) -> bool {
         self.run.is_alive() && self.state.connection.is_online()
@@ -325,14 +330,6 @@ impl Snapshot {
     /// A program and its host.
     pub fn program(&self, name: &NodeName) -> Option<(&HostView, &ProgramView)> {
         self.programs().find(|(_, program)| program.name == *name)
-    }
-
-    /// How many messages wait to cross a bridge, in both directions.
-    pub(crate) fn waiting_at(&self, bridge: &BridgeView) -> usize {
-        let remote = self.brokers().filter(|(host, _)| Some(&host.name) == bridge.remote.as_ref());
-        let mut sessions = remote.flat_map(|(_, broker)| &broker.sessions);
-        let session = sessions.find(|session| session.client == bridge.name.as_str());
-        bridge.queued + session.map_or(0, |session| session.queued)
     }
 
     /// The broker to which a program's cable leads; none for a balancer, or a broker outside the

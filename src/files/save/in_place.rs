@@ -87,7 +87,13 @@ impl Folder {
     /// When a file cannot be written.
     pub fn keep(&self, path: &Path) -> Result<(), String> {
         let old = Self::read(path).map(|old| contents(old.all_files())).unwrap_or_default();
-        Transaction { folder: path.to_owned(), old, new: contents(self.all_files()) }.write()
+        let is_new = !path.exists();
+        let written =
+            Transaction { folder: path.to_owned(), old, new: contents(self.all_files()) }.write();
+        if written.is_err() && is_new {
+            forget(path);
+        }
+        written
     }
 }
 

@@ -13,7 +13,7 @@ use egui::{Context, ThemePreference, Ui, ViewportBuilder, ViewportId, Visuals};
 
 use super::App;
 use super::feed::Feed;
-use super::platform::Platform;
+use super::platform::{self, Platform};
 use super::screen::{DisplayError, display_available};
 use crate::conf::scenario::lesson::Lesson;
 use crate::gui::editor::DataKeeper;
@@ -191,6 +191,9 @@ impl eframe::App for DesktopApp<'_> {
     /// This also runs while the Lab is out of sight, and `ui` does not.
     fn logic(&mut self, ctx: &Context, frame: &mut Frame) {
         self.app.geometries.screen = self.platform.screen(ctx, frame);
+        if !self.app.geometries.are_placed() {
+            self.app.geometries.monitors = platform::monitors(ctx, frame);
+        }
         self.app.tick(ctx);
         self.platform.need_frame(frame, self.app.has_windows_to_open_or_close());
     }
@@ -216,7 +219,7 @@ impl eframe::App for DesktopApp<'_> {
 
     fn on_exit(&mut self, _gl: Option<&eframe::glow::Context>) {
         self.app.quit();
-        self.app.lab.editor.finish_draft();
+        self.app.lab.editor.flush_draft();
         // After Cmd+Q the process ends as soon as this returns, and brokers with a process of their own would go on.
         if cfg!(target_os = "macos") {
             self.app.feed.wait_for_end(STOP_TIMEOUT);

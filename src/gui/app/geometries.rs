@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use eframe::Storage;
-use egui::{Context, Vec2, ViewportCommand, ViewportId};
+use egui::{Context, Rect, Vec2, ViewportCommand, ViewportId, vec2};
 use serde::{Deserialize, Serialize};
 
 use super::arrangement::{self, Geometry, Screen};
@@ -25,6 +25,8 @@ const ONE_WINDOW_KEY: &str = "docked";
 pub(crate) struct Geometries {
     /// The screen that the Lab is on, if it is known.
     pub screen: Option<Screen>,
+    /// The places of all monitors at the start; empty if they are not known.
+    pub monitors: Vec<Rect>,
     /// Where each window opens. This does not change while the window is open.
     initial: BTreeMap<NodeName, Geometry>,
     /// Where each window was last seen.
@@ -78,6 +80,7 @@ impl Geometries {
             .collect();
         Self {
             screen: None,
+            monitors: Vec::new(),
             initial: geometries.clone(),
             last_known: geometries,
             saved,
@@ -139,8 +142,9 @@ impl Geometries {
         });
         if saved.is_none() {
             self.initial.clear();
-            self.last_known.clear();
         }
+        self.initial.retain(|_, geometry| is_within_reach(*geometry, &self.monitors));
+        self.last_known.clone_from(&self.initial);
         for (name, geometry) in arrangement::arrange(snapshot, self.screen).monitors {
             self.initial.entry(name).or_insert(geometry);
         }
@@ -248,6 +252,16 @@ pub(crate) fn viewport(program: &NodeName) -> ViewportId {
     ViewportId::from_hash_of(program.as_str())
 }
 
+/// Whether enough of a window's title bar is on a monitor to drag it.
+fn is_within_reach(geometry: Geometry, monitors: &[Rect]) -> bool {
+    const TITLE_HEIGHT: f32 = 30.0;
+    const GRIP: Vec2 = vec2(60.0, 15.0);
+    let Some(pos) = geometry.pos else { return true };
+    let title = Rect::from_min_size(pos, vec2(geometry.size.x, TITLE_HEIGHT));
+    let mut visible = monitors.iter().map(|monitor| monitor.intersect(title));
+    monitors.is_empty() || visible.any(|part| part.width() >= GRIP.x && part.height() >= GRIP.y)
+}
+
 fn is_maximized(ctx: &Context, viewport: ViewportId) -> bool {
     ctx.input(|input| input.raw.viewports.get(&viewport).and_then(|info| info.maximized))
         .unwrap_or_default()
@@ -277,7 +291,7 @@ fn move_to(ctx: &Context, viewport: ViewportId, geometry: Geometry) {
 
 #[cfg(test)]
 mod tests {
-    use egui::{Pos2, vec2};
+    use egui::Pos2;
 
     use super::*;
     use crate::gui::fixtures;
@@ -297,6 +311,35 @@ mod tests {
             let mut next = Geometries::load(Some(&storage));
             assert_eq!(next.restore(&snapshot, false), Some(true));
             assert_eq!(next.initial(program), geometry);
+        }
+    }
+
+    #[test]
+    fn a_saved_position_that_is_on_no_monitor_is_dropped() {
+        let snapshot = fixtures::dual_board();
+        let program = snapshot.programs().next().expect("a program").1;
+        let monitors =
+            [0.0, 1366.0].map(|x| Rect::from_min_size(Pos2::new(x, 0.0), vec2(1366.0, 768.0)));
+        for (x, y, monitor_count, is_kept) in [
+            (1500.0, 100.0, 2, true),
+            (1500.0, 100.0, 1, false),
+            (1360.0, 100.0, 1, false),
+            (1200.0, 700.0, 1, true),
+            (-500.0, 100.0, 2, false),
+            (100.0, -200.0, 2, false),
+            (100.0, 800.0, 2, false),
+        ] {
+            let geometry = Geometry { pos: Some(Pos2::new(x, y)), size: vec2(400.0, 300.0) };
+            let mut first = Geometries::load(None);
+            first.restore(&snapshot, false);
+            let default = first.initial(program);
+            first.last_known.insert(program.name.clone(), geometry);
+            let mut storage = fixtures::MemoryStorage::default();
+            first.save(&mut storage, false);
+            let mut next = Geometries::load(Some(&storage));
+            next.monitors = monitors[..monitor_count].to_vec();
+            next.restore(&snapshot, false);
+            assert_eq!(next.initial(program), if is_kept { geometry } else { default }, "{x}, {y}");
         }
     }
 

@@ -36,7 +36,7 @@ use crossbeam_channel::{Receiver, Sender};
 use eframe::Storage;
 use egui::{
     CentralPanel, Context, Id, Key, Ui, ViewportBuilder, ViewportClass, ViewportCommand,
-    ViewportId, Visuals,
+    ViewportId, ViewportInfo, Visuals,
 };
 
 use self::feed::Feed;
@@ -81,6 +81,8 @@ pub(crate) struct App {
     is_one_window_for_size: bool,
     geometries: Geometries,
     quitting: bool,
+    /// Whether the user knows that quitting loses the unsaved work.
+    has_warned_of_loss: bool,
     /// The theme of the last frame.
     theme: Option<egui::Theme>,
     /// Gets the scenario that the user wants to open next.
@@ -111,6 +113,7 @@ impl App {
             is_one_window_for_size: false,
             geometries: Geometries::load(storage),
             quitting: false,
+            has_warned_of_loss: false,
             theme: None,
             next: Arc::default(),
         }
@@ -151,9 +154,35 @@ impl App {
         while let Ok(request) = self.requests.try_recv() {
             self.handle_request(ctx, request);
         }
-        if ctx.input(|input| input.viewport().close_requested()) {
-            self.quit();
+        // A minimized window gets no frame in which it could see that it is closed.
+        for program in self.feed.windows() {
+            let id = viewport(&program);
+            let is_closed = ctx.input(|input| {
+                input.raw.viewports.get(&id).is_some_and(ViewportInfo::close_requested)
+            });
+            if is_closed {
+                self.handle_request(ctx, AppRequest::WindowClosed(program));
+            }
         }
+        if ctx.input(|input| input.viewport().close_requested()) {
+            if self.may_quit() {
+                self.quit();
+            } else {
+                ctx.send_viewport_cmd(ViewportCommand::CancelClose);
+            }
+        }
+    }
+
+    /// The first attempt to quit is refused, with a warning, if it would lose unsaved work.
+    fn may_quit(&mut self) -> bool {
+        if self.quitting || self.has_warned_of_loss || self.lab.editor.flush_draft() {
+            return true;
+        }
+        self.has_warned_of_loss = true;
+        let text = "your changes cannot be written to the disk. Free some space, or use \"Save as…\". \
+                    Repeat this to go on without them";
+        self.lab.command_failed(text.to_owned());
+        false
     }
 
     /// Draws the Lab and, unless it is the only one, opens the other windows.
@@ -180,15 +209,15 @@ impl App {
             FrameContext { cx: &cx, outbox: &self.outbox, is_one_window: self.is_one_window };
         let request = panel.show(ui, |ui| self.lab.show(ui, frame)).inner;
         match request {
-            None => {}
             Some(LabRequest::Arrange) => {
                 self.geometries.arrange(ui.ctx(), &cx, &self.feed.windows());
             }
-            Some(LabRequest::Open(choice)) => {
+            Some(LabRequest::Open(choice)) if self.may_quit() => {
                 // The first choice stands: the windows are closing already.
                 self.next.get_or_init(|| choice);
                 self.quit();
             }
+            Some(LabRequest::Open(_)) | None => {}
         }
         self.show_own_windows(ui.ctx(), &cx);
     }
@@ -314,6 +343,12 @@ impl App {
                 }
                 ctx.request_repaint();
             }
+            AppRequest::ToggleEnlarged => theme::toggle_enlarged(ctx),
+            AppRequest::Help => {
+                self.lab.shows_help = true;
+                ctx.send_viewport_cmd_to(ViewportId::ROOT, ViewportCommand::Minimized(false));
+                ctx.send_viewport_cmd_to(ViewportId::ROOT, ViewportCommand::Focus);
+            }
             AppRequest::AddClient(host) => self.lab.add_client(&host, &self.outbox),
             AppRequest::WorldIsBusy => {
                 let text = "too many commands are waiting, so the last one was not sent. \
@@ -399,6 +434,12 @@ fn show_window(ui: &mut Ui, snapshot: &Snapshot, window: &ProgramWindow<'_>, out
     }
     if ui.input(|input| input.key_pressed(Key::F9)) {
         outbox.request(AppRequest::ToggleWindows);
+    }
+    if !IN_BROWSER && keys::is_pressed(ui, Key::F5) {
+        outbox.request(AppRequest::ToggleEnlarged);
+    }
+    if keys::is_pressed(ui, Key::Questionmark) {
+        outbox.request(AppRequest::Help);
     }
     keys::handle(ui, snapshot, Some(&window.program.name), None, outbox);
     let panel = CentralPanel::default().frame(theme::window_frame());

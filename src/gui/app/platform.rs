@@ -29,9 +29,7 @@ impl Platform {
     #[expect(clippy::cast_possible_truncation, reason = "scales are small numbers")]
     fn screen_of_window(&self, ctx: &Context, frame: &Frame, can_place: bool) -> Option<Screen> {
         let monitor = frame.winit_window()?.current_monitor()?;
-        let pos = monitor.position().cast();
-        let size = monitor.size().cast();
-        let whole = Rect::from_min_size(pos2(pos.x, pos.y), vec2(size.width, size.height));
+        let whole = pixels_of(&monitor);
         let scale = monitor.scale_factor() as f32;
         let area = match self.monitor.get() {
             Some((last_monitor, area)) if last_monitor == whole => area,
@@ -44,6 +42,19 @@ impl Platform {
         let area = area / (scale * ctx.zoom_factor());
         Some(Screen { size: whole.size() / scale, area, can_place })
     }
+}
+
+/// The places of all monitors, in the points of the Lab's window.
+pub(super) fn monitors(ctx: &Context, frame: &Frame) -> Vec<Rect> {
+    let Some(window) = frame.winit_window() else { return Vec::new() };
+    let all = window.available_monitors().map(|monitor| pixels_of(&monitor));
+    all.filter(Rect::is_positive).map(|pixels| pixels / ctx.pixels_per_point()).collect()
+}
+
+fn pixels_of(monitor: &winit::monitor::MonitorHandle) -> Rect {
+    let pos = monitor.position().cast();
+    let size = monitor.size().cast();
+    Rect::from_min_size(pos2(pos.x, pos.y), vec2(size.width, size.height))
 }
 
 #[cfg(target_os = "linux")]

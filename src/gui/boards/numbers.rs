@@ -50,7 +50,7 @@ fn show_numbers(ui: &mut Ui, window: &ProgramWindow<'_>, height: f32) {
     if shown.counts.is_empty() {
         messages(ui, window, shown);
     } else {
-        tiles(ui, &shown.counts, height);
+        tiles(ui, &window.program.state.captioned_counts(), height);
     }
     lines(ui, window, shown);
 }

@@ -7,7 +7,8 @@
 
 use std::time::Duration;
 
-use egui::{Align2, Label, Rect, RichText, Ui, pos2, vec2};
+use egui::text::LayoutJob;
+use egui::{Align2, Label, Rect, Ui, pos2, vec2};
 use lucide_icons::Icon;
 
 use super::sensor;
@@ -78,7 +79,8 @@ impl<'a> ProgramWindow<'a> {
         let host = self.cx.broker_of(self.program)?;
         let (_, broker) = self.cx.brokers().find(|(board, _)| board.name == *host)?;
         match broker.run {
-            RunState::Running | RunState::Frozen => None,
+            RunState::Running => None,
+            RunState::Frozen => Some("its broker is frozen"),
             RunState::Stopped | RunState::Killed => Some("its broker does not run"),
             RunState::Failed(_) => Some("its broker has failed; the Lab says why"),
         }
@@ -122,22 +124,37 @@ pub(crate) fn publish_button(window: &ProgramWindow<'_>) -> Option<(Button<'stat
     ))
 }
 
-/// The buttons of the head. The first ones lose their words until all fit into `room`.
+/// The buttons of the head, as complete as they fit into `room`. *Publish* loses its word first.
+/// The other two rather lose their icons, which say too little alone.
 fn head_buttons(ui: &Ui, window: &ProgramWindow<'_>, room: f32) -> Vec<(Button<'static>, Command)> {
     let target = format!("the program {}", window.heading());
-    let act = |action| Command::Node { node: window.program.name.clone(), action };
-    let stop = Button::quiet("Stop").icon(Icon::CircleStop).of(&target);
-    let stop = stop.hint("It receives no messages until you start it again");
-    let restart = Button::quiet("Restart").icon(Icon::RotateCcw).of(&target);
-    let restart = restart.hint("It forgets all states, and restores them from its broker (R)");
-    let mut all = Vec::from_iter(publish_button(window));
-    all.extend([(stop, act(Action::Stop)), (restart, act(Action::Restart))]);
-    for index in 0..all.len() {
-        if button::row_width(ui, all.iter().map(|(button, _)| button)) > room {
-            all[index].0 = all[index].0.clone().compact();
-        }
-    }
-    all
+    let actions = [
+        (
+            "Stop",
+            Icon::CircleStop,
+            Action::Stop,
+            "It receives no messages until you start it again",
+        ),
+        (
+            "Restart",
+            Icon::RotateCcw,
+            Action::Restart,
+            "It forgets all states, and restores them from its broker (R)",
+        ),
+    ];
+    let row = |names_publish: bool, form: fn(Button<'static>, Icon) -> Button<'static>| {
+        let publish = publish_button(window)
+            .map(|(button, command)| (button.with_text(names_publish), command));
+        let others = actions.map(|(word, icon, action, hint)| {
+            let button = form(Button::quiet(word).of(&target).hint(hint), icon);
+            (button, Command::Node { node: window.program.name.clone(), action })
+        });
+        publish.into_iter().chain(others).collect::<Vec<_>>()
+    };
+    [row(true, Button::icon), row(false, Button::icon), row(false, |button, _| button)]
+        .into_iter()
+        .find(|row| button::row_width(ui, row.iter().map(|(button, _)| button)) <= room)
+        .unwrap_or_else(|| row(false, |button, icon| button.icon(icon).compact()))
 }
 
 /// Shows the heading, the state of the connection, and the buttons that publish the states, and stop and restart the program.
@@ -147,13 +164,13 @@ pub(super) fn head(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let name = window.heading();
     let (id, rect) = ui.allocate_space(vec2(ui.available_width(), sizes.control));
     let heading = text::line(ui.painter(), &name, sizes.heading_font(), f32::INFINITY);
-    let for_buttons = rect.width() - heading.size().x - space::XL - space::XS;
+    let for_buttons = rect.width() - heading.size().x - space::L;
     let (buttons, commands): (Vec<_>, Vec<_>) =
         head_buttons(ui, window, for_buttons).into_iter().unzip();
     let left = rect.with_max_x(rect.right() - button::row_width(ui, &buttons) - space::XS);
 
     let painter = ui.painter();
-    let heading = text::line(painter, &name, sizes.heading_font(), left.width() - space::XL);
+    let heading = text::line(painter, &name, sizes.heading_font(), left.width() - space::S);
     let heading =
         text::put(painter, left.left_center(), Align2::LEFT_CENTER, heading, palette.text);
     let (state, level, details) = connection(window);
@@ -235,7 +252,7 @@ pub(super) fn totals(ui: &Ui, window: &ProgramWindow<'_>, rect: Rect) {
     }
 }
 
-/// Why the program is not connected, what it waits for, and what it has ignored.
+/// Why the program is not connected, what it has ignored, and what it waits for.
 pub(super) fn notes(window: &ProgramWindow<'_>) -> Vec<(String, Level)> {
     let state = &window.program.state;
     let mut notes = Vec::new();
@@ -244,9 +261,6 @@ pub(super) fn notes(window: &ProgramWindow<'_>) -> Vec<(String, Level)> {
         let (words, level) = parts::connection(&window.cx.system, window.program);
         notes.push((format!("{words}: {reason}"), level));
     }
-    if !state.note.is_empty() {
-        notes.push((state.note.clone(), Level::Normal));
-    }
     if let Some(ignored) = &state.ignored {
         let count = counted(state.ignored_count, "message");
         let at = window.cx.clock.hms(ignored.at);
@@ -254,12 +268,30 @@ pub(super) fn notes(window: &ProgramWindow<'_>) -> Vec<(String, Level)> {
             format!("{count} ignored, the last at {at} on {}: {}", ignored.topic, ignored.reason);
         notes.push((text, Level::Warn));
     }
+    if !state.note.is_empty() {
+        notes.push((state.note.clone(), Level::Normal));
+    }
     notes
 }
 
+/// The notes get the whole lines that are in view, and at least one. A tooltip has the rest.
 pub(super) fn show_notes(ui: &mut Ui, notes: &[(String, Level)]) {
-    for (note, level) in notes {
+    let font = theme::sizes(ui).small_font();
+    let line_height = ui.fonts_mut(|fonts| fonts.row_height(&font));
+    for (index, (note, level)) in notes.iter().enumerate() {
         let colour = event_text::state_colour(theme::palette(ui), *level);
-        ui.add(Label::new(RichText::new(note).small().color(colour)).wrap());
+        let mut job = LayoutJob::simple(note.clone(), font.clone(), colour, ui.available_width());
+        job.wrap.max_rows = text::how_many(ui.available_height(), line_height);
+        let label =
+            ui.add(Label::new(ui.painter().layout_job(job)).show_tooltip_when_elided(false));
+        if ui.available_height() < line_height {
+            label.on_hover_ui(|ui| {
+                ui.set_max_width(ui.ctx().content_rect().width() - space::XL);
+                for (note, _) in &notes[index..] {
+                    ui.label(note);
+                }
+            });
+            return;
+        }
     }
 }

@@ -33,6 +33,10 @@ pub(crate) enum AppRequest {
     AddClient(HostName),
     /// Switch between the Lab as the only window, and a window for each program.
     ToggleWindows,
+    /// Switch between the normal size and that for a projector.
+    ToggleEnlarged,
+    /// Show the Lab's list of keys.
+    Help,
     /// A request was not sent, because too many wait for the world.
     WorldIsBusy,
 }

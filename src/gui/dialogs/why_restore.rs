@@ -94,7 +94,21 @@ impl WhyRestore {
     /// Returns whether it stays open.
     pub(crate) fn show(&mut self, ui: &Ui) -> bool {
         let content = |ui: &mut Ui| {
-            ui.add(Label::new(&self.explanation).wrap());
+            // Above an experiment, the details are folded.
+            match self.explanation.split_once('\n') {
+                Some((summary, details)) if self.experiment.is_some() => {
+                    ui.add(Label::new(summary).wrap());
+                    if controls::section(
+                        ui,
+                        "restore details",
+                        "What came back to each part",
+                        false,
+                    ) {
+                        ui.add(Label::new(details).wrap());
+                    }
+                }
+                _ => drop(ui.add(Label::new(&self.explanation).wrap())),
+            }
             if let Some(experiment) = &mut self.experiment {
                 experiment.show(ui);
             }

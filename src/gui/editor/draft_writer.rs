@@ -53,6 +53,15 @@ impl DraftWriter {
         lock(&self.shared).error.take()
     }
 
+    /// Tries once more to write what waits, and returns whether all is on the disk.
+    pub(super) fn flush(&mut self, disk: Disk) -> bool {
+        self.finish();
+        write_waiting(&self.shared, disk);
+        let mut shared = lock(&self.shared);
+        shared.error = None;
+        shared.waiting.is_empty()
+    }
+
     /// Waits until all is written.
     pub(super) fn finish(&mut self) {
         let Some((wake, thread)) = self.thread.take() else { return };

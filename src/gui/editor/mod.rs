@@ -286,14 +286,6 @@ impl SystemEditor {
         }
     }
 
-    /// Waits until the unsaved work is on the disk.
-    #[cfg(not(target_arch = "wasm32"))]
-    pub(crate) fn finish_draft(&mut self) {
-        if let Some(editor) = &mut self.editor {
-            editor.files.draft_writer.finish();
-        }
-    }
-
     /// The files with their history, if this run has files.
     pub(crate) fn files(&self) -> Option<&Files> {
         self.editor.as_ref().map(|editor| &editor.files)
@@ -316,6 +308,12 @@ impl SystemEditor {
     /// What a change has just done.
     pub(crate) fn take_message(&mut self) -> Option<Message> {
         self.editor.as_mut()?.files.message.take()
+    }
+
+    /// Waits for the draft, and returns whether all unsaved work is on the disk.
+    pub(crate) fn flush_draft(&mut self) -> bool {
+        let Some(editor) = &mut self.editor else { return true };
+        editor.files.draft_writer.flush(editor.files.source.disk)
     }
 
     /// Why files have just not been written.

@@ -24,6 +24,8 @@ use crate::text::counted;
 pub(crate) struct Dialog {
     /// The new folder; none if the system stays in its own.
     pub path: Option<String>,
+    /// Whether the field for that has got the focus once.
+    was_focused: bool,
     /// Each board with its title and the address of its real machine.
     pub machines: Vec<(String, String, String)>,
     pub security: Security,
@@ -51,6 +53,7 @@ impl Dialog {
         let path = asks_for_path.then(|| format!("my-{}", folder.name));
         let mut dialog = Self {
             path,
+            was_focused: false,
             machines: folder.machines(),
             security,
             can_secure,
@@ -124,8 +127,13 @@ impl Dialog {
     pub(crate) fn show(&mut self, ui: &mut Ui, folder: &Folder) -> bool {
         let is_entered = self.path.as_mut().is_some_and(|path| {
             let hint = "A path, or a name in the folder where Twinboard was started";
-            row(ui, "New folder", "New folder", path).on_hover_text(hint).lost_focus()
-                && ui.input(|input| input.key_pressed(Key::Enter))
+            let field = row(ui, "New folder", "New folder", path).on_hover_text(hint);
+            // A new dialog is first measured, and can take no focus then.
+            if !self.was_focused && ui.is_visible() {
+                self.was_focused = true;
+                field.request_focus();
+            }
+            field.lost_focus() && ui.input(|input| input.key_pressed(Key::Enter))
         });
         let mut is_changed = false;
         let mut fix = None;

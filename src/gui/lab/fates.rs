@@ -38,7 +38,7 @@ pub(super) struct Fates {
     /// The last click, and the sensor of the first wrong tile.
     subjects: [Option<Subject>; 2],
     /// The fates of the subjects, as they were last read from the trace.
-    latest: Vec<Fate>,
+    pub latest: Vec<Fate>,
     /// The number of the last trace entry, and how many packets were held, when the trace was last read.
     read_state: (u64, usize),
     /// When the trace was last read, in the time of egui.

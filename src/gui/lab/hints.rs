@@ -1,6 +1,7 @@
 //! Chooses what the line at the bottom of the main window tells a user who has just started. It
 //! says what was found in the user's folder, whose brokers run here as copies. Otherwise it gives
-//! two hints, each until it was followed: to cause a message, and to cut and mend a bridge.
+//! two hints, each until it was followed: to cause a message, and to cut and mend a bridge, or to
+//! switch off a primary.
 
 use lucide_icons::Icon;
 
@@ -102,7 +103,23 @@ fn next_hint(snapshot: &Snapshot, has_tried: &mut bool) -> Option<String> {
     if !*has_tried {
         return Some(hint.text);
     }
-    bridge_hint(snapshot, hint.again)
+    bridge_hint(snapshot, hint.again).or_else(|| failover_hint(snapshot))
+}
+
+/// The hint to let a standby take over, until the user has broken anything. `None` without a standby.
+fn failover_hint(snapshot: &Snapshot) -> Option<String> {
+    snapshot.system.brokers().find(|(.., broker)| broker.settings.standby.is_some())?;
+    if snapshot.lab.history.last_command.is_some() {
+        return None;
+    }
+    let step = "switch off the board that serves the clients, and watch the other one take over.";
+    Some(match snapshot.programs().find(|(_, program)| program.state.is_at_limit()) {
+        Some((_, counter)) => format!(
+            "{} has finished. Let it continue with the button on its card. Then {step}",
+            names::part(&snapshot.system, counter.name.as_str())
+        ),
+        None => capitalized(step),
+    })
 }
 
 /// The first hint, which says how to cause a message in this system.

@@ -15,7 +15,7 @@ use crate::gui::widgets::IN_BROWSER;
 impl Lab {
     pub(super) fn keys(&mut self, ui: &Ui, frame: FrameContext<'_>) {
         // A browser reloads the page with this key.
-        if !IN_BROWSER && ui.input(|input| input.key_pressed(Key::F5)) {
+        if !IN_BROWSER && ui.input_mut(|input| input.consume_key(Modifiers::NONE, Key::F5)) {
             theme::toggle_enlarged(ui.ctx());
         }
         self.shows_help |= is_pressed(ui, Key::Questionmark);

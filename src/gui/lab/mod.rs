@@ -112,7 +112,7 @@ pub(crate) struct Lab {
     what_if: WhatIf,
     /// The dialog that explains how the sensors got their states back after a restart, while open.
     why_restore: Option<WhyRestore>,
-    shows_help: bool,
+    pub shows_help: bool,
 }
 
 /// What all parts of the Lab get in one frame.
@@ -214,10 +214,10 @@ impl Lab {
         self.testing.advance(ui, frame);
         // These are the places where a display shows another state than its sensor has.
         let wrong = truth::wrong_tiles(ui, cx);
-        self.update_verdict(ui, cx, &wrong);
         if !self.is_teaching() {
             self.follow_fates(ui, frame, &wrong);
         }
+        self.update_verdict(ui, cx, &wrong);
         let notice = self.notice(ui, frame);
         // The failure is taken out, so that `keep_failure` can tell whether this frame has a new
         // one.

@@ -27,12 +27,17 @@ pub(super) struct Notice {
     pub title: String,
     pub text: String,
     pub buttons: Vec<(Button<'static>, Action)>,
+    /// Buttons that stay in the lower right corner, whatever the text is. One without an action is disabled.
+    pub pinned: Vec<(Button<'static>, Option<Action>)>,
 }
 
 /// The parts of a notice in a line of some width.
 struct Parts {
     text: Arc<Galley>,
     buttons: Vec<Button<'static>>,
+    pinned: Vec<Button<'static>>,
+    /// The width of these, with a gap before them.
+    pinned_width: f32,
     /// Whether the buttons have a row of their own, below the text.
     are_below: bool,
     height: f32,
@@ -80,11 +85,19 @@ impl Notice {
     fn parts(&self, ui: &Ui, width: f32) -> Parts {
         let sizes = theme::sizes(ui);
         let colour = theme::palette(ui).text;
-        let buttons = self.buttons.iter().map(|(button, _)| button.clone());
-        let buttons: Vec<_> =
-            buttons.map(|button| if width < NARROW { button.compact() } else { button }).collect();
+        let fitted = |button: &Button<'static>| {
+            if width < NARROW { button.clone().compact() } else { button.clone() }
+        };
+        let buttons: Vec<_> = self.buttons.iter().map(|(button, _)| fitted(button)).collect();
+        let pinned: Vec<_> = self
+            .pinned
+            .iter()
+            .map(|(button, action)| fitted(button).enabled(action.is_some()))
+            .collect();
+        let pinned_width =
+            if pinned.is_empty() { 0.0 } else { button::row_width(ui, &pinned) + space::S };
         let room = width - Self::indent(ui, width) - space::M;
-        let buttons_width = button::row_width(ui, &buttons);
+        let buttons_width = button::row_width(ui, &buttons) + pinned_width;
         let are_below = buttons_width > room * MAX_BUTTONS_PART;
         let mut job = LayoutJob::default();
         job.append(&self.title, 0.0, TextFormat::simple(sizes.bold_font(), colour));
@@ -94,7 +107,14 @@ impl Notice {
         let text = ui.painter().layout_job(job);
         let needed =
             text.size().y + space::S + if are_below { sizes.control + space::XS } else { 0.0 };
-        Parts { text, buttons, are_below, height: needed.ceil().max(Self::usual_height(ui, width)) }
+        Parts {
+            text,
+            buttons,
+            pinned,
+            pinned_width,
+            are_below,
+            height: needed.ceil().max(Self::usual_height(ui, width)),
+        }
     }
 
     /// Shows the notice in `rect`. Returns the action of the button that was clicked.
@@ -108,7 +128,8 @@ impl Notice {
             Some(level) => event_text::tint(palette, level),
         };
         paint_bar(ui, rect, fill, rect.top() + 0.5);
-        let Parts { text, buttons, are_below, .. } = self.parts(ui, rect.width());
+        let Parts { text, buttons, pinned, pinned_width, are_below, .. } =
+            self.parts(ui, rect.width());
         let row = rect.with_max_x(rect.right() - space::S);
         let (above, row) = if are_below {
             row.split_top_bottom_at_y(row.bottom() - sizes.control - space::XS)
@@ -132,7 +153,13 @@ impl Notice {
                 controls::name_painted(ui, id.with(("text", index)), place, words);
             }
         }
-        let responses = button::row_at_right(ui, id, row, buttons);
+        let responses =
+            button::row_at_right(ui, id, row.with_max_x(row.right() - pinned_width), buttons);
+        let corner = row.with_min_y(rect.bottom() - bar_height(ui));
+        let pinned = button::row_at_right(ui, id.with("pinned"), corner, pinned);
+        if let Some(clicked) = pinned.iter().position(egui::Response::clicked) {
+            return self.pinned[clicked].1.clone();
+        }
         let clicked = responses.iter().position(egui::Response::clicked)?;
         self.buttons.into_iter().nth(clicked).map(|(_, action)| action)
     }

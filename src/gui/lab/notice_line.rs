@@ -1,6 +1,6 @@
 //! Decides what the line at the bottom of the main window (the Lab) says, and carries out its
 //! buttons. The line has room for one notice. Errors come first, then what the user has just done,
-//! and hints last: see [`Lab::notice`].
+//! and hints last: see [`Lab::choose_notice`].
 //!
 //! The line also shows a *callout* (a speech bubble about a message) that has no room on the map.
 
@@ -57,6 +57,9 @@ pub(super) struct Line {
     declined_rules: BTreeSet<String>,
     /// What the user has just done.
     confirmation: Option<Confirmation>,
+    /// A confirmation with a suggestion, after later commands. It is shown until the next edit,
+    /// whenever the line has no news.
+    earlier_suggestion: Option<Confirmation>,
     /// The last command in the trace, and until when it is named, in the time of egui.
     command: Option<(Arc<Entry>, f64)>,
     /// The program whose window the user has closed, and whether it has stopped since.
@@ -82,6 +85,22 @@ struct Confirmation {
     until: f64,
     /// How many requests the windows had sent when it was shown first. It ends with the next one.
     sent: Option<u64>,
+}
+
+impl Confirmation {
+    fn notice(&self) -> Notice {
+        let Self { title, text, suggestion, .. } = self;
+        let level = if title.is_some() { Level::Normal } else { Level::Good };
+        let mut notice =
+            Notice::new(level, text.trim_end()).titled(title.clone().unwrap_or_default());
+        if let Some(suggestion) = suggestion {
+            let (sentence, button) = suggestion.texts();
+            notice.text = format!("{} {sentence}", notice.text);
+            notice =
+                notice.with(Button::primary(button), Action::Accept(Box::new(suggestion.clone())));
+        }
+        notice.closable("Close the confirmation", Action::CloseConfirmation)
+    }
 }
 
 /// What a button of the line does.
@@ -180,19 +199,10 @@ impl Line {
         let has_sent_more = *shown.sent.get_or_insert(sent) != sent;
         // A confirmation with a suggestion does not run out.
         if has_sent_more || (shown.suggestion.is_none() && !is_before(ui, shown.until)) {
-            self.confirmation = None;
+            let ended = self.confirmation.take().filter(|ended| ended.suggestion.is_some());
+            self.earlier_suggestion = ended.or(self.earlier_suggestion.take());
         }
-        let Confirmation { title, text, suggestion, .. } = self.confirmation.as_ref()?;
-        let level = if title.is_some() { Level::Normal } else { Level::Good };
-        let mut notice =
-            Notice::new(level, text.trim_end()).titled(title.clone().unwrap_or_default());
-        if let Some(suggestion) = suggestion {
-            let (sentence, button) = suggestion.texts();
-            notice.text = format!("{} {sentence}", notice.text);
-            notice =
-                notice.with(Button::primary(button), Action::Accept(Box::new(suggestion.clone())));
-        }
-        Some(notice.closable("Close the confirmation", Action::CloseConfirmation))
+        self.confirmation.as_ref().map(Confirmation::notice)
     }
 
     /// The first mistake of a client that the user has not dismissed.
@@ -256,10 +266,18 @@ fn is_before(ui: &Ui, time: f64) -> bool {
 }
 
 impl Lab {
-    /// Chooses what the line shows now: an urgent notice and what earlier starts have left, or
+    /// What the line shows now, with the buttons for held packets.
+    pub(super) fn notice(&mut self, ui: &Ui, frame: FrameContext<'_>) -> Option<Notice> {
+        let notice = self.choose_notice(ui, frame)?;
+        let buttons = self.map.packet_buttons(frame.cx).into_iter();
+        let pinned = buttons.map(|(button, request)| (button, request.map(Action::Map))).collect();
+        Some(Notice { pinned, ..notice })
+    }
+
+    /// Chooses an urgent notice and what earlier starts have left, or
     /// else the first of the news and hints at the end of this function. A lesson has the line only
     /// for errors.
-    pub(super) fn notice(&mut self, ui: &Ui, frame: FrameContext<'_>) -> Option<Notice> {
+    fn choose_notice(&mut self, ui: &Ui, frame: FrameContext<'_>) -> Option<Notice> {
         let snapshot = frame.cx;
         let failure = self.line.failure.iter().map(|text| (Kind::NotPossible, text.clone()));
         let all: Vec<_> = failure.chain(errors(snapshot)).collect();
@@ -272,6 +290,7 @@ impl Lab {
             all.into_iter().partition(|(kind, _)| *kind == Kind::Port);
         if let Some(message) = self.editor.take_message() {
             self.line.confirm(ui, message.text);
+            self.line.earlier_suggestion = None;
             if let Some(confirmation) = &mut self.line.confirmation {
                 confirmation.suggestion = message.suggestion;
             }
@@ -291,12 +310,17 @@ impl Lab {
         let new_ports =
             if snapshot.commands_done == 0 { self.line.first_error(&ports) } else { None };
         // In slow motion, the commands are those of the map.
-        let command = if self.map.has_slow_motion() { None } else { command };
+        let command = if self.map.has_slow_motion() {
+            Some("Slow motion: each packet waits for \"Next\".".to_owned())
+        } else {
+            command
+        };
         let mut notice = new_ports
             .or(restored)
             .or_else(|| self.demos.script_notice(snapshot))
             .or_else(|| command.map(|text| Notice { text, ..Notice::default() }))
             .or_else(|| self.line.first_error(&ports))
+            .or_else(|| self.line.earlier_suggestion.as_ref().map(Confirmation::notice))
             .or(hint)
             .or_else(|| self.unplaced_callout(Callouts::All))
             .unwrap_or_default();
@@ -338,7 +362,7 @@ impl Lab {
         if let Some(notice) = missing_rule::notice(snapshot, &self.line.declined_rules) {
             return Some(notice);
         }
-        // A suggestion is made only once, and this warning can wait.
+        // A new suggestion matters more, and this warning can wait.
         if !self.line.has_suggestion()
             && let Some(notice) = self.republish_notice(snapshot)
         {
@@ -416,7 +440,10 @@ impl Lab {
                 outbox.send(Command::Publish { program, count: 1 });
                 *outbox.publisher() = None;
             }
-            Action::CloseConfirmation => self.line.confirmation = None,
+            Action::CloseConfirmation => {
+                self.line.confirmation = None;
+                self.line.earlier_suggestion = None;
+            }
             Action::CloseMistake(cause, session) => {
                 self.line.dismissed_mistakes.insert((cause, session));
             }

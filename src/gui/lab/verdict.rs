@@ -25,7 +25,7 @@ use crate::gui::style::text;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
-use crate::run::story::Subject;
+use crate::run::story::{Fate, Subject, Tone};
 use crate::system::CableName;
 use crate::system::NodeName;
 use crate::system::Target;
@@ -53,18 +53,22 @@ pub(crate) struct Verdict {
     short: String,
     pub level: Level,
     evidence: Evidence,
+    /// Whether it says that no message is lost.
+    denies_loss: bool,
 }
 
 /// What a click on the verdict shows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Evidence {
-    /// The callout on the map that says why a tile is wrong.
-    WrongTile,
+    /// The callout on the map that says why a tile is wrong, or where a message has ended.
+    Callout,
     Node(NodeName),
     /// The description of a breach, and its first trace entry.
     Breach(String, Option<u64>),
     /// The last message that MQTT allowed to be lost or duplicated.
     Missing,
+    /// The last message that is queued or in flight.
+    Pending,
     Timeline,
 }
 
@@ -82,11 +86,29 @@ impl Verdict {
             short: short.into(),
             level,
             evidence: Evidence::Timeline,
+            denies_loss: false,
         }
     }
 
     fn leading_to(self, evidence: Evidence) -> Self {
         Self { evidence, ..self }
+    }
+
+    fn without_loss(text: impl Into<String>) -> Self {
+        Self { denies_loss: true, ..Self::new(Level::Good, text, "None lost") }
+    }
+
+    /// The verdict above the callouts of these fates. A callout also reports a loss that no count
+    /// has: that of a message to a client without a session.
+    pub(crate) fn beside(self, fates: &[Fate]) -> Self {
+        if !self.denies_loss || fates.iter().all(|fate| fate.caption.tone != Tone::Lost) {
+            return self;
+        }
+        if let Some(text) = self.without_reason.clone() {
+            return Self { text, denies_loss: false, ..self };
+        }
+        let text = "A subscriber has missed the last message, as MQTT allows";
+        Self::new(Level::Warn, text, "Message missed").leading_to(Evidence::Callout)
     }
 
     /// Judges a snapshot: the worst thing that it shows decides.
@@ -131,7 +153,17 @@ impl Verdict {
             unsent.any(|loss| subject == Subject::Sensor(loss.program.clone(), loss.sensor.clone()))
         };
         if !wrong.iter().all(is_of_lost_state) {
-            return Self::of_wrong_tiles(cx, wrong, stays_wrong || breach.is_some());
+            // An earlier breach says nothing about a message that can still arrive.
+            let may_arrive = is_held
+                || unfinished(cx).is_some()
+                || cx
+                    .brokers()
+                    .any(|(_, broker)| broker.bridges.iter().any(|bridge| bridge.queued > 0));
+            return Self::of_wrong_tiles(
+                cx,
+                wrong,
+                stays_wrong || (breach.is_some() && !may_arrive),
+            );
         }
         if let Some(breach) = breach {
             return Self::of_breach(cx, breach);
@@ -253,19 +285,21 @@ impl Verdict {
             _ => format!("{} brokers are down", down.len()),
         };
         let counts = &snapshot.verdict.counts;
-        let rest = if down.iter().any(|name| has_lost_all(snapshot, name)) {
+        let has_no_disk = down.iter().any(|name| has_lost_all(snapshot, name));
+        let denies_loss = !has_no_disk && counts.lost_on_the_way + counts.dropped == 0;
+        let rest = if has_no_disk {
             ": rumqttd has no disk"
-        } else if counts.lost_on_the_way + counts.dropped == 0 {
+        } else if denies_loss {
             "; nothing is lost so far"
         } else {
             ""
         };
         let verdict = Self::new(Level::Warn, format!("{what}{rest}"), "A broker is down");
-        Self { without_reason: Some(what), ..verdict }.leading_to(Evidence::Node(down[0].clone()))
+        Self { without_reason: Some(what), denies_loss, ..verdict }
+            .leading_to(Evidence::Node(down[0].clone()))
     }
 
-    /// The verdict about wrong tiles. `is_final` says that no message is going to correct them, or
-    /// that a promise is broken anyway.
+    /// The verdict about wrong tiles. `is_final` says that no message is going to correct them.
     fn of_wrong_tiles(snapshot: &Snapshot, wrong: &[Tile<'_>], is_final: bool) -> Self {
         let viewers: BTreeSet<_> = wrong.iter().map(|tile| &tile.viewer.name).collect();
         let (who, is, shows) = match viewers.len() {
@@ -287,7 +321,7 @@ impl Verdict {
             let verdict = Self::new(Level::Warn, format!("{behind}{why}"), "Display is behind");
             Self { without_reason: Some(behind), ..verdict }
         };
-        verdict.leading_to(Evidence::WrongTile)
+        verdict.leading_to(Evidence::Callout)
     }
 
     /// The verdict about a broken promise. Its evidence adds the causes that lie in a broker, and
@@ -377,8 +411,10 @@ impl Verdict {
     fn of_messages(snapshot: &Snapshot, has_tiles: bool) -> Self {
         let counts = &snapshot.verdict.counts;
         let tallies = snapshot.programs().filter_map(|(_, program)| {
-            let shown = &program.state.shown;
-            Some((shown.number("missing")?, shown.number("doubled")?))
+            Some((
+                missing::missing_numbers(snapshot, program),
+                program.state.shown.number("doubled")?,
+            ))
         });
         let tallies: Vec<_> = tallies.collect();
         if has_tiles && tallies.is_empty() {
@@ -388,14 +424,16 @@ impl Verdict {
                 Level::Warn,
                 words,
                 format!("{} pending", counts.under_way + counts.waiting + counts.stalled),
-            );
+            )
+            .leading_to(Evidence::Pending);
         }
         let mut bridges = snapshot.brokers().flat_map(|(_, broker)| &broker.bridges);
         if let Some(cut) =
             bridges.find(|bridge| bridge.cable != CableState::Whole && bridge.queued > 0)
         {
             let text = format!("{} is cut: {} queued", cut.name, counted(cut.queued, "message"));
-            return Self::new(Level::Warn, text, format!("{} queued", cut.queued));
+            return Self::new(Level::Warn, text, format!("{} queued", cut.queued))
+                .leading_to(Evidence::Pending);
         }
         let missing: u64 = tallies.iter().map(|(missing, _)| missing).sum();
         let doubled: u64 = tallies.iter().map(|(_, doubled)| doubled).sum();
@@ -412,13 +450,12 @@ impl Verdict {
                 format!("{}; {}, as MQTT allows", counted(published, "message"), faults.join(", "));
             Self::new(Level::Warn, text, first).leading_to(Evidence::Missing)
         } else if published > 0 {
-            Self::new(
-                Level::Good,
-                format!("{}, none lost or duplicated", counted(published, "message")),
-                "None lost",
-            )
+            Self::without_loss(format!(
+                "{}, none lost or duplicated",
+                counted(published, "message")
+            ))
         } else if snapshot.lab.history.has_messages {
-            Self::new(Level::Good, "None lost or duplicated", "None lost")
+            Self::without_loss("None lost or duplicated")
         } else {
             Self::default()
         }
@@ -445,9 +482,20 @@ fn has_lost_all(snapshot: &Snapshot, broker: &NodeName) -> bool {
 fn unfinished(snapshot: &Snapshot) -> Option<String> {
     let counts = &snapshot.verdict.counts;
     let all =
-        [(counts.stalled, "stalled"), (counts.waiting, "queued"), (counts.under_way, "on the way")];
+        [(counts.stalled, "stalled"), (counts.waiting, "queued"), (counts.under_way, "in flight")];
     let (count, what) = all.into_iter().find(|(count, _)| *count > 0)?;
     Some(format!("{} {} {what}", counted(count, "message"), if count == 1 { "is" } else { "are" }))
+}
+
+fn counts_text(snapshot: &Snapshot) -> String {
+    let counts = &snapshot.verdict.counts;
+    let published = counts.published.saturating_sub(snapshot.lab.history.fences);
+    let missing =
+        snapshot.programs().map(|(_, program)| missing::missing_numbers(snapshot, program));
+    let lost = (counts.lost + counts.lost_on_the_way + counts.dropped)
+        .max(missing.fold(0, u64::saturating_add));
+    let twice = counts.doubled + counts.repeats;
+    format!("{published} published by all clients, {lost} lost or dropped, {twice} duplicated.")
 }
 
 impl Lab {
@@ -461,6 +509,7 @@ impl Lab {
             Verdict::of(cx, wrong, &losses, |name, holds| {
                 lasts(ui, id.with(name), holds, SETTLE_TIME)
             })
+            .beside(&self.fates.latest)
         };
         if !verdict.is_premature_after(&self.verdict, cx) {
             if verdict.level != self.verdict.level {
@@ -472,7 +521,7 @@ impl Lab {
 
     /// Shows the verdict at the left edge of `room`, and returns its place.
     pub(super) fn show_verdict(&mut self, ui: &Ui, room: Rect, cx: &ViewContext) -> Rect {
-        let Verdict { text, without_reason, short, level, evidence } = &self.verdict;
+        let Verdict { text, without_reason, short, level, evidence, .. } = &self.verdict;
         let hint = if *level == Level::Good {
             "Show the counts and the timeline"
         } else {
@@ -494,9 +543,14 @@ impl Lab {
 
     /// Carries out a click on the badge: it selects a part, or opens the packet or the timeline.
     fn show_evidence(&mut self, ui: &Ui, evidence: Evidence, cx: &ViewContext) {
+        // The part or the tab may be in view already, so each click also gets an answer in the line.
+        let title = format!("{}.", self.verdict.text);
+        self.line.explain(ui, "Messages so far:", counts_text(cx));
         let entry = match evidence {
-            Evidence::WrongTile => return self.show_wrong_tile(ui, cx),
+            Evidence::Callout => return self.show_wrong_tile(ui, cx),
             Evidence::Node(name) => {
+                let part = names::part(&cx.system, name.as_str());
+                self.line.explain(ui, title, format!("The details show {part}."));
                 self.covers_map = true;
                 return self.select(Selection::Node(name));
             }
@@ -508,19 +562,18 @@ impl Lab {
                 );
                 entry.filter(|number| cx.entries.get(*number).is_some())
             }
-            Evidence::Missing => missing::last_packet(cx),
-            Evidence::Timeline => {
-                let counts = &cx.verdict.counts;
-                let published = counts.published.saturating_sub(cx.lab.history.fences);
-                let lost = counts.lost + counts.lost_on_the_way + counts.dropped;
-                let twice = counts.doubled + counts.repeats;
-                let text = format!(
-                    "{published} published by all clients, {lost} lost or dropped, \
-                     {twice} duplicated."
-                );
-                self.line.explain(ui, "Messages so far:", text);
-                None
+            Evidence::Missing | Evidence::Pending => {
+                let example = if evidence == Evidence::Missing {
+                    missing::last_missing(cx)
+                } else {
+                    missing::last_pending(cx)
+                };
+                if let Some(example) = &example {
+                    self.line.explain(ui, title, example.text.clone());
+                }
+                example.and_then(|example| example.entry)
             }
+            Evidence::Timeline => None,
         };
         self.tab = if entry.is_some() { Tab::Packets } else { Tab::Timeline };
         self.covers_map = true;
@@ -588,7 +641,7 @@ mod tests {
         check(counts, 3, "12 messages; 3 missing, as MQTT allows");
         let repeated = Counts { lost_on_the_way: 5, repeats: 1, ..counts };
         check(repeated, 3, "12 messages; 5 missing, 1 duplicated, as MQTT allows");
-        check(Counts { under_way: 2, ..counts }, 0, "2 messages are on the way");
+        check(Counts { under_way: 2, ..counts }, 0, "2 messages are in flight");
         check(Counts { waiting: 1, ..counts }, 0, "1 message is queued");
         check(Counts { missed: 300, ..counts }, 0, "Incomplete: 300 packets not seen");
     }

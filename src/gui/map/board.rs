@@ -4,13 +4,15 @@
 //! balancers that run on it. The card is built from a snapshot in each frame, measured by `layout`,
 //! and then painted. In a system of many boards it shrinks to a tile: a title and one line.
 //!
-//! A `Look` is the scale and the amount of detail of all cards. Outside clients, which the user
-//! connects to a broker's port, get the last cards of its board. Wires are the lines between boards
+//! A `Look` is the scale and the amount of detail of all cards. *Guests* are the clients that come
+//! and go: those from outside, and those of the console. The layout makes no room for them, so that
+//! nothing moves. They get cards where there is room, and else one button beside the board's title.
+//! Wires are the lines between boards
 //! on a map with more than two.
 
 use std::collections::BTreeSet;
 
-use egui::{Rect, Response, Sense, vec2};
+use egui::{Align2, Rect, Response, Sense, vec2};
 use lucide_icons::Icon;
 
 use super::canvas::{Canvas, take_top};
@@ -28,6 +30,7 @@ use crate::gui::texts::event_text::{self, Level};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 use crate::system::{Command, HostName};
+use crate::text::counted;
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 
@@ -41,8 +44,8 @@ pub(super) struct BoardCard {
     is_remote: bool,
     pub kind: Kind,
     pub nodes: Vec<NodeCard>,
-    /// How many of the last cards are clients from outside for which the map does not rearrange itself.
-    overhanging_cards: usize,
+    /// The guests that are not among `nodes`.
+    guests: Vec<NodeCard>,
 }
 
 /// The inputs from which all cards of one frame are built.
@@ -57,8 +60,6 @@ pub(super) struct Sources<'a> {
     pub can_edit: bool,
     /// Whether the boards are only tiles, which need no details.
     pub are_tiles: bool,
-    /// Whether the cables are wires. A new card must then not change the layout, because every board would move.
-    pub has_wires: bool,
     /// Whether the sensors may be reduced to a remark, because the system is about something else.
     pub folds_sensors: bool,
     /// Where the last message in a cluster has gone.
@@ -66,32 +67,20 @@ pub(super) struct Sources<'a> {
 }
 
 impl BoardCard {
-    /// The number of cards for which the layout makes room.
-    pub(super) fn node_count(&self) -> usize {
-        self.nodes.len() - self.overhanging_cards
-    }
-
     pub(super) fn new(sources: &Sources<'_>, host: &HostView) -> Self {
-        let mut nodes: Vec<_> = host
-            .nodes
-            .iter()
-            .filter(|node| !client::has_left(sources.cx, node))
-            .map(|node| NodeCard::new(sources, host, node))
-            .collect();
+        let mut nodes = Vec::new();
+        let mut guests = Vec::new();
+        for node in host.nodes.iter().filter(|node| !client::has_left(sources.cx, node)) {
+            let cards = if node.is_of_console() { &mut guests } else { &mut nodes };
+            cards.push(NodeCard::new(sources, host, node));
+        }
         if !sources.are_tiles
             && let Some(listener) = NodeCard::of_http(sources.cx, host)
         {
             nodes.insert(1, listener);
         }
-        let clients =
-            if sources.are_tiles { Vec::new() } else { client::outside_cards(sources.cx, host) };
-        if sources.has_wires
-            && !clients.is_empty()
-            && let Some(broker) = nodes.first_mut()
-            && let Some(port) = broker.remarks.last()
-        {
-            // Their cards may be out of view.
-            broker.remarks.insert(0, format!("{port}, with outside clients"));
+        if !sources.are_tiles {
+            guests.extend(client::outside_cards(sources.cx, host));
         }
         Self {
             id: host.name.clone(),
@@ -103,13 +92,13 @@ impl BoardCard {
                 (None, Some(_)) => Kind::Balancer,
                 (None, None) => Kind::Clients,
             },
-            overhanging_cards: if sources.has_wires { clients.len() } else { 0 },
-            nodes: nodes.into_iter().chain(clients).collect(),
+            nodes,
+            guests,
         }
     }
 
     pub(super) fn has_node(&self, id: &str) -> bool {
-        self.nodes.iter().any(|node| node.id.as_str() == id)
+        self.nodes.iter().chain(&self.guests).any(|node| node.id.as_str() == id)
     }
 
     pub(super) fn has_sensors(&self) -> bool {
@@ -125,11 +114,30 @@ impl BoardCard {
         bottom + look.padding()
     }
 
-    /// The part of its height that the map does not make room for: it scrolls instead.
-    pub(super) fn overhang(&self, look: Look, width: f32) -> f32 {
-        let cards = &self.nodes[self.node_count()..];
-        let width = width - 2.0 * look.padding();
-        cards.iter().map(|card| card.height(look, width) + look.gap()).sum()
+    /// Gives cards to as many guests as fit between the board at `rect` and the next obstacle below it.
+    pub(super) fn seat_guests(
+        &mut self,
+        rect: &mut Rect,
+        look: Look,
+        obstacles: impl Iterator<Item = Rect>,
+    ) {
+        if self.guests.is_empty() || look.detail == Detail::Tile {
+            return;
+        }
+        let below = obstacles.filter(|other| {
+            other.bottom() > rect.bottom() && other.x_range().intersects(rect.x_range().shrink(1.0))
+        });
+        let floor = below.map(|other| other.top() - space::XS).fold(f32::INFINITY, f32::min);
+        while let Some(guest) = self.guests.first() {
+            let bottom = rect.bottom()
+                + look.gap()
+                + guest.height(look, rect.width() - 2.0 * look.padding());
+            if bottom > floor {
+                break;
+            }
+            rect.max.y = bottom;
+            self.nodes.push(self.guests.remove(0));
+        }
     }
 
     /// The nodes that are shown and their places, if the board is at `rect`.
@@ -196,11 +204,50 @@ impl BoardCard {
         let beside = canvas.text(room, &[&self.title], font, colour);
         if !self.power {
             canvas.remark(beside, &["No power"], palette.weak);
+        } else if !self.guests.is_empty() {
+            self.show_guests_button(canvas, beside);
         }
         for (node, place) in self.nodes(rect, look) {
             node.show(canvas, place);
         }
         response
+    }
+
+    /// Selects the only guest without a card, or else the board, whose details list them all.
+    fn show_guests_button(&self, canvas: &mut Canvas<'_>, room: Rect) {
+        let count = self.guests.len();
+        let clients = counted(count, "client");
+        let (part, name, text) = match &self.guests[..] {
+            [one] => (
+                one.part.clone(),
+                format!("Select {}: {}", one.name, one.state.0),
+                one.name.clone(),
+            ),
+            _ => (
+                Selection::Host(self.id.clone()),
+                format!("Show {clients} of {}", self.title),
+                clients.clone(),
+            ),
+        };
+        let has_trouble =
+            self.guests.iter().any(|guest| matches!(guest.state.1, Level::Warn | Level::Bad));
+        let buttons = [text, clients, count.to_string()].map(|text| {
+            let button =
+                if has_trouble { Button::badge(text, Level::Warn) } else { Button::new(text) };
+            button
+                .icon(Icon::Wifi)
+                .named(name.clone())
+                .hint(name.clone())
+                .sized(canvas.look.button_sizes())
+        });
+        let smallest = buttons[2].clone().with_text(false);
+        let fits = |button: &Button<'_>| button.size(canvas.ui).x <= room.width();
+        let Some(button) = buttons.into_iter().chain([smallest]).find(fits) else { return };
+        let place = Align2::LEFT_CENTER.anchor_size(room.left_center(), button.size(canvas.ui));
+        let id = canvas.id(&Selection::Host(self.id.clone())).with("guests");
+        if button.show_at(canvas.ui, id, place).clicked() {
+            canvas.clicked = Some(part);
+        }
     }
 
     fn power_button(&self, canvas: &Canvas<'_>, rect: Rect) {

@@ -28,7 +28,7 @@ use crate::gui::style::text;
 use crate::gui::style::tokens::space;
 use crate::gui::texts::event_text::{self, Level};
 use crate::gui::texts::names;
-use crate::gui::texts::part_text::queued_text;
+use crate::gui::texts::part_text::pending_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::request_form;
 use crate::gui::widgets::rule_switch;
@@ -37,6 +37,7 @@ use crate::system::{self, CableName, NodeName, Target};
 use crate::text::counted;
 use crate::trace::Endpoint;
 use crate::world::Snapshot;
+use crate::world::reading::pending::Pending;
 use crate::world::snapshot::{BridgeView, CableState, CableView, HostView};
 
 /// A bridge with more rules than this shows how many more it has.
@@ -69,7 +70,8 @@ pub(super) struct CableCard {
     /// The cable's state, from the longest wording to the shortest, and how serious it is.
     pub state: (Vec<String>, Level),
     held_packets: usize,
-    lost_messages: u64,
+    /// How many PUBLISH packets it has dropped. Their messages may have been sent again.
+    dropped_packets: u64,
 }
 
 /// The cables that leave one of these boards for another one.
@@ -192,7 +194,8 @@ impl CableCard {
         let is_remote = cx.system.is_remote_bridge(cable.name.as_str());
         let (words, level) = state_words(cx, cable, bridge, condition, is_remote);
         let bridges: Vec<_> = bridge.into_iter().chain(opposite.map(|(_, other)| other)).collect();
-        let queued = queued_text(bridges.iter().map(|bridge| cx.waiting_at(bridge)).sum());
+        let queued =
+            pending_text(bridges.iter().map(|bridge| Pending::at_bridge(cx, bridge)).sum());
         let words = text::capitalized(words);
         let mut texts = vec![format!("{words}{queued}"), words];
         if condition.works() && !cable.faults.is_empty() {
@@ -244,7 +247,7 @@ impl CableCard {
             is_remote,
             state: (texts, level),
             held_packets: cables().map(|cable| cable.held.len()).sum(),
-            lost_messages: cables().map(|cable| traffic.lost(&cable.name)).sum(),
+            dropped_packets: cables().map(|cable| traffic.lost(&cable.name)).sum(),
         }
     }
 
@@ -449,15 +452,16 @@ impl CableCard {
         place.width()
     }
 
-    /// Its name, and beside it the packets that it holds or has lost, or else the file of its bridge.
+    /// Its name, and beside it the packets that it holds or has dropped, or else the file of its bridge.
     fn show_name(&self, canvas: &Canvas<'_>, room: Rect) {
         let palette = canvas.palette;
         let font = canvas.look.sizes.small_font();
         let held = if canvas.slow.contains(&self.id) { 0 } else { self.held_packets };
         let counts =
-            [(u64::try_from(held).unwrap_or(u64::MAX), "held"), (self.lost_messages, "lost")];
+            [(u64::try_from(held).unwrap_or(u64::MAX), "held"), (self.dropped_packets, "dropped")];
         let counts = counts.iter().filter(|(count, _)| *count > 0);
-        let counts: Vec<_> = counts.map(|(count, what)| format!("{count} {what}")).collect();
+        let counts: Vec<_> =
+            counts.map(|(count, what)| format!("{} {what}", counted(count, "packet"))).collect();
         if counts.is_empty() {
             let long = self.file.iter().flat_map(|file| {
                 [

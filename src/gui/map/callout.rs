@@ -141,7 +141,10 @@ impl Canvas<'_> {
                 galley.size().y + button_row.y,
             );
             let size = (content + 2.0 * PADDING).max(Vec2::splat(close_width + space::S)).ceil();
-            if let Some(place) = free_place(obstacles.clone(), view, size, near) {
+            if let Some(place) = free_place(obstacles.clone(), view, size, near)
+                // A lesson has no line at the bottom that could show the callout instead.
+                && !(self.has_buttons && card.is_some_and(|card| is_at_other_board(place, card, &places.boards)))
+            {
                 return Some((place, galley));
             }
         }
@@ -160,6 +163,13 @@ impl Canvas<'_> {
         job.wrap.max_width = width;
         self.ui.painter().layout_job(job)
     }
+}
+
+/// Whether a callout at `place` would seem to be about another board than the one with its `card`.
+fn is_at_other_board(place: Rect, card: Rect, boards: &[Rect]) -> bool {
+    let distance = |board: &Rect| place.distance_to_pos(board.clamp(place.center()));
+    let Some(own) = boards.iter().find(|board| board.contains_rect(card)) else { return false };
+    distance(own) > 2.0 * NEAR && boards.iter().any(|other| distance(other) < distance(own))
 }
 
 /// A small triangle on the edge of `rect` that faces `card`. If it would point at another one of the `cards`, it is a line
@@ -248,6 +258,15 @@ pub(super) fn find(cards: &Cards, places: &Places, id: &str) -> Option<Rect> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_callout_does_not_stand_under_another_board() {
+        let at = |x, y| Rect::from_min_size(pos2(x, y), vec2(300.0, 100.0));
+        let boards = [at(0.0, 0.0), at(320.0, 0.0), at(640.0, 0.0)];
+        let card = boards[0].shrink(10.0);
+        assert!(!is_at_other_board(at(0.0, 110.0), card, &boards));
+        assert!(is_at_other_board(at(640.0, 110.0), card, &boards));
+    }
 
     #[test]
     fn a_line_goes_round_the_card_between_a_callout_and_its_own() {

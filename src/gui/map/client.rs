@@ -20,9 +20,6 @@ use crate::verdict::Client;
 use crate::world::Snapshot;
 use crate::world::snapshot::{HostView, NodeView, ProgramView, RunState};
 
-/// A board has cards for so many clients from outside, and one for all others.
-const MAX_CARDS: usize = 5;
-
 /// The name of the line on which the packets of a connection move. A client from outside has its own.
 pub(super) fn route_of(connection: &Connection) -> CableName {
     match (&connection.dialer, &connection.client) {
@@ -36,20 +33,7 @@ pub(super) fn route_of(connection: &Connection) -> CableName {
 /// The cards of the clients that connect to the public ports of the board's broker.
 pub(super) fn outside_cards(snapshot: &Snapshot, host: &HostView) -> Vec<NodeCard> {
     let all = OutsideClient::all(snapshot, host);
-    // A card "1 more client" would save no room.
-    let shown = if all.len() > MAX_CARDS + 1 { MAX_CARDS } else { all.len() };
-    let mut cards: Vec<_> =
-        all[..shown].iter().map(|client| outside_card(snapshot, host, client)).collect();
-    if shown < all.len() {
-        let part = Selection::Cable(CableName::new(host.name.as_str()));
-        let id = format!("{}/", host.name);
-        let mut card =
-            NodeCard::plain(part, &NodeName::new(&id), counted(all.len() - shown, "more client"));
-        card.icon = Icon::Wifi;
-        card.state.0 = String::from("From outside");
-        cards.push(card);
-    }
-    cards
+    all.iter().map(|client| outside_card(snapshot, host, client)).collect()
 }
 
 /// Whether the node is a client of the console that needs no card any more: it has ended, and has

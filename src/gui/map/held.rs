@@ -2,7 +2,8 @@
 //! client, and with the fault `Hold` it keeps each packet until that is released (let pass).
 //!
 //! A held packet is a dot on its cable's line, with a callout (a speech bubble) in which the user
-//! reads, releases or drops it. Slow motion is built on the same fault: the dot moves onto the line
+//! reads it. The buttons that release or drop it are apart from the callout, whose place changes with
+//! its text. Slow motion is built on the same fault: the dot moves onto the line
 //! and waits for *Next*, or it plays on, and the packet is released when the dot reaches the end.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,6 +30,7 @@ use crate::system::{CableName, Command};
 use crate::text::{shortened, visible};
 use crate::trace::PacketEvent;
 use crate::world::Snapshot;
+use crate::world::snapshot::CableView;
 
 /// How long a message takes in slow motion, in seconds.
 const MESSAGE_TIME: f32 = 4.0;
@@ -98,7 +100,7 @@ impl Held {
         self.is_playing = true;
     }
 
-    /// Moves and paints the packets. Returns the callout of the chosen one, or else of the first message.
+    /// Moves and paints the packets. Returns the callout of the current one.
     pub(super) fn show(&mut self, canvas: &Canvas<'_>, routes: &Routes) -> Option<Callout> {
         let snapshot = canvas.cx;
         let (now, step) = canvas.ui.input(|input| (input.time, input.unstable_dt.min(MAX_STEP)));
@@ -106,12 +108,7 @@ impl Held {
         let holding: BTreeSet<_> = holding.map(|cable| &cable.name).collect();
         // A cable that was just put into slow motion may not hold packets in this snapshot yet.
         self.slow.retain(|cable, asked| holding.contains(cable) || now <= *asked + ANSWER_TIME);
-        let packets: Vec<_> = snapshot
-            .lab
-            .held
-            .iter()
-            .filter(|packet| holding.contains(&packet.connection.cable))
-            .collect();
+        let packets = held_packets(snapshot);
         // An equal packet may follow the one that was released.
         self.progress.retain(|held_key, (_, released)| {
             packets.iter().any(|packet| key(packet) == *held_key)
@@ -150,32 +147,65 @@ impl Held {
                 self.choose(packet);
             }
         }
+        let mut callout = self.callout(snapshot, self.current(snapshot)?);
+        // A lesson has no other place for the buttons.
+        if !canvas.has_buttons {
+            let buttons = self.buttons(snapshot).into_iter();
+            callout
+                .buttons
+                .extend(buttons.filter_map(|(button, request)| Some((button, request?))));
+        }
+        Some(callout)
+    }
+
+    /// The packet that the callout and the buttons are about: the chosen one, or else the first message.
+    fn current<'a>(&self, snapshot: &'a Snapshot) -> Option<&'a PacketEvent> {
+        let packets = held_packets(snapshot);
         let chosen = packets.iter().find(|packet| Some(key(packet)) == self.chosen);
         let first_message = packets.iter().find(|packet| packet.message().is_some());
-        let packet = *chosen.or(first_message).or(packets.first())?;
-        Some(self.callout(snapshot, packet))
+        chosen.or(first_message).or(packets.first()).copied()
     }
 
     fn callout(&self, cx: &ViewContext, packet: &PacketEvent) -> Callout {
         let is_slow = self.slow.contains_key(&packet.connection.cable);
-        let boxed = || Box::new(packet.clone());
         let state = if is_slow { "" } else { "It is held until you release it. " };
         let mut callout = describe(cx, packet, &format!("{state}{}", if_dropped(cx, packet)));
-        let drop = Button::new("Drop").icon(Icon::Trash2).of("this packet");
         callout.tone = if is_slow && self.is_playing { Tone::Normal } else { Tone::Waits };
-        let callout = if !is_slow {
-            let release = Button::new("Release").icon(Icon::Play).of("this packet");
-            callout.with(release, Request::Release(boxed()))
-        } else if self.is_playing {
-            let hold = Button::new("Hold").icon(Icon::Pause).of("this packet");
-            callout.with(hold, Request::Choose(boxed()))
-        } else {
-            let play = Button::symbol(Icon::Play, "Play all packets slowly");
-            let next = Button::new("Next").icon(Icon::StepForward).of("packet");
-            callout.with(play, Request::PlaySlowly).with(next, Request::Release(boxed()))
-        };
-        callout.with(drop, Request::Drop(boxed()))
+        callout
     }
+
+    /// The same buttons as long as a cable holds packets. Between two packets, they have no request.
+    pub(super) fn buttons(&self, snapshot: &Snapshot) -> Vec<(Button<'static>, Option<Request>)> {
+        if !snapshot.cables.iter().any(CableView::is_holding) {
+            return Vec::new();
+        }
+        let packet = || self.current(snapshot).cloned().map(Box::new);
+        let drop =
+            (Button::new("Drop").icon(Icon::Trash2).of("this packet"), packet().map(Request::Drop));
+        let release = packet().map(Request::Release);
+        if self.slow.is_empty() {
+            return vec![
+                (Button::primary("Release").icon(Icon::Play).of("this packet"), release),
+                drop,
+            ];
+        }
+        let play_or_hold = if self.is_playing {
+            (Button::symbol(Icon::Pause, "Hold this packet"), packet().map(Request::Choose))
+        } else {
+            (Button::symbol(Icon::Play, "Play all packets slowly"), Some(Request::PlaySlowly))
+        };
+        vec![
+            play_or_hold,
+            (Button::primary("Next").icon(Icon::StepForward).of("packet"), release),
+            drop,
+        ]
+    }
+}
+
+fn held_packets(snapshot: &Snapshot) -> Vec<&PacketEvent> {
+    let holding = snapshot.cables.iter().filter(|cable| cable.is_holding());
+    let holding: BTreeSet<_> = holding.map(|cable| &cable.name).collect();
+    snapshot.lab.held.iter().filter(|packet| holding.contains(&packet.connection.cable)).collect()
 }
 
 /// A callout with the content of a packet, and then `more`.

@@ -145,8 +145,6 @@ pub(super) struct Places {
     /// The distance between two cards.
     pub gap: Vec2,
     pub height: f32,
-    /// The height that the cards of outside clients add to `height`. The map scrolls to show it.
-    pub overhang: f32,
     columns: Columns,
 }
 
@@ -171,7 +169,7 @@ impl Layout {
             self.planned_per_row = per_row;
             self.state = None;
         }
-        let nodes = cards.boards.iter().map(BoardCard::node_count).sum();
+        let nodes = cards.boards.iter().map(|board| board.nodes.len()).sum();
         let (grid, places) = match self.state.take().filter(|old| old.conditions == conditions) {
             Some(old) => {
                 let largest_look = if nodes >= old.nodes { Some(old.look) } else { None };
@@ -377,24 +375,9 @@ impl Draft<'_> {
                 )
             }
         };
-        let overhang = self.overhang(look, &cells, &rows);
-        let height = rows.last().map_or(0.0, |row| row.max) + below - overhang;
+        let height = rows.last().map_or(0.0, |row| row.max) + below;
         let gap = vec2(columns.step - columns.width, gap.y);
-        Places { look, boards, cables, rows, gap, height, overhang, columns }
-    }
-
-    /// How much lower all rows together would be without the cards of outside clients.
-    fn overhang(&self, look: Look, cells: &[Cell], rows: &[Rangef]) -> f32 {
-        if !self.cards.style.has_wires() {
-            return 0.0;
-        }
-        let width = self.columns().width;
-        let mut lowest = vec![0.0_f32; rows.len()];
-        for (board, cell) in self.cards.boards.iter().zip(cells) {
-            let row = &mut lowest[usize::from(cell.row.unsigned_abs())];
-            *row = row.max(board.height(look, width) - board.overhang(look, width));
-        }
-        rows.iter().zip(lowest).map(|(row, lowest)| row.span() - lowest).sum::<f32>().round()
+        Places { look, boards, cables, rows, gap, height, columns }
     }
 }
 

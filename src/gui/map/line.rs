@@ -64,6 +64,17 @@ pub(super) struct StripPart {
     kind: StripKind,
 }
 
+impl StripPart {
+    /// Its label, in ever fewer words.
+    pub(super) fn texts(&self) -> Vec<String> {
+        match &self.kind {
+            StripKind::From(_, title) => vec![format!("from {title}"), title.clone()],
+            StripKind::Repeated => vec![format!("{} again", self.count)],
+            StripKind::Missing => vec![format!("{} missing", self.count)],
+        }
+    }
+}
+
 #[derive(Debug, PartialEq, Eq)]
 enum StripKind {
     /// The index and the title of the board that has delivered them.
@@ -89,10 +100,12 @@ pub(super) fn strip(snapshot: &Snapshot, program: &NodeName) -> Vec<StripPart> {
             StripKind::From(index, host.title.clone())
         })
     };
+    let expects_all = snapshot.program(program).is_some_and(|(_, view)| !view.shares_messages());
     let mut parts: Vec<StripPart> = Vec::new();
     for batch in numbers.batches.iter().filter(|batch| start.is_none_or(|start| batch.to >= start))
     {
-        let gap = numbers.gap_before(batch).map(|(count, _)| (count, StripKind::Missing));
+        let gap = if expects_all { numbers.gap_before(batch) } else { None };
+        let gap = gap.map(|(count, _)| (count, StripKind::Missing));
         let kind = if batch.is_repeat { StripKind::Repeated } else { board(batch.broker.as_ref()) };
         for (count, kind) in gap.into_iter().chain([(batch.last - batch.first + 1, kind)]) {
             match parts.last_mut().filter(|last| last.kind == kind) {
@@ -121,18 +134,11 @@ fn show_strip(canvas: &Canvas<'_>, room: Rect, parts: &[StripPart]) {
             left..=left + least + scale * weight(part),
             room.y_range().shrink(1.0),
         );
-        let (fill, colour, texts) = match &part.kind {
-            StripKind::From(board, title) => (
-                theme::machine_fill(palette, *board),
-                palette.text,
-                vec![format!("from {title}"), title.clone()],
-            ),
-            StripKind::Repeated => {
-                (palette.warn, palette.card, vec![format!("{} again", part.count)])
-            }
-            StripKind::Missing => {
-                (palette.bad, palette.card, vec![format!("{} missing", part.count)])
-            }
+        let texts = part.texts();
+        let (fill, colour) = match &part.kind {
+            StripKind::From(board, _) => (theme::machine_fill(palette, *board), palette.text),
+            StripKind::Repeated => (palette.warn, palette.card),
+            StripKind::Missing => (palette.bad, palette.card),
         };
         painter.rect_filled(rect, 0.0, fill);
         canvas.remark(rect.shrink2(vec2(space::XS, 0.0)), &texts, colour);

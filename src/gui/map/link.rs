@@ -19,6 +19,7 @@ use crate::system::NodeName;
 use crate::text::counted;
 use crate::trace::Endpoint;
 use crate::world::Snapshot;
+use crate::world::reading::pending::Pending;
 use crate::world::snapshot::{BridgeState, BridgeView, CableState, CableView, RunState};
 
 /// How well a cable works. The variants are ordered from the worst to the best.
@@ -154,16 +155,17 @@ pub(super) fn label(
     if let Some(fault) = fault {
         label.notes.clear();
         for bridge in bridges {
-            let count = sources.cx.waiting_at(bridge);
-            if count == 0 {
+            let pending = Pending::at_bridge(sources.cx, bridge);
+            if pending.total == 0 {
                 continue;
             }
+            let count = pending.short();
             if bridges.len() > 1
                 && let Some((host, _)) = sources.cx.bridge(&bridge.name)
             {
-                label.notes.push(format!("{fault}, {count} queued for {}", host.title));
+                label.notes.push(format!("{fault}, {count} for {}", host.title));
             }
-            label.notes.push(format!("{fault}, {count} queued"));
+            label.notes.push(format!("{fault}, {count}"));
         }
         label.notes.push(fault.to_owned());
         label.icon = if condition == Condition::Cut { Icon::Scissors } else { Icon::Unplug };

@@ -66,6 +66,7 @@ use super::context::truth::Accuracies;
 use super::parts;
 use super::style::theme;
 use super::style::tokens::{radius, space};
+use super::widgets::button::Button;
 use super::widgets::rule_switch::Switch;
 use crate::cable::CableCommand;
 use crate::gui::context::view::ViewContext;
@@ -233,7 +234,6 @@ impl Cards {
             can_edit,
             cut: cut.map(|cable| cable.name.as_str()).collect(),
             are_tiles,
-            has_wires: style.has_wires(),
             folds_sensors: style.has_wires() && parts::has_any(&cx.system),
             forwarding: match style {
                 Style::Network => parts::cluster::last_forwarding(cx),
@@ -252,6 +252,18 @@ impl Cards {
             Vec::new()
         };
         Self { boards, cables, taps, structure, style }
+    }
+
+    /// Lets the boards grow into the free room of the `map`, for the cards of their guests.
+    fn seat_guests(&mut self, places: &mut Places, wires: &[Wire], map: Rect) {
+        let above = if self.style == Style::Network { network::HEIGHT } else { 0.0 };
+        let legs = wires.iter().flat_map(|wire| wire.line.windows(2).map(Rect::from_points));
+        let cards = places.cards().map(|card| card.with_min_y(card.top() - above));
+        let obstacles: Vec<_> =
+            cards.chain(legs).chain([Rect::everything_below(map.bottom())]).collect();
+        for (board, rect) in self.boards.iter_mut().zip(&mut places.boards) {
+            board.seat_guests(rect, places.look, obstacles.iter().copied());
+        }
     }
 
     /// Whether a cable has no wire of its own. The line of a node that is down stands for all its links.
@@ -302,7 +314,7 @@ impl Map {
         &mut self,
         ui: &mut Ui,
         cx: &ViewContext,
-        Arranged { cards, places, height }: Arranged,
+        Arranged { mut cards, places, height }: Arranged,
         way: Option<&BTreeSet<CableName>>,
         outbox: &Outbox,
     ) -> Option<Request> {
@@ -314,8 +326,7 @@ impl Map {
         let area = ScrollArea::vertical().id_salt(("map", &cx.system.name));
         let area = area.auto_shrink(false).min_scrolled_height(0.0);
         let shown = area.show(ui, |ui| {
-            let (id, all) =
-                ui.allocate_space(vec2(view.x, (height + places.overhang).max(view.y - 1.0)));
+            let (id, all) = ui.allocate_space(vec2(view.x, height.max(view.y - 1.0)));
             // A lesson gets no more boards, so it can stand in the middle.
             let above =
                 if self.is_of_lesson { ((view.y - height) / 2.0).max(0.0).floor() } else { 0.0 };
@@ -327,6 +338,7 @@ impl Map {
                 }
                 Style::Open | Style::Tiles => Vec::new(),
             };
+            cards.seat_guests(&mut places, &wires, all);
             let routes = routes::routes(&cards, &places, &wires);
             if ui.interact(all.with_min_x(corner.x), id, Sense::CLICK).clicked() {
                 self.selected = None;
@@ -445,6 +457,14 @@ impl Map {
 
     pub(crate) fn has_slow_motion(&self) -> bool {
         !self.held.slow_cables().is_empty()
+    }
+
+    /// The buttons for held packets, which the line at the bottom shows. A lesson has no such line.
+    pub(crate) fn packet_buttons(
+        &self,
+        snapshot: &Snapshot,
+    ) -> Vec<(Button<'static>, Option<Request>)> {
+        if self.is_of_lesson { Vec::new() } else { self.held.buttons(snapshot) }
     }
 
     /// Whether sensors show earlier states, because their messages are shown again.

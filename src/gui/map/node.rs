@@ -35,10 +35,12 @@ use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 use crate::mqtt::Filter;
 use crate::program::fence::is_internal;
+use crate::program::state::Shown;
 use crate::program::{self, SensorState};
 use crate::system::{Action, CableName, Command, NodeName};
 use crate::text::{capitalized, counted, shortened, visible};
 use crate::world::Snapshot;
+use crate::world::reading::pending::Pending;
 use crate::world::request::LiveRequest;
 use crate::world::request::Request;
 use crate::world::snapshot::{BrokerCounts, BrokerView, HostView, NodeView, ProgramView, RunState};
@@ -103,7 +105,7 @@ pub(super) struct Holdings {
     /// The first topics with a retained message, and the number of all.
     topics: Vec<String>,
     pub retained: usize,
-    pub queued: usize,
+    pub pending: Pending,
     /// What the card says in place of these if the broker has ended, in ever fewer words. Its disk is not read.
     pub after_end: Option<Vec<String>>,
 }
@@ -286,6 +288,18 @@ impl NodeCard {
             if state.shown.number("missing").is_some() {
                 self.lines.push(Line::Strip(line::strip(sources.cx, &program.name)));
             }
+        }
+        if self
+            .sensors
+            .iter()
+            .all(|sensor| sensor.state.origin.is_none() && sensor.state.of.is_some())
+            && let Some(topic) = self.sensors.first().and_then(|sensor| sensor.state.topic.as_ref())
+        {
+            let topic = visible(topic);
+            self.remarks.splice(
+                ..0,
+                [format!("waits for states on {topic}"), format!("waits for {topic}")],
+            );
         }
         let is_own_topic = |filter: &Filter| {
             facts.publishes.iter().any(|(topic, _)| Filter::from(topic) == *filter)
@@ -536,8 +550,8 @@ impl NodeCard {
                 };
                 canvas.remark(rest, &texts, colour);
             }
-            Some(holdings) if holdings.queued > 0 => {
-                let queued = format!("{} queued", holdings.queued);
+            Some(holdings) if holdings.pending.total > 0 => {
+                let queued = holdings.pending.short();
                 canvas.remark(
                     rest,
                     &[format!("{} retained, {queued}", holdings.retained), queued],
@@ -655,12 +669,16 @@ fn members_line(snapshot: &Snapshot, host: &HostView) -> Line {
 /// The line with what a program has counted, if it counts anything.
 fn numbers_line(snapshot: &Snapshot, program: &ProgramView) -> Option<Line> {
     let state = &program.state;
-    let (numbers, level) = state.shown.summary()?;
+    let (numbers, level) =
+        Shown { counts: state.captioned_counts(), ..Shown::default() }.summary()?;
     let level = if level == program::Level::Bad { Level::Bad } else { Level::Normal };
     // A tally counts only numbers, and only since its start.
-    let numbers = match state.ignored_count {
-        0 => numbers,
-        others => format!("{numbers} + {others} other"),
+    let numbers = match (state.ignored_count, state.shown.number("received")) {
+        (0, _) => numbers,
+        (others, Some(received)) if state.is_tally() => {
+            format!("{} received, {numbers}", received + others)
+        }
+        (others, _) => format!("{numbers} · {others} ignored"),
     };
     let mut texts = Vec::new();
     let was_restarted = line::last_start(snapshot, &program.name).is_some();
@@ -719,7 +737,7 @@ impl Holdings {
         Self {
             topics: topics.take(MAX_RETAINED).map(ToString::to_string).collect(),
             retained: broker.counts.retained,
-            queued: broker.counts.queued,
+            pending: Pending::of_broker(broker),
             after_end: if broker.run.is_alive() { None } else { Some(texts_after_end(broker)) },
         }
     }
@@ -731,7 +749,7 @@ impl Holdings {
             return canvas.remark(room, texts, palette.weak);
         }
         let pale = event_text::tint(palette, Level::Normal);
-        let queued = (self.queued > 0).then(|| format!("{} queued", self.queued));
+        let queued = (self.pending.total > 0).then(|| self.pending.short());
         let widths =
             self.topics.iter().chain(&queued).map(|words| canvas.chip_width(words) + space::XS);
         let count = [format!("{} retained", self.retained)];

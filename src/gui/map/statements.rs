@@ -4,7 +4,7 @@
 //! A card is the box of a node (a broker, a program or a balancer) or of a cable (a connection).
 //! This file is compiled only for tests, which so can read the cards without painting them.
 
-use super::line::Line;
+use super::line::{Line, StripPart};
 use super::traffic::Traffic;
 use super::{Cards, Selection};
 use crate::gui::context::view::ViewContext;
@@ -28,14 +28,22 @@ pub(crate) fn statements(cx: &ViewContext) -> Vec<Statement> {
     let cards = Cards::new(cx, &Traffic::default(), None, false);
     let nodes = cards.boards.iter().flat_map(|board| &board.nodes).map(|node| {
         let lines = node.lines.iter().filter_map(|line| match line {
-            Line::State(texts, _) | Line::Session(texts) => texts.first().cloned(),
+            Line::State(texts, _) | Line::Session(texts) | Line::Numbers(texts, _) => {
+                texts.first().cloned()
+            }
+            Line::Strip(parts) => {
+                Some(parts.iter().flat_map(StripPart::texts).collect::<Vec<_>>().join(", "))
+            }
             _ => None,
         });
         let holdings = node.holdings.as_ref().filter(|holdings| holdings.after_end.is_none());
+        let pending = holdings
+            .filter(|holdings| holdings.pending.total > 0)
+            .map(|holdings| holdings.pending.short());
         Statement {
             part: node.part.clone(),
-            texts: lines.chain([node.state.0.clone()]).collect(),
-            holdings: holdings.map(|holdings| (holdings.retained, holdings.queued)),
+            texts: lines.chain([node.state.0.clone()]).chain(pending).collect(),
+            holdings: holdings.map(|holdings| (holdings.retained, holdings.pending.total)),
             queued: node.queued,
             works: node.runs,
         }

@@ -54,6 +54,10 @@ impl Queue {
     pub(crate) fn sentence(self, snapshot: &Snapshot, program: &ProgramView) -> String {
         let notifications = queued_notifications(snapshot, program);
         match self {
+            // The broker goes on sending to a frozen program, until it notices.
+            Self::Messages(count) if count > 0 && program.run.is_alive() => {
+                format!("It has not acknowledged {} yet.", counted(count, "message"))
+            }
             Self::Messages(count) if notifications > 0 && count > 0 => {
                 let verb = if count == 1 { "is" } else { "are" };
                 format!(

@@ -20,6 +20,7 @@ mod systems;
 mod teacher;
 mod time;
 mod truth;
+mod words;
 
 use std::sync::Arc;
 use std::time::Duration;

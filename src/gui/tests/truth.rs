@@ -248,6 +248,7 @@ fn a_packet_in_slow_motion_is_read_dropped_and_sent_again() {
     app.click("Reconnect");
     wait(&mut app, 10);
     app.expect(&[GREEN_HEADER, "It was sent again, and arrived after"]);
+    assert!(app.painted().iter().any(|text| text.ends_with("1 packet dropped")));
 }
 
 #[test]
@@ -255,11 +256,14 @@ fn slow_motion_steps_from_packet_to_packet() {
     let mut app = lab();
     app.click_all(&["Slow motion on bridge_to_broker1", "Click sensor 2 of *"]);
     let mut kinds = Vec::new();
-    while app.find("Next packet").is_some() {
+    let places = |app: &TestApp| ["Next packet", "Drop this packet"].map(|name| app.place(name));
+    let first_places = places(&app);
+    while app.shows_part("If you drop it") {
         let names = app.names();
         let callout = names.iter().find(|text| text.contains("If you drop it")).expect("a label");
         kinds.extend(callout.split([' ', '.']).next().map(str::to_owned));
         app.click("Next packet");
+        assert_eq!(places(&app), first_places);
         wait(&mut app, 3);
     }
     // One handshake of QoS 2 for `sensors/card1`, and one for `sensors/all`.
@@ -397,6 +401,8 @@ fn why_explains_the_restart_that_has_happened() {
     app.click("Restart Card 1 monitor on the map");
     wait(&mut app, 1);
     app.click("Why?");
+    assert!(!app.shows_part("A broker sends"));
+    app.click("What came back to each part");
     app.expect(&[
         "Card 1 monitor: sensors 1, 2, 3 came from the retained message on sensors/card1.\nA broker sends",
         "The smallest change that loses a state: no program sets the retain flag.",
@@ -412,7 +418,7 @@ fn why_says_that_retained_messages_and_the_session_each_suffice() {
     click_sensor(&mut app, 5);
     app.click("Start Global display");
     wait(&mut app, 1);
-    app.click("Why?");
+    app.click_all(&["Why?", "What came back to each part"]);
     app.expect(&[
         "came from the queue of its session",
         "Retained messages and persistent sessions can each restore the state alone.",

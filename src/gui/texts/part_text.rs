@@ -4,6 +4,7 @@ use super::names;
 use crate::experiment::Failure;
 use crate::mqtt::{BridgeRule, Direction, Filter, QoS};
 use crate::system::System;
+use crate::world::reading::pending::Pending;
 
 /// "Board 1's broker is killed".
 pub(crate) fn failure(system: &System, failure: &Failure) -> String {
@@ -34,7 +35,7 @@ pub(crate) fn topics(rule: &BridgeRule) -> [&str; 2] {
     if rule.direction() == Direction::In { [remote, local] } else { [local, remote] }
 }
 
-/// The length of a queue, to be added to another text; nothing if the queue is empty.
-pub(crate) fn queued_text(queued: usize) -> String {
-    if queued == 0 { String::new() } else { format!(", {queued} queued") }
+/// The pending messages, to be added to another text; nothing if there are none.
+pub(crate) fn pending_text(pending: Pending) -> String {
+    if pending.total == 0 { String::new() } else { format!(", {pending}") }
 }

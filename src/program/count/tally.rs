@@ -30,7 +30,7 @@ use crate::program::count::received_numbers::{Arrival, ReceivedNumbers};
 use crate::program::keys::Keys;
 use crate::program::kind::{Facts, Kind, Start, start};
 use crate::program::resubscribe::Resubscribe;
-use crate::program::state::{Count, Level, Line, group_digits};
+use crate::program::state::{Count, Level, Line, TO_PROCESS, group_digits};
 use crate::program::{ConnectionState, Event, Input, Output, Program, ProgramState};
 use crate::random::next_simple;
 
@@ -225,11 +225,13 @@ impl Tally {
             Count::fault("doubled", *doubled),
             Count::fault("out of order", *out_of_order),
         ];
+        if !self.waiting.is_empty() {
+            let count =
+                Count::new(TO_PROCESS, u64::try_from(self.waiting.len()).unwrap_or(u64::MAX));
+            shown.counts.push(Count { level: Level::Pending, ..count });
+        }
         shown.lines = lines;
-        shown.about = match self.waiting.len() {
-            0 => about.into(),
-            more => format!("{about} · {more} more have arrived and are not processed yet").into(),
-        };
+        shown.about = about.into();
         let meaning = "Retained messages that the broker sent again when this program subscribed. They are not \
              duplicates.";
         shown.foot = Some((format!("Refreshed: {}", group_digits(*retained)), meaning));

@@ -136,7 +136,11 @@ fn of_sensor(
         change =
             with_values.take_while(|change| change.has_value_of(state)).last().unwrap_or(change);
     }
-    let viewers: Vec<_> = tiles.iter().map(|tile| tile.viewer).collect();
+    let viewers = match owner {
+        // A sensor without tiles may still have subscribers.
+        Owner::Program(owner) if tiles.is_empty() => others(snapshot, &owner.name),
+        _ => tiles.iter().map(|tile| tile.viewer).collect(),
+    };
     let message = match owner {
         Owner::Program(program) => message_of(snapshot, program, state, change),
         Owner::Device(reading) => reading.journey,
@@ -173,6 +177,10 @@ fn of_sensor(
     Some(fate)
 }
 
+fn others<'a>(snapshot: &'a Snapshot, program: &NodeName) -> Vec<&'a ProgramView> {
+    snapshot.programs().map(|(_, other)| other).filter(|other| other.name != *program).collect()
+}
+
 /// When a tile first showed the state of its sensor after a change.
 fn shown_at(snapshot: &Snapshot, tile: &Tile<'_>, change: &Change) -> Option<Duration> {
     let lane = snapshot.lab.history.sensor(&tile.viewer.name, &tile.shown.name);
@@ -189,10 +197,14 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<Positi
     let shown = tile.shown.words();
     let shown_at = shown_at(snapshot, tile, change)?;
     let Some((_, at)) = tile.shown.origin else {
-        let why = format!(
-            "{name} has restarted since, and no retained or queued message has brought the state back."
-        );
-        let caption = Caption::at(id, Tone::Lost, ": delivered, and lost again").because(why);
+        let caption = if tile.viewer.state.restored {
+            Caption::at(id, Tone::Lost, ": delivered, and lost again").because(format!(
+                "{name} has restarted since, and no retained or queued message has brought the state back."
+            ))
+        } else {
+            Caption::at(id, Tone::Waits, ": not restored yet")
+                .because(format!("{name} has restarted, and waits for its broker."))
+        };
         return Some(Position { caption, since: shown_at, state: None });
     };
     if at < shown_at {
@@ -263,9 +275,7 @@ fn of_message(follower: &Follower<'_>, program: &NodeName) -> Option<Fate> {
         .journeys
         .since(0)
         .rfind(|message| *message.origin == origin && message.is_message())?;
-    let viewers =
-        snapshot.programs().map(|(_, viewer)| viewer).filter(|viewer| viewer.name != *program);
-    let way = Way::new(follower, Some(owner), viewers.collect(), last.at, Some(last.key));
+    let way = Way::new(follower, Some(owner), others(snapshot, program), last.at, Some(last.key));
     let journey = way.journeys.first()?;
     Some(Fate::new(&way, scene::subject(&journey.topic, &journey.payload), way.end()))
 }

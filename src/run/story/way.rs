@@ -121,10 +121,17 @@ impl<'a> Way<'a> {
         // The first subscriber that lacks the message is explained, if a hop says why.
         let mut missing = self.viewers.iter().copied();
         let missing = missing.find(|viewer| wants(viewer) && self.arrival(viewer).is_none());
+        let is_wanted = missing.is_some();
         let missing = missing.filter(|missing| self.blocking_hop(Some(missing)).is_some());
         let has_trouble = missing.is_some()
             || self.blocking_hop(None).is_some_and(|(_, hop)| !hop.state.is_unwanted());
         match times.into_iter().max() {
+            None if !has_trouble
+                && !is_wanted
+                && let Some(position) = self.end_without_viewers() =>
+            {
+                position
+            }
             None => self.stop(missing),
             Some(last) if !has_trouble => self.delivered(&viewers, last),
             // Some viewers have it and others do not, so the caption says both.
@@ -141,6 +148,27 @@ impl<'a> Way<'a> {
                 position
             }
         }
+    }
+
+    /// The position of a message that only clients from outside have received, or only its publisher.
+    fn end_without_viewers(&self) -> Option<Position> {
+        let journey = self.journeys.first()?;
+        let system = &self.snapshot().system;
+        let delivered = journey.hops.iter().filter(|hop| {
+            hop.state == HopState::Delivered && matches!(hop.to, Receiver::Client { .. })
+        });
+        let (outside, own): (Vec<_>, Vec<_>) =
+            delivered.partition(|hop| hop.to.program().is_none());
+        let (hop, tone, words) = if let Some(hop) = outside.last() {
+            let names: Vec<_> = outside.iter().map(|hop| text::receiver(&hop.to, system)).collect();
+            (hop, Tone::Delivered, text::delivered(&names))
+        } else if self.blocking_hop(None).is_none() {
+            (own.first()?, Tone::Ends, "no other client subscribes to it".to_owned())
+        } else {
+            return None;
+        };
+        let caption = Caption::at(journey.visit_of(hop)?.broker.name(), tone, format!(": {words}"));
+        Some(Position { caption, since: hop.arrived_at()?, state: None })
     }
 
     fn names(&self, programs: &[&ProgramView]) -> Vec<String> {

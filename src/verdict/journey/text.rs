@@ -295,6 +295,15 @@ pub(crate) fn receiver(to: &Receiver, system: &System) -> String {
 
 /// Names the receivers of a message: "delivered to A and B".
 pub(crate) fn delivered(receivers: &[String]) -> String {
+    // Without quotes, a name such as "At parent" would read as a part of the sentence.
+    let prepositions = ["At ", "In ", "On ", "For ", "From ", "To "];
+    let receivers = receivers.iter().map(|name| {
+        if prepositions.iter().any(|word| name.starts_with(word)) {
+            format!("\"{name}\"")
+        } else {
+            name.clone()
+        }
+    });
     let names = if receivers.len() > 3 { listed(receivers, 2) } else { joined(receivers, "and") };
     format!("delivered to {names}")
 }

@@ -12,5 +12,6 @@ pub(super) mod consistency;
 pub(crate) mod crossing;
 pub(crate) mod follower;
 pub(crate) mod lost_states;
+pub(crate) mod pending;
 mod stale_states;
 pub(crate) mod truth;

@@ -214,3 +214,32 @@ fn a_click_that_a_full_disk_has_lost_is_named() {
     user.take(&start(BUILT_IN));
     user.lab().app.expect(&["Sensor 2 has lost its KO", "The disk with the data folder was full"]);
 }
+
+#[cfg(unix)]
+#[test]
+fn the_command_after_save_as_opens_the_system_with_its_states() {
+    let mut user = User::new();
+    user.start(["--data".into(), user.path("my data")]);
+    user.take_all(&[click("2"), SaveAs("monday/my lab")]);
+    let names = user.lab().app.names();
+    let line = names.iter().find_map(|text| text.split_once("To run it: twinboard "));
+    let arguments = shlex::split(line.expect("a command").1).expect("words");
+    user.take(&Quit);
+    user.start(arguments);
+    assert_eq!(user.failed_sensors(), "2");
+}
+
+#[test]
+fn the_first_attempt_to_quit_is_refused_if_the_draft_cannot_be_written() {
+    let mut user = play(&[start(BUILT_IN)]);
+    fs::write(user.lab().snapshot.data.join("unsaved"), "").expect("a file in its way");
+    user.take(&EditRule);
+    let app = &mut user.lab().app;
+    for quits in [false, true] {
+        let window = app.harness.input_mut().viewports.entry(egui::ViewportId::ROOT).or_default();
+        window.events.push(egui::ViewportEvent::Close);
+        app.frames(2);
+        app.expect(&["your changes cannot be written"]);
+        assert_eq!(app.take_commands().contains(&crate::system::Command::Quit), quits);
+    }
+}

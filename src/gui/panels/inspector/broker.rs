@@ -24,6 +24,7 @@ use crate::system::Command;
 use crate::text::counted;
 use crate::trace::{Entry, Event};
 use crate::world::Snapshot;
+use crate::world::reading::pending::Pending;
 use crate::world::snapshot::{BrokerView, HostView, SessionView};
 use lucide_icons::Icon;
 
@@ -81,10 +82,10 @@ fn holdings_text(power: bool, broker: &BrokerView) -> Option<String> {
     }
     let counts = broker.counts;
     let text = format!(
-        "{} retained · {} · {} queued",
+        "{} retained · {} · {}",
         counts.retained,
         counted(counts.sessions, "session"),
-        counts.queued
+        Pending::of_broker(broker)
     );
     let holds_anything = counts.retained + counts.sessions + counts.queued > 0;
     let alive = broker.run.is_alive();

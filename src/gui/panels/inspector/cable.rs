@@ -31,6 +31,7 @@ use crate::trace::Endpoint;
 use crate::trace::{Event, PacketEvent};
 use crate::verdict::UnfinishedMessage;
 use crate::world::Snapshot;
+use crate::world::reading::pending::Pending;
 use crate::world::snapshot::CableView;
 use crate::world::snapshot::{BridgeState, BridgeView, CableState, HostView, RunState};
 
@@ -113,8 +114,8 @@ fn show_bridge(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox)
         Some(subscriber) => format!(" · paused until the queue of {subscriber} has room"),
         None => String::new(),
     };
-    let queued = cx.waiting_at(bridge);
-    let text = format!("{sent} out · {received} in · {queued} queued{blocked_by}");
+    let pending = Pending::at_bridge(cx, bridge);
+    let text = format!("{sent} out · {received} in · {pending}{blocked_by}");
     ui.label(RichText::new(text).color(palette.weak));
 }
 

@@ -13,7 +13,7 @@ use crate::gui::style::theme;
 use crate::gui::texts::clients::{self, OutsideClient};
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::gui::texts::part_text::queued_text;
+use crate::gui::texts::part_text::pending_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 use crate::gui::widgets::findings::show_mistake;
@@ -24,6 +24,7 @@ use crate::verdict::Client;
 use crate::world::Snapshot;
 use crate::world::lab_view::CommandView;
 use crate::world::reading::conduct::Standing;
+use crate::world::reading::pending::Pending;
 use crate::world::request::LiveRequest;
 use crate::world::snapshot::{HostView, ProgramView, RunState};
 
@@ -57,7 +58,10 @@ pub(super) fn show_outside(
     {
         outbox.send(command);
     }
-    let queued = client.at_broker.map(|session| queued_text(session.queued)).unwrap_or_default();
+    let queued = client
+        .at_broker
+        .map(|session| pending_text(Pending::of_session(session)))
+        .unwrap_or_default();
     controls::status(ui, level, &format!("{state}{queued}"));
     for mistake in clients::mistakes(snapshot, |seen| seen.session == client.session) {
         show_mistake(ui, snapshot, mistake);

@@ -133,16 +133,15 @@ pub(super) fn show(ui: &mut Ui, cx: &ViewContext, board: &HostName, outbox: &Out
     if let Some((host, broker)) = cx.brokers().find(|(host, _)| host.name == *board) {
         controls::part_state(ui, host.power, &broker.run);
     }
-    super::subheading(ui, "Send a request");
     let id = egui::Id::unique(("request form", &cx.system.name, board));
     let mut form =
         ui.data(|data| data.get_temp(id)).unwrap_or_else(|| Form::new(&cx.system, board));
-    form.show(ui, listener.needs_login);
     let obstacle = match (&cx.lab.live, listener.has_tls) {
         (None, _) => Some("In simulated time, no port is open."),
         (_, true) => Some("This form cannot use TLS. Use curl, with your CA's certificate."),
         _ => None,
     };
+    // The buttons come first, so that they are in view in a low panel.
     let copied = ui.horizontal_wrapped(|ui| {
         if Button::primary("Send")
             .icon(Icon::Send)
@@ -154,6 +153,7 @@ pub(super) fn show(ui: &mut Ui, cx: &ViewContext, board: &HostName, outbox: &Out
         }
         Button::new("Copy as curl").copies(ui, || curl_line(&listener.url(), &form.call(listener)))
     });
+    form.show(ui, listener.needs_login);
     if let Err(why) = copied.inner {
         dialog::error(ui, &why);
     }

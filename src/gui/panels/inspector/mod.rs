@@ -29,11 +29,12 @@ use crate::gui::style::tokens::space;
 use crate::gui::texts::clients::OutsideClient;
 use crate::gui::texts::event_text;
 use crate::gui::texts::event_text::Level;
-use crate::gui::texts::part_text::queued_text;
+use crate::gui::texts::part_text::pending_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{IN_BROWSER, controls};
 use crate::system::{Action, BridgeName, CableName, Command, NodeName};
 use crate::world::Snapshot;
+use crate::world::reading::pending::Pending;
 use crate::world::snapshot::{HostView, NodeView, ProgramView, RunState, SessionView};
 
 /// The two parts of what is shown. The editor's settings are between them.
@@ -69,7 +70,11 @@ pub(crate) fn show(
 ) -> Option<Selection> {
     match (part, section) {
         (Selection::Host(name), Section::Main) => {
-            return board(ui, cx, cx.hosts.iter().find(|host| host.name == *name)?, outbox);
+            let host = cx.hosts.iter().find(|host| host.name == *name)?;
+            let node = board(ui, cx, host, outbox);
+            return client::list(ui, cx, host)
+                .map(|client| Selection::Client(client.session))
+                .or(node);
         }
         (Selection::Http(board), Section::Main) => http::show(ui, cx, board, outbox),
         (Selection::Host(_) | Selection::Http(_), Section::More) => {}
@@ -247,7 +252,7 @@ fn content(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
 
 /// The queue of a session, and the subscriber whose long queue delays the session's own messages.
 fn waiting_text(session: &SessionView) -> String {
-    let queued = queued_text(session.queued);
+    let queued = pending_text(Pending::of_session(session));
     match &session.waits_for {
         None => queued,
         Some(subscriber) => format!("{queued}, paused until the queue of {subscriber} has room"),

@@ -169,7 +169,7 @@ pub(super) fn title(snapshot: &Snapshot, lane: &str, change: &Change) -> String 
 
 pub(super) fn problem_text(snapshot: &Snapshot, problem: &Problem) -> String {
     match problem {
-        Problem::LostPacket(name) => format!("lost a {name}"),
+        Problem::LostPacket(name) => format!("dropped a {name}"),
         Problem::Reported(entry) => brief(EventText::of(snapshot, &entry.event).text),
     }
 }

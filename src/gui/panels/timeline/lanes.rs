@@ -20,7 +20,7 @@ use crate::system::{Action, BridgeName};
 use crate::text::counted;
 use crate::trace::Event;
 use crate::world::Snapshot;
-use crate::world::history::{Change, ChangeKind};
+use crate::world::history::{Change, ChangeKind, Problem};
 use crate::world::reading::truth::{Owner, Tile};
 use crate::world::snapshot::{HostView, NodeView, ProgramView};
 
@@ -249,7 +249,16 @@ impl<'a> Source<'a> {
             Self::Bridge(name) => changes(snapshot, name, None),
             Self::Numbers(_) | Self::Members | Self::Requests(_) => Vec::new(),
         };
-        all.retain(|change| matches!(change.what, ChangeKind::Command(_) | ChangeKind::Problem(_)));
+        let is_tally =
+            matches!(self, Self::Node(_, NodeView::Program(program)) if program.state.is_tally());
+        all.retain(|change| match &change.what {
+            // A tally receives any message on its topics, so one without a number is no fault.
+            ChangeKind::Problem(Problem::Reported(entry)) if is_tally => !matches!(
+                entry.event,
+                Event::Program { event: crate::program::Event::Ignored { .. }, .. }
+            ),
+            what => matches!(what, ChangeKind::Command(_) | ChangeKind::Problem(_)),
+        });
         all
     }
 

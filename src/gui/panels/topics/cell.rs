@@ -13,7 +13,6 @@ use serde_json::Value;
 
 use super::payload::json;
 use super::tree::{Place, Tree};
-use crate::broker::status::WaitingMessage;
 use crate::broker::topics::TopicState;
 use crate::gui::context::view::ViewContext;
 use crate::gui::panels::ladder;
@@ -23,6 +22,7 @@ use crate::system::BridgeName;
 use crate::text::shortened;
 use crate::trace::Endpoint;
 use crate::world::Snapshot;
+use crate::world::reading::pending::{self, Pending};
 use crate::world::snapshot::BrokerView;
 
 const CHART_WIDTH: f32 = 56.0;
@@ -86,15 +86,17 @@ impl Cell {
         } else if other.is_some() {
             add("missing here", sizes.text, palette.bad);
         }
-        for (client, queued, first_messages) in queues(broker) {
-            let count = first_messages.iter().filter(|message| message.topic == place.1).count();
-            if count > 0 {
+        for session in pending::sessions(broker) {
+            let here: Vec<_> =
+                session.first.iter().filter(|message| message.topic == place.1).cloned().collect();
+            if !here.is_empty() {
                 // The snapshot has only the beginning of a long queue.
-                let more = if queued > first_messages.len() { " or more" } else { "" };
+                let at_least = if session.total > session.first.len() { "at least " } else { "" };
                 add(
                     &format!(
-                        "\n{count}{more} queued in the session of {}",
-                        names::client(&cx.system, client)
+                        "\n{at_least}{} in the session of {}",
+                        Pending::new(here.len(), &here, session.is_connected),
+                        names::client(&cx.system, session.client)
                     ),
                     sizes.small,
                     palette.warn,
@@ -128,21 +130,6 @@ impl Cell {
 /// What a broker has on a topic. `None` if its table does not have the topic.
 pub(crate) fn state<'a>(snapshot: &'a Snapshot, (host, topic): &Place) -> Option<&'a TopicState> {
     snapshot.lab.topics.get(host)?.get(topic)
-}
-
-/// The sessions of a broker in which messages wait: the client or bridge, their number, and the first ones.
-pub(crate) fn queues(
-    broker: &BrokerView,
-) -> impl Iterator<Item = (&str, usize, &[WaitingMessage])> {
-    let sessions = broker
-        .sessions
-        .iter()
-        .map(|session| (session.client.as_str(), session.queued, &session.waiting[..]));
-    let bridges = broker
-        .bridges
-        .iter()
-        .map(|bridge| (bridge.name.as_str(), bridge.queued, &bridge.waiting[..]));
-    sessions.chain(bridges).filter(|(_, queued, _)| *queued > 0)
 }
 
 /// "retained, QoS 2, 12:00:04 over bridge_to_broker1".

@@ -46,6 +46,7 @@ use crate::system::{Command, HostName};
 use crate::text::{counted, visible};
 use crate::trace::{Endpoint, PacketEvent};
 use crate::world::Snapshot;
+use crate::world::reading::pending::{self, BusySession};
 use crate::world::snapshot::{BrokerView, HostView, RunState};
 use lucide_icons::Icon;
 
@@ -484,15 +485,17 @@ fn show_header(ui: &Ui, columns: &Columns<'_>, rect: Rect, left: f32) {
 /// Lists what waits in each session.
 fn show_queues(ui: &mut Ui, snapshot: &Snapshot, columns: &Columns<'_>) {
     for (host, broker) in &columns.brokers {
-        for (client, queued, first) in cell::queues(broker) {
+        for session in pending::sessions(broker) {
+            let BusySession { client, total, first, .. } = session;
             let title = format!(
-                "{}: {queued} queued for {}",
+                "{}: {} for {}",
                 host.title,
+                session.pending(),
                 names::client(&snapshot.system, client)
             );
             egui::CollapsingHeader::new(title).id_salt((&host.name, client)).show(ui, |ui| {
                 let more =
-                    (queued > first.len()).then(|| format!("and {} more", queued - first.len()));
+                    (total > first.len()).then(|| format!("and {} more", total - first.len()));
                 for line in first.iter().map(ToString::to_string).chain(more) {
                     ui.add(Label::new(RichText::new(line).small()).wrap());
                 }

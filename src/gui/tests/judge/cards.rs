@@ -42,7 +42,7 @@ pub(super) fn check_cards(cx: &ViewContext, world: &World) -> Result<(), Falseho
     Ok(())
 }
 
-fn says(card: &Statement, words: &str) -> bool {
+pub(super) fn says(card: &Statement, words: &str) -> bool {
     card.texts.iter().any(|text| text.contains(words))
 }
 

@@ -14,6 +14,8 @@
 //! the system's files ---> promises: who must get what -------------------------+
 //! ```
 //!
+//! `screen` compares the Lab's statements with each other.
+//!
 //! `truth` and `promises` share no code with the ledger. `TWINBOARD_SCHEDULES=0..2000` chooses the seeds for each system.
 //! With a single seed, a failure also prints its trace.
 
@@ -25,6 +27,7 @@ mod live;
 mod promises;
 mod recovery;
 mod schedule;
+mod screen;
 mod truth;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +40,7 @@ use self::cards::SeenStates;
 use self::claims::{Claims, Falsehood};
 use self::schedule::{Action, Lab, Schedule, Step};
 use self::truth::Truth;
+use crate::gui::app::test_app::{DESKTOP, TestApp};
 use crate::gui::context::view::ViewContext;
 use crate::system::{Command, NodeName};
 use crate::testing::sample;
@@ -118,6 +122,7 @@ impl Run {
         let snapshot = Arc::new(snapshot);
         let cx = ViewContext::new(Arc::clone(&snapshot));
         cards::check_cards(&cx, &self.world)?;
+        screen::check(&cx)?;
         self.states.check(&cx)?;
         self.comparisons.hops += self.claims.check(snapshot, &self.truth)?;
         self.comparisons.snapshots += 1;
@@ -220,8 +225,12 @@ fn seeds_or(count: u32) -> Range<u64> {
 /// The whole test of one built-in system: plays random schedules, and those that are kept in
 /// `tests/schedules`. Fails with one shrunk schedule for each kind of falsehood.
 fn judge(system: &str) {
-    let lab = Lab::builtin(system);
-    let mut schedules: Vec<_> = seeds().map(|seed| generator::schedule(&lab, seed)).collect();
+    judge_lab(&Lab::builtin(system));
+}
+
+fn judge_lab(lab: &Lab) {
+    let system = &lab.system.name;
+    let mut schedules: Vec<_> = seeds().map(|seed| generator::schedule(lab, seed)).collect();
     if schedules.len() != 1 {
         schedules.extend(lab.kept_schedules());
     }
@@ -230,7 +239,7 @@ fn judge(system: &str) {
     let steps: usize = schedules.iter().map(|schedule| schedule.steps.len()).sum();
     let mut total = Comparisons::default();
     for schedule in schedules {
-        match play(&lab, &schedule) {
+        match play(lab, &schedule) {
             Ok(comparisons) => {
                 total.snapshots += comparisons.snapshots;
                 total.hops += comparisons.hops;
@@ -244,7 +253,7 @@ fn judge(system: &str) {
     let mut report = String::new();
     for (kind, (schedule, falsehood, trace)) in first_by_kind {
         let seeds = listed(&seeds_by_kind[kind], 12);
-        report += &format!("\nseeds {seeds}: {}", shrink(&lab, schedule, falsehood, trace));
+        report += &format!("\nseeds {seeds}: {}", shrink(lab, schedule, falsehood, trace));
     }
     assert!(report.is_empty(), "{system}{report}");
     println!("{system}: {total:?} for {steps} steps");
@@ -290,4 +299,13 @@ fn the_lab_tells_the_truth_about_the_greenhouse() {
 #[test]
 fn the_lab_tells_the_truth_about_the_backup_by_programs() {
     judge("backup-by-programs");
+}
+
+#[test]
+fn the_lab_tells_the_truth_about_a_system_that_was_built_with_the_mouse() {
+    let mut app = TestApp::playing("new-system", DESKTOP);
+    app.click_all(&["Add board", "Sensor board", "Add board", "Sensor board"]);
+    app.click_all(&["Bridge from Board 1", "Bridge to Board 2"]);
+    let (folder, _) = app.harness.state().lab.editor.folder().expect("files");
+    judge_lab(&Lab::of(folder));
 }

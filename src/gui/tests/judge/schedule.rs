@@ -19,7 +19,7 @@ use crate::world::sim::World;
 const CLOSE_LAB: &str = "close the lab and start it";
 const KILL_LAB: &str = "kill the lab and start it";
 
-/// A built-in system, and the names that its schedules can use.
+/// A system, and the names that its schedules can use.
 pub(super) struct Lab {
     scenario: CheckedScenario,
     pub system: Arc<System>,
@@ -52,9 +52,12 @@ pub(super) enum Action {
 
 impl Lab {
     pub(super) fn builtin(name: &str) -> Self {
-        let folder = Folder::builtin(name).expect("a built-in system");
+        Self::of(&Folder::builtin(name).expect("a built-in system"))
+    }
+
+    pub(super) fn of(folder: &Folder) -> Self {
         let open = || folder.open("host").expect("its files are valid");
-        let system = Arc::new(System::build(name, open()).expect("a system"));
+        let system = Arc::new(System::build(&folder.name, open()).expect("a system"));
         let cables = World::new(Arc::clone(&system), 0).expect("a world").snapshot().cables;
         let filters = system.programs().flat_map(|(.., program)| &program.setup.facts.subscribes);
         let topics = filters.map(|(filter, _)| filter.as_str().replace(['#', '+'], "x"));

@@ -1,0 +1,84 @@
+//! A part of the judge, the randomized test of what the Lab says. It reads the header, the cards, the
+//! tiles and the callouts as a user does, and compares them with each other.
+
+use super::cards::says;
+use super::claims::{Falsehood, ensure};
+use crate::gui::context::view::ViewContext;
+use crate::gui::lab::verdict::Verdict as Header;
+use crate::gui::map::statements::{Statement, statements};
+use crate::gui::texts::event_text::Level;
+use crate::program::Origin;
+use crate::run::story::{Fate, Subject, Tone};
+use crate::world::reading::truth::{Tile, tiles};
+
+pub(super) fn check(cx: &ViewContext) -> Result<(), Falsehood> {
+    let cards = statements(cx);
+    let wrong: Vec<_> = tiles(cx).into_iter().filter(Tile::is_wrong).collect();
+    let losses: Vec<_> = cx.lost_states().iter().collect();
+    let header = Header::of(cx, &wrong, &losses, |_, holds| holds);
+    let is_green = header.level == Level::Good;
+    ensure(wrong.is_empty() || !is_green, "a wrong tile under a green header", &header)?;
+    let short_card = cards.iter().find(|card| says(card, "missing"));
+    let agree = short_card.is_none() || !denies_loss(&header);
+    ensure(agree, "a card misses what the header does not", (&header.text, short_card))?;
+
+    for subject in subjects(cx) {
+        let Some(fate) = Fate::of(cx.follower(), cx.tiles(), &subject) else { continue };
+        let header = header.clone().beside(std::slice::from_ref(&fate));
+        let agree = fate.caption.tone != Tone::Lost || !denies_loss(&header);
+        ensure(agree, "a callout has a loss that the header denies", (&header.text, &fate))?;
+        let has_wrong_tile = wrong.iter().any(|tile| Subject::of(tile) == subject);
+        let agree = fate.caption.tone != Tone::Delivered || !has_wrong_tile;
+        ensure(agree, "delivered to a wrong tile", &fate)?;
+        let agree =
+            fate.caption.words != ": not delivered" || has_wrong_tile || !is_read(cx, &fate);
+        ensure(agree, "a reader shows what is not delivered", &fate)?;
+        check_queue(&fate, &cards)?;
+    }
+    Ok(())
+}
+
+fn denies_loss(header: &Header) -> bool {
+    ["none lost", "nothing is lost"].iter().any(|words| header.text.to_lowercase().contains(words))
+}
+
+/// All that the user may have clicked or published last.
+fn subjects(cx: &ViewContext) -> Vec<Subject> {
+    let mut all = Vec::new();
+    for (_, program) in cx.programs() {
+        if program.setup.can("publish") {
+            all.push(Subject::Message(program.name.clone()));
+        }
+        for sensor in &program.state.own_sensors {
+            if matches!(sensor.origin, Some((Origin::Clicked, _))) {
+                all.push(Subject::Sensor(program.name.clone(), sensor.name.clone()));
+            }
+        }
+    }
+    all
+}
+
+/// Whether a program lists the fate's message among those that it has received.
+fn is_read(cx: &ViewContext, fate: &Fate) -> bool {
+    let Some(journey) = fate.journey.and_then(|key| cx.follower().journey(key)) else {
+        return false;
+    };
+    let mut listed = cx.programs().flat_map(|(_, program)| &program.state.shown.messages);
+    listed.any(|message| {
+        message.at >= fate.began
+            && message.topic == journey.topic
+            && message.payload == journey.payload
+    })
+}
+
+/// A broker at which a callout says "queued" must have a queue on its card.
+fn check_queue(fate: &Fate, cards: &[Statement]) -> Result<(), Falsehood> {
+    let mut brokers = cards.iter().filter(|card| card.holdings.is_some());
+    let Some(card) = brokers.find(|card| card.part.name() == fate.caption.place.id()) else {
+        return Ok(());
+    };
+    let agree = !fate.caption.words.starts_with(": queued")
+        || says(card, "queued")
+        || says(card, "pending");
+    ensure(agree, "queued at a broker without a queue", (fate, card))
+}
