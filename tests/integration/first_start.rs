@@ -27,6 +27,23 @@ fn without_a_display_the_demo_plays_and_leaves_no_files() {
 }
 
 #[test]
+fn run_warns_that_it_uses_the_data_of_the_windows_and_leaves_a_note_for_them() {
+    let home = tempfile::tempdir().expect("a folder");
+    let data = home.path().join(".local/share/twinboard/dual-board");
+    std::fs::create_dir_all(&data).expect("a folder");
+    std::fs::write(data.join("windows.ron"), "{}").expect("a file");
+    let output = twinboard(home.path())
+        .args(["run", "dual-board", "--ports=auto"])
+        .output()
+        .expect("it starts");
+    let log = String::from_utf8_lossy(&output.stderr);
+    assert!(log.contains("This run changes the data that the windows use"), "{log}");
+    let note = std::fs::read_to_string(data.join("last-use.json")).expect("a note");
+    let note: serde_json::Value = serde_json::from_str(&note).expect("JSON");
+    assert_eq!(note["scripted"], serde_json::json!([["board1", "native"], ["board2", "native"]]));
+}
+
+#[test]
 fn a_missing_library_is_named_with_its_package() {
     for (display, library, version, package) in [
         ("DISPLAY", "libXcursor.so", 1, "libxcursor1"),

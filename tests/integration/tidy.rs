@@ -11,6 +11,7 @@ const MAP: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
+            "random",
             "files/localize",
             "experiment",
             "files/save",
