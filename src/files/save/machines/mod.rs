@@ -16,6 +16,7 @@
 mod programs;
 mod readme;
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -176,10 +177,20 @@ impl Folder {
             .collect()
     }
 
+    /// The boards of the scenario; none if it has a mistake. A frame of the editor asks for them a dozen
+    /// times, so the last answer is kept.
     pub(crate) fn boards(&self) -> Vec<Board> {
-        Scenario::parse(SCENARIO_FILE, self.scenario())
-            .map(|scenario| scenario.boards)
-            .unwrap_or_default()
+        thread_local! {
+            static LAST: RefCell<(String, Vec<Board>)> = RefCell::default();
+        }
+        LAST.with_borrow_mut(|(text, boards)| {
+            if text != self.scenario() {
+                let parsed = Scenario::parse(SCENARIO_FILE, self.scenario());
+                *boards = parsed.map(|scenario| scenario.boards).unwrap_or_default();
+                self.scenario().clone_into(text);
+            }
+            boards.clone()
+        })
     }
 
     fn read_machines(&self) -> Vec<Machine<'_>> {
