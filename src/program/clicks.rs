@@ -1,5 +1,5 @@
 //! Tracks which clicks on sensor buttons the broker has not acknowledged yet, so that a board's
-//! window can mark these sensors as "not sent yet".
+//! window can mark these sensors as "not acknowledged".
 //!
 //! A click is acknowledged by the answer to any publication with the sensor that was made after the click.
 //!

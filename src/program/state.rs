@@ -203,6 +203,9 @@ impl ProgramState {
     /// lacks the messages that are not processed yet, and those without a number.
     pub(crate) fn captioned_counts(&self) -> Vec<Count> {
         let mut counts = self.shown.counts.clone();
+        if let Some(count) = counts.iter_mut().find(|count| count.name == "doubled") {
+            count.name = "duplicated";
+        }
         if self.is_tally() {
             if self.shown.number(TO_PROCESS).is_some() {
                 counts[0].name = "processed";

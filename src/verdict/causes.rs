@@ -11,6 +11,7 @@ use super::ledger::Message;
 use super::tracker::SessionKey;
 use crate::broker::event::DropReason;
 use crate::mqtt::{Filter, Reason, Topic};
+use crate::system::NodeName;
 use crate::trace::Endpoint;
 
 /// For how many sessions one cause is kept. More would not help the reader.
@@ -158,7 +159,7 @@ pub(super) struct Causes {
     /// Why the store of each broker has last failed.
     store_failures: BTreeMap<Endpoint, String>,
     /// The program that has first ignored a message of each client.
-    first_to_ignore: BTreeMap<SessionKey, crate::system::NodeName>,
+    first_to_ignore: BTreeMap<SessionKey, NodeName>,
 }
 
 /// How often a cause has happened to a session.
@@ -202,7 +203,7 @@ impl Causes {
     /// that ignore the same messages do not add to its count.
     pub(super) fn add_ignored(
         &mut self,
-        program: &crate::system::NodeName,
+        program: &NodeName,
         session: &SessionKey,
         what: impl FnOnce() -> String,
     ) {

@@ -164,13 +164,13 @@ pub(super) fn head(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let name = window.heading();
     let (id, rect) = ui.allocate_space(vec2(ui.available_width(), sizes.control));
     let heading = text::line(ui.painter(), &name, sizes.heading_font(), f32::INFINITY);
-    let for_buttons = rect.width() - heading.size().x - space::L;
+    let for_buttons = rect.width() - heading.size().x - space::XL - space::XS;
     let (buttons, commands): (Vec<_>, Vec<_>) =
         head_buttons(ui, window, for_buttons).into_iter().unzip();
     let left = rect.with_max_x(rect.right() - button::row_width(ui, &buttons) - space::XS);
 
     let painter = ui.painter();
-    let heading = text::line(painter, &name, sizes.heading_font(), left.width() - space::S);
+    let heading = text::line(painter, &name, sizes.heading_font(), left.width() - space::XL);
     let heading =
         text::put(painter, left.left_center(), Align2::LEFT_CENTER, heading, palette.text);
     let (state, level, details) = connection(window);

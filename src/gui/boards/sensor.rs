@@ -110,13 +110,13 @@ impl SensorFace<'_> {
         Some(SensorState { state: None, text: Some(word.into()), ..self.sensor.clone() })
     }
 
-    /// The accessible name: "Sensor 2: KO, clicked here 12:03:04, not sent yet".
+    /// The accessible name: "Sensor 2: KO, clicked here 12:03:04, not acknowledged".
     pub(crate) fn label(&self) -> String {
         let name = text::capitalized(&self.sensor.name.title());
         let value = self.value();
         let mut label = format!("{name}: {value}, {}", self.origins()[0]);
         if self.sensor.unsent {
-            label += ", not sent yet";
+            label += ", not acknowledged";
         }
         if let Some(at) = self.old_since {
             label += &format!(", as of {}", self.clock.hms(at));
@@ -303,7 +303,7 @@ impl SensorFace<'_> {
             Accuracy::Waiting => {
                 (owned(["for the next message", "for a message"]), self.sizes.small_font())
             }
-            _ if self.sensor.unsent => (owned(["not sent yet", "unsent"]), bold),
+            _ if self.sensor.unsent => (owned(["not acknowledged", "no ack yet"]), bold),
             _ => (self.origins(), self.sizes.small_font()),
         }
     }
@@ -422,7 +422,7 @@ mod tests {
             Some(Origin::Clicked),
             true,
             None,
-            "Sensor 2: KO, clicked here 12:00:04, not sent yet",
+            "Sensor 2: KO, clicked here 12:00:04, not acknowledged",
         );
         check(ok, Some(Origin::Live), false, None, "Sensor 2: OK, arrived live 12:00:04");
         check(

@@ -7,6 +7,7 @@
 
 use crate::broker::event::DropReason;
 use crate::gui::context::view::ViewContext;
+use crate::gui::texts::names;
 use crate::mqtt::QoS;
 use crate::text::visible;
 use crate::verdict::journey::{Beginning, Hop, HopState, Journey, Loss, Receiver, Refusal, text};
@@ -84,6 +85,17 @@ fn clean_session(cx: &ViewContext) -> Option<Example> {
         "{name} has a clean session, so no broker queues messages for it while it is offline."
     );
     Some(Example { entry: None, text })
+}
+
+/// "Worker began at 9", if a tally has subscribed after the first numbers. They were owed to nobody.
+pub(super) fn late_start(snapshot: &Snapshot) -> Option<String> {
+    let mut tallies = snapshot
+        .programs()
+        .filter(|(_, program)| program.state.is_tally() && !program.shares_messages());
+    tallies.find_map(|(_, tally)| {
+        let first = snapshot.lab.history.numbers(&tally.name)?.lowest.filter(|first| *first > 1)?;
+        Some(format!("{} began at {first}", names::part(&snapshot.system, tally.name.as_str())))
+    })
 }
 
 /// How many numbers a tally has missed. Its own count lacks those from before its last start.

@@ -31,8 +31,9 @@ use crate::system::NodeName;
 use crate::system::Target;
 use crate::text::{counted, shortened, visible};
 use crate::verdict::Breach;
-use crate::verdict::Cause;
+use crate::verdict::{Cause, Counts};
 use crate::world::reading::lost_states::LostState;
+use crate::world::reading::pending;
 use crate::world::reading::truth::Tile;
 use crate::world::snapshot::{CableState, RunState};
 use crate::world::{Snapshot, is_at_rest};
@@ -104,7 +105,9 @@ impl Verdict {
         if !self.denies_loss || fates.iter().all(|fate| fate.caption.tone != Tone::Lost) {
             return self;
         }
-        if let Some(text) = self.without_reason.clone() {
+        if self.level != Level::Good
+            && let Some(text) = self.without_reason.clone()
+        {
             return Self { text, denies_loss: false, ..self };
         }
         let text = "A subscriber has missed the last message, as MQTT allows";
@@ -155,7 +158,7 @@ impl Verdict {
         if !wrong.iter().all(is_of_lost_state) {
             // An earlier breach says nothing about a message that can still arrive.
             let may_arrive = is_held
-                || unfinished(cx).is_some()
+                || unfinished(&counts_for_displays(cx)).is_some()
                 || cx
                     .brokers()
                     .any(|(_, broker)| broker.bridges.iter().any(|bridge| bridge.queued > 0));
@@ -313,9 +316,11 @@ impl Verdict {
         } else {
             // Queued messages cannot explain a state that no broker has received.
             let why = if wrong.iter().all(|tile| tile.truth.unsent) {
-                ": a change is not sent yet".to_owned()
+                ": a change is not acknowledged".to_owned()
             } else {
-                unfinished(snapshot).map(|words| format!(": {words}")).unwrap_or_default()
+                unfinished(&counts_for_displays(snapshot))
+                    .map(|words| format!(": {words}"))
+                    .unwrap_or_default()
             };
             let behind = format!("{who} {is} behind");
             let verdict = Self::new(Level::Warn, format!("{behind}{why}"), "Display is behind");
@@ -419,7 +424,7 @@ impl Verdict {
         let tallies: Vec<_> = tallies.collect();
         if has_tiles && tallies.is_empty() {
             return Self::new(Level::Good, "The displays show the truth", "Displays are right");
-        } else if let Some(words) = unfinished(snapshot) {
+        } else if let Some(words) = unfinished(counts) {
             return Self::new(
                 Level::Warn,
                 words,
@@ -450,10 +455,14 @@ impl Verdict {
                 format!("{}; {}, as MQTT allows", counted(published, "message"), faults.join(", "));
             Self::new(Level::Warn, text, first).leading_to(Evidence::Missing)
         } else if published > 0 {
-            Self::without_loss(format!(
-                "{}, none lost or duplicated",
-                counted(published, "message")
-            ))
+            let text = format!("{}, none lost or duplicated", counted(published, "message"));
+            match missing::late_start(snapshot) {
+                Some(late) => Self {
+                    without_reason: Some(text.clone()),
+                    ..Self::without_loss(format!("{text}; {late}"))
+                },
+                None => Self::without_loss(text),
+            }
         } else if snapshot.lab.history.has_messages {
             Self::without_loss("None lost or duplicated")
         } else {
@@ -478,9 +487,31 @@ fn has_lost_all(snapshot: &Snapshot, broker: &NodeName) -> bool {
         && snapshot.node(broker).is_some_and(|(_, node)| !node.run().is_alive())
 }
 
+/// The counts without the messages for clients from outside and from the console, which keep no
+/// display waiting.
+fn counts_for_displays(snapshot: &Snapshot) -> Counts {
+    let is_guest = |id: &str| {
+        let mut programs = snapshot.programs().map(|(_, program)| &program.setup);
+        snapshot.bridge_of(&CableName::new(id)).is_none()
+            && !programs
+                .any(|setup| setup.line().is_none() && setup.facts.session.client_id.as_str() == id)
+    };
+    let mut counts = snapshot.verdict.counts;
+    let sessions = snapshot.brokers().flat_map(|(_, broker)| pending::sessions(broker));
+    let (guests, own): (Vec<_>, Vec<_>) = sessions.partition(|session| is_guest(session.client));
+    if !guests.is_empty() {
+        let total = |is_connected| {
+            let sessions = own.iter().filter(|session| session.is_connected == is_connected);
+            sessions.map(|session| session.total as u64).sum()
+        };
+        counts.waiting = counts.waiting.min(total(false));
+        counts.under_way = counts.under_way.min(total(true));
+    }
+    counts
+}
+
 /// "1 message is queued"; none if all deliveries are finished.
-fn unfinished(snapshot: &Snapshot) -> Option<String> {
-    let counts = &snapshot.verdict.counts;
+fn unfinished(counts: &Counts) -> Option<String> {
     let all =
         [(counts.stalled, "stalled"), (counts.waiting, "queued"), (counts.under_way, "in flight")];
     let (count, what) = all.into_iter().find(|(count, _)| *count > 0)?;

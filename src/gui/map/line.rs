@@ -83,10 +83,18 @@ enum StripKind {
     Missing,
 }
 
-/// When a command has last started a program.
+/// When a command has last started a program, or its board.
 pub(super) fn last_start(snapshot: &Snapshot, program: &NodeName) -> Option<std::time::Duration> {
-    let mut changes = snapshot.lab.history.part(program.as_str()).iter();
-    Some(changes.rfind(|change| change.command().is_some_and(is_start))?.at)
+    let history = &snapshot.lab.history;
+    let (board, _) = snapshot.program(program)?;
+    let own = history
+        .part(program.as_str())
+        .iter()
+        .rfind(|change| change.command().is_some_and(is_start));
+    let power = history.part(board.name.as_str()).iter().rfind(|change| {
+        matches!(change.command(), Some(crate::trace::Event::Power { on: true, .. }))
+    });
+    own.into_iter().chain(power).map(|change| change.at).max()
 }
 
 /// The strip of the numbers that a program has received since its last start.

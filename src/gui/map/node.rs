@@ -38,7 +38,7 @@ use crate::program::fence::is_internal;
 use crate::program::state::Shown;
 use crate::program::{self, SensorState};
 use crate::system::{Action, CableName, Command, NodeName};
-use crate::text::{capitalized, counted, shortened, visible};
+use crate::text::{capitalized, counted, joined, shortened, visible};
 use crate::world::Snapshot;
 use crate::world::reading::pending::Pending;
 use crate::world::request::LiveRequest;
@@ -699,7 +699,12 @@ fn session_texts(snapshot: &Snapshot, program: &ProgramView) -> Vec<String> {
     }
     let facts = &program.setup.facts;
     let filters = facts.subscribes.iter().map(|(filter, _)| filter);
-    let session = clients::session_texts(!facts.session.clean_session, filters);
+    let mut session = clients::session_texts(!facts.session.clean_session, filters.clone());
+    // The subscriptions of a clean session end with its connection.
+    if facts.session.clean_session && !program.is_online() && !facts.subscribes.is_empty() {
+        session[0] =
+            format!("Clean session, will subscribe to {}", joined(filters.map(visible), "and"));
+    }
     if !shares_client_id(snapshot, program) {
         return session;
     }

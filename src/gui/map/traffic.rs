@@ -211,6 +211,10 @@ impl Traffic {
         let since = before.unwrap_or(0).max(last.saturating_sub(MAX_NEW));
         let mut received = BTreeMap::new();
         for entry in cx.entries.since(since + 1) {
+            // After a command such as a cut, a replay would no longer fit the map.
+            if entry.event.is_command() && self.dots.iter().any(|dot| dot.label.is_some()) {
+                self.stop();
+            }
             match &entry.event {
                 Event::Packet(event) => {
                     if event.message().is_some() && event.outcome.arrived() {

@@ -92,7 +92,7 @@ fn a_click_without_a_connection_is_shown_as_not_sent() {
         ConnectionState::Offline { since: Duration::from_secs(5), reason: String::from("cut off") };
     state.note = String::from("Waits for its broker.");
     let app = window(&snapshot, "card1_monitor");
-    app.expect(&["Sensor 1: OK, clicked here 12:00:04, not sent yet"]);
+    app.expect(&["Sensor 1: OK, clicked here 12:00:04, not acknowledged"]);
     app.expect(&["Not connected", "cut off", "Waits for its broker."]);
 }
 
@@ -243,7 +243,7 @@ fn a_tally_shows_received_missing_and_doubled_numbers() {
         "count · QoS 2",
         "Received: 1,000",
         "Missing: 0",
-        "Doubled: 0",
+        "Duplicated: 0",
         "Out of order: 0",
         "Refreshed: 0",
         "Run 00003f9a on count: 1 to 1,000",
@@ -259,10 +259,10 @@ fn a_tally_shows_received_missing_and_doubled_numbers() {
     app.update(&snapshot);
     app.expect(&[
         "Missing: 3",
-        "Doubled: 1",
+        "Duplicated: 1",
         "Out of order: 2",
         "12:00:04: 17 came again",
-        "Select Tally: 1,000 received · 3 missing · 1 doubled · 2 out of order",
+        "Select Tally: 1,000 received · 3 missing · 1 duplicated · 2 out of order",
     ]);
 }
 

@@ -154,7 +154,7 @@ fn the_queue_of_another_program_does_not_explain_an_unsent_click() {
     app.click("Kill Board 1's broker");
     click_sensor(&mut app, 1);
     let header = &app.harness.state().lab.verdict.text;
-    assert_eq!(header, "Card 2 monitor is behind: a change is not sent yet");
+    assert_eq!(header, "Card 2 monitor is behind: a change is not acknowledged");
 }
 
 #[test]

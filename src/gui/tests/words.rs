@@ -207,3 +207,33 @@ fn new_clients_move_no_card_and_no_button_of_the_map() {
         }
     }
 }
+
+#[test]
+fn the_queue_of_another_client_is_not_why_the_displays_are_behind() {
+    let mut lab = SimLab::builtin("dual-board");
+    lab.console("mosquitto_sub -p 1884 -t sensors/all -q 2 -c -i away -C 1");
+    lab.click("card1_monitor", 1).click("card1_monitor", 2).cut(BRIDGE).click("card1_monitor", 3);
+    assert_eq!(lab.snapshot().verdict.counts.waiting, 3);
+    let mut app = TestApp::new(&lab.snapshot());
+    app.frames(5);
+    app.expect(&["The displays are behind: 1 message is queued"]);
+}
+
+#[test]
+fn a_cut_ends_a_replay() {
+    let mut app = lab();
+    app.click_all(&["Click sensor 2 of *", "Replay slowly"]);
+    app.expect(&["Read this packet"]);
+    app.click("Cut cable *");
+    assert!(!app.shows("Read this packet"));
+}
+
+#[test]
+fn a_tally_says_since_when_it_counts() {
+    let mut lab = SimLab::builtin("redundant-tree");
+    publish(lab.act("kitchen", Action::Stop), "shop");
+    publish(lab.act("kitchen", Action::Start), "shop");
+    lab.power("child2", false).power("child2", true);
+    TestApp::new(&lab.snapshot())
+        .expect(&["Kitchen began at 2", "At child 2: 0 received since its restart"]);
+}

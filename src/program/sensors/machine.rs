@@ -11,7 +11,7 @@
 //! ```
 //! A publication must not replace a value that a broker kept with a null or a default. So before the fence of the
 //! current connection is back, a topic is published only if all its sensors are known. Until then, clicks wait and are
-//! shown as not sent.
+//! shown as not acknowledged.
 //!
 //! - A known own sensor is never changed by a message. An unknown one takes what the first topic says that knows it, or
 //!   else its start value, but only when all other boards that may know it have been heard.

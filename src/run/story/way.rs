@@ -184,6 +184,13 @@ impl<'a> Way<'a> {
         let mut arrivals = viewers.iter().filter_map(|viewer| self.arrival(viewer));
         let why = if took < Duration::from_secs(1) {
             format!("It took {:.0} ms.", (took.as_secs_f64() * 1_000.0).ceil())
+        } else if self.journeys.iter().flat_map(Journey::stops).any(|hop| hop.state.is_loss())
+            && arrivals.clone().next().is_none()
+        {
+            format!(
+                "Its message was lost, but another one has brought the state after {:.0} s.",
+                took.as_secs_f64()
+            )
         } else {
             let delay = arrivals.find_map(|(journey, hop)| {
                 text::delay(journey, &journey.way_to(hop), took, system)

@@ -72,6 +72,8 @@ pub(crate) struct Numbers {
     pub batches: VecDeque<Batch>,
     /// The points for a chart of the numbers over the whole run.
     pub course: Course,
+    /// The lowest number of the whole run.
+    pub lowest: Option<u64>,
 }
 
 impl Numbers {
@@ -91,6 +93,7 @@ impl Numbers {
         if is_repeat && is_resent {
             return;
         }
+        self.lowest = Some(self.lowest.unwrap_or(number).min(number));
         self.course.add(at, number);
         let last = self.batches.iter_mut().rfind(|batch| batch.series == series);
         if let Some(batch) = last

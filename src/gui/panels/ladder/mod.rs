@@ -51,7 +51,7 @@ use crate::gui::widgets::controls;
 use crate::run::story::payload_text;
 use crate::system::{CableName, System};
 use crate::text::visible;
-use crate::trace::{Endpoint, Entry, Event, PacketEvent, payload_preview, remark};
+use crate::trace::{Endpoint, Entry, Event, PacketEvent, remark};
 use crate::verdict::journey::{self, Journey};
 use crate::verdict::ladder::Columns;
 use crate::world::Snapshot;
@@ -610,7 +610,8 @@ fn heading(system: &System, event: &Event) -> String {
 fn packet_text(packet: &PacketEvent) -> String {
     packet.describe_briefly(|payload| {
         let summary = payload_text(payload);
-        if summary == payload_preview(payload) { summary } else { format!("\"{summary}\"") }
+        // JSON has quotes of its own, and "(empty)" is a description.
+        if summary.starts_with(['{', '(']) { summary } else { format!("\"{summary}\"") }
     })
 }
 

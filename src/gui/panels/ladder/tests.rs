@@ -133,9 +133,9 @@ fn each_packet_has_a_row_and_each_node_a_column() {
     trace.packet_with(BRIDGE, Out, &publish("a/b", 1, "hello"), PacketOutcome::Dropped);
     let harness = harness(trace.snapshot, vec2(620.0, 300.0));
     for text in [
-        "12:00:00.001 Card 1 monitor -> Board 1: PUBLISH 7 a/b QoS 2 hello",
+        "12:00:00.001 Card 1 monitor -> Board 1: PUBLISH 7 a/b QoS 2 \"hello\"",
         "12:00:00.002 Board 1 -> Card 1 monitor: PUBREC 7 a/b",
-        "12:00:00.005 Board 1 -> Board 2: PUBLISH 1 a/b QoS 2 hello, dropped",
+        "12:00:00.005 Board 1 -> Board 2: PUBLISH 1 a/b QoS 2 \"hello\", dropped",
     ] {
         assert!(shows(&harness, text), "{text}");
     }

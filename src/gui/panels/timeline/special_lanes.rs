@@ -25,7 +25,7 @@ pub(super) fn numbers(snapshot: &Snapshot, program: &NodeName) -> Vec<Span> {
             spans.push(Span { from, to: batch.from, kind: SpanKind::Failed, text });
         }
         let range = if batch.first == batch.last {
-            batch.first.to_string()
+            format!("number {}", batch.first)
         } else {
             format!("{} to {}", batch.first, batch.last)
         };
