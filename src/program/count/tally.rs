@@ -225,10 +225,12 @@ impl Tally {
             Count::fault("doubled", *doubled),
             Count::fault("out of order", *out_of_order),
         ];
-        if !self.waiting.is_empty() {
+        if self.work.is_some() {
             let count =
                 Count::new(TO_PROCESS, u64::try_from(self.waiting.len()).unwrap_or(u64::MAX));
-            shown.counts.push(Count { level: Level::Pending, ..count });
+            // It works on the first one now.
+            let level = if self.waiting.len() > 1 { Level::Pending } else { Level::Normal };
+            shown.counts.push(Count { level, ..count });
         }
         shown.lines = lines;
         shown.about = about.into();
