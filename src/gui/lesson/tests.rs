@@ -12,7 +12,6 @@
 
 use egui_kittest::kittest::Queryable;
 
-use super::SCROLL_FRAMES;
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::Answer;
 use crate::files::folder::Folder;
@@ -70,7 +69,6 @@ fn the_run_of_what_if_is_below_the_first_run() {
     learner.click_all(&["Next"]);
     learner.write("Your answer", "10");
     learner.click_all(&["Answer", "Skip"]);
-    learner.frames(SCROLL_FRAMES.into());
     learner.click("What if…?");
     learner.frames(20);
     let top = |text| learner.harness.get_by_label_contains(text).rect().top();
@@ -92,7 +90,6 @@ fn wrong_answers_get_a_second_try_and_survive_a_reload() {
             && learner.shows_part("Hint: ")
             && learner.shows_part("Answer first")
     );
-    learner.frames(SCROLL_FRAMES.into());
     learner.click_all(&["No", "Next", "Yes", "Skip", "Show the answer"]);
     learner.expect(&["The right answer is \"No\"."]);
     let lab = &mut learner.harness.state_mut().lab;

@@ -549,7 +549,8 @@ impl Map {
             }
         }
         if self.unplaced_scenes.len() != unplaced_before {
-            // The lesson's page was painted before the map.
+            // The lesson's page was painted before the map. If it grew a frame later, its buttons would move.
+            canvas.ui.ctx().request_discard("the lesson's page has other sentences");
             canvas.ui.ctx().request_repaint();
         }
         if let Some((board, title)) = dragged {
