@@ -69,7 +69,9 @@ impl Sys {
         let (previous_at, previous) = std::mem::replace(&mut self.last, (now, *counters));
         let mut values = Vec::new();
         for ((name, count), load) in LOADS.iter().zip(&mut self.loads) {
-            load.add(count(counters) - count(&previous), now.saturating_sub(previous_at));
+            // A counter falls when a connection turns out to be that of an HTTP request.
+            let increase = count(counters).saturating_sub(count(&previous));
+            load.add(increase, now.saturating_sub(previous_at));
             for (average, span) in load.0.into_iter().zip(SPANS_MINUTES) {
                 values.push((format!("load/{name}/{span}min"), format!("{average:.2}")));
             }
@@ -100,6 +102,14 @@ pub(crate) fn is_reserved_topic(topic: &Topic) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_counter_that_falls_is_no_load() {
+        let before = Counters { sockets: 1, ..Counters::default() };
+        let mut sys = Sys { last: (Duration::ZERO, before), ..Sys::new(Duration::ZERO) };
+        let loads = sys.loads(Duration::from_secs(10), &Counters::default());
+        assert!(loads.contains(&("load/sockets/1min".to_owned(), "0.00".to_owned())), "{loads:?}");
+    }
 
     #[test]
     fn only_the_states_of_bridges_are_not_reserved() {
