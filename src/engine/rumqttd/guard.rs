@@ -7,14 +7,24 @@
 //! After a burst of 199 packets, a connection asks the router for more. The router panics if it has removed that connection
 //! meanwhile [`router/scheduler.rs`]. So after DISCONNECT, the next write fails, which ends the connection before it can ask.
 //!
+//! rumqttd forgets the handshakes of a connection that ends, and closes the next one at the repeated PUBREL
+//! [`router/routing.rs`]. A persistent client would never get in again. So such a PUBREL becomes a PINGREQ, whose answer becomes
+//! the PUBCOMP. Its message stays lost.
+//!
+//! rumqttd checks no login here, but logs a second CONNECT whole. So it is given no password.
+//!
 //! [`Guarded`] does all this by wrapping rumqttd's codec, through which each packet passes.
 
 use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
-use rumqttd::protocol::{ConnectReturnCode, Error, Packet, PingReq, Protocol, QoS};
+use rumqttd::protocol::{
+    ConnectReturnCode, Error, Packet, PingReq, Protocol, PubComp, PubCompReason, QoS,
+};
 
 use crate::conf::rumqttd::{Refusal, check_client_id, check_subscription, check_topic};
+use crate::mqtt::codec;
 
 /// A protocol with these checks. rumqttd makes a copy for each connection.
 #[derive(Debug, Clone, Default)]
@@ -24,7 +34,12 @@ pub(super) struct Guarded<P> {
     client: Option<Client>,
     /// The bytes of the CONNACK while it is held back.
     connack: RefCell<BytesMut>,
-    ping: Cell<Ping>,
+    /// Whether a PINGREQ must follow the held CONNACK.
+    needs_ping: Cell<bool>,
+    /// The PINGREQ packets that rumqttd has not answered yet, oldest first.
+    pings: RefCell<VecDeque<Ping>>,
+    /// The packet ids of the messages with QoS 2 whose PUBREL rumqttd expects.
+    unreleased: VecDeque<u16>,
     has_disconnected: bool,
 }
 
@@ -34,13 +49,13 @@ struct Client {
     is_clean_session: bool,
 }
 
-/// The state of the PINGREQ that follows a held CONNACK.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+/// Why rumqttd has got a PINGREQ.
+#[derive(Debug, Clone, Copy)]
 enum Ping {
-    #[default]
-    NotNeeded,
-    Due,
-    Unanswered,
+    OfClient,
+    AfterConnack,
+    /// It stands for a PUBREL with this packet id.
+    ForPubrel(u16),
 }
 
 impl Client {
@@ -64,14 +79,35 @@ fn check_raw_topic(topic: &[u8]) -> Result<(), Refusal> {
     check_topic(&String::from_utf8_lossy(topic))
 }
 
+/// The packet id of the next packet, if that is a PUBLISH with QoS 2. rumqttd's type does not show it.
+fn peek_qos2_id(stream: &[u8]) -> Option<u16> {
+    const TYPE_AND_QOS: u8 = 0b1111_0110;
+    const PUBLISH_WITH_QOS_2: u8 = 0b0011_0100;
+    if stream.first()? & TYPE_AND_QOS != PUBLISH_WITH_QOS_2 {
+        return None;
+    }
+    let (header, _) = codec::lengths(stream).ok()??;
+    let number_at = |at: usize| Some(u16::from_be_bytes(*stream.get(at..)?.first_chunk()?));
+    let topic_length = usize::from(number_at(header)?);
+    number_at(header + 2 + topic_length)
+}
+
+impl<P> Guarded<P> {
+    fn ping(&mut self, purpose: Ping) -> Packet {
+        self.pings.get_mut().push_back(purpose);
+        Packet::PingReq(PingReq)
+    }
+}
+
 impl<P: Protocol> Protocol for Guarded<P> {
     fn read_mut(&mut self, stream: &mut BytesMut, max_size: usize) -> Result<Packet, Error> {
-        if self.ping.get() == Ping::Due {
-            self.ping.set(Ping::Unanswered);
-            return Ok(Packet::PingReq(PingReq));
+        if self.needs_ping.take() {
+            return Ok(self.ping(Ping::AfterConnack));
         }
+        let qos2_id = peek_qos2_id(stream);
         let mut packet = self.protocol.read_mut(stream, max_size)?;
-        if let Packet::Connect(connect, ..) = &packet {
+        if let Packet::Connect(connect, .., login) = &mut packet {
+            *login = None;
             // rumqttd ignores a second CONNECT.
             self.client.get_or_insert_with(|| Client {
                 id: connect.client_id.clone(),
@@ -84,11 +120,22 @@ impl<P: Protocol> Protocol for Guarded<P> {
             tracing::warn!("Twinboard closes the connection of `{}`: {refusal}", client.id);
             return Err(Error::IncorrectPacketFormat);
         }
-        self.has_disconnected |= matches!(packet, Packet::Disconnect(..));
-        if let Packet::Publish(publish, _) = &mut packet {
-            // These are slices of a read buffer of 10 KiB, which would stay in memory as long as the message.
-            publish.topic = Bytes::copy_from_slice(&publish.topic);
-            publish.payload = Bytes::copy_from_slice(&publish.payload);
+        match &mut packet {
+            Packet::Disconnect(..) => self.has_disconnected = true,
+            Packet::PingReq(_) => return Ok(self.ping(Ping::OfClient)),
+            Packet::Publish(publish, _) => {
+                // These are slices of a read buffer of 10 KiB, which would stay in memory as long as the message.
+                publish.topic = Bytes::copy_from_slice(&publish.topic);
+                publish.payload = Bytes::copy_from_slice(&publish.payload);
+                self.unreleased.extend(qos2_id);
+            }
+            Packet::PubRel(release, _) => {
+                let Some(index) = self.unreleased.iter().position(|id| *id == release.pkid) else {
+                    return Ok(self.ping(Ping::ForPubrel(release.pkid)));
+                };
+                self.unreleased.remove(index);
+            }
+            _ => {}
         }
         Ok(packet)
     }
@@ -101,15 +148,20 @@ impl<P: Protocol> Protocol for Guarded<P> {
             && answer.code == ConnectReturnCode::Success
         {
             self.protocol.write(packet, &mut self.connack.borrow_mut())?;
-            self.ping.set(Ping::Due);
+            self.needs_ping.set(true);
             return Ok(0);
         }
         let connack = self.connack.take();
         buffer.extend_from_slice(&connack);
-        if matches!(packet, Packet::PingResp(_)) && self.ping.get() == Ping::Unanswered {
-            self.ping.set(Ping::NotNeeded);
-            return Ok(connack.len());
-        }
+        let answered =
+            self.pings.borrow_mut().pop_front_if(|_| matches!(packet, Packet::PingResp(_)));
+        let packet = match answered {
+            Some(Ping::AfterConnack) => return Ok(connack.len()),
+            Some(Ping::ForPubrel(pkid)) => {
+                Packet::PubComp(PubComp { pkid, reason: PubCompReason::Success }, None)
+            }
+            Some(Ping::OfClient) | None => packet,
+        };
         Ok(connack.len() + self.protocol.write(packet, buffer)?)
     }
 }
@@ -128,7 +180,9 @@ mod tests {
             protocol: V4,
             client: None,
             connack: RefCell::default(),
-            ping: Cell::default(),
+            needs_ping: Cell::default(),
+            pings: RefCell::default(),
+            unreleased: VecDeque::new(),
             has_disconnected: false,
         };
         let mut sent = BytesMut::new();
