@@ -39,6 +39,7 @@ pub mod sensor;
 pub mod sensors;
 pub mod session;
 pub mod state;
+mod unreleased;
 
 #[cfg(test)]
 mod system_tests;

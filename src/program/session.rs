@@ -15,6 +15,7 @@ use bytes::Bytes;
 
 use super::console::SubscriberProgress;
 use super::limits::{KEEP_ALIVE, MAX_IN_FLIGHT};
+use super::unreleased::Unreleased;
 use super::{ConnectOptions, Input, Link, Output, Token};
 use crate::mqtt::packet::{
     Connect, ProtocolLevel, Publish, Subscribe, SubscribeOptions, Unsubscribe,
@@ -56,9 +57,8 @@ pub struct Session {
     events: Vec<Input>,
     /// It subscribes to these when it first connects, and again when the broker has no session for it.
     pub subscriptions: Vec<(Filter, QoS)>,
-    /// The ids of received QoS 2 messages whose PUBREL has not come yet.
-    inbound_ids: BTreeSet<PacketId>,
-    /// The part of `inbound_ids` that came on this connection.
+    unreleased: Unreleased,
+    /// The ids in `unreleased` that came on this connection.
     open_inbound_ids: BTreeSet<PacketId>,
     /// Messages it received, in order. A QoS 2 message is here once, even if it was sent again.
     pub received: Vec<Publish>,
@@ -107,7 +107,7 @@ impl Session {
             last_id: 0,
             events: Vec::new(),
             subscriptions: Vec::new(),
-            inbound_ids: BTreeSet::new(),
+            unreleased: Unreleased::default(),
             open_inbound_ids: BTreeSet::new(),
             received: Vec::new(),
             acknowledged: Vec::new(),
@@ -158,7 +158,7 @@ impl Session {
     /// Forgets its handshakes and packet ids, as when its process restarts.
     pub fn reset_state(&mut self) {
         self.in_flight.clear();
-        self.inbound_ids.clear();
+        self.unreleased.clear();
         self.todo.clear();
         self.events.clear();
         self.last_id = 0;
@@ -329,7 +329,7 @@ impl Session {
                 self.send_pending()
             }
             Packet::PubRel(ack) => {
-                self.inbound_ids.remove(&ack.id);
+                self.unreleased.release(ack.id.get());
                 self.open_inbound_ids.remove(&ack.id);
                 vec![Packet::PubComp(ack.id.into())]
             }
@@ -357,7 +357,7 @@ impl Session {
         self.events.push(Input::Connected { session_present });
         let mut packets = Vec::new();
         if !session_present {
-            self.inbound_ids.clear();
+            self.unreleased.clear();
             if !self.subscriptions.is_empty() {
                 packets.push(self.subscribe_packet(self.subscriptions.clone()));
             }
@@ -393,7 +393,12 @@ impl Session {
                     "{}: the broker sent more than {limit} messages at once",
                     self.options.client_id
                 );
-                if self.inbound_ids.insert(id) {
+                // The client of a test goes by the id alone, so that a broker's mistake shows.
+                let is_id_taken = !self.is_program && self.unreleased.contains(id.get());
+                let Publish { topic, payload, retain, .. } = &publish;
+                if !is_id_taken
+                    && self.unreleased.receive(id.get(), topic.as_str(), payload, *retain)
+                {
                     self.store_message(publish);
                 }
                 vec![Packet::PubRec(id.into())]

@@ -10,8 +10,7 @@
 //! - On every reconnect it forgets which inbound QoS 2 ids are open. It then treats the PUBREL of a
 //!   resumed session as a protocol error and reconnects, forever. So every id is registered as open
 //!   when a session is resumed, and again after its PUBREL: each PUBREL gets its PUBCOMP.
-//! - It delivers a resent QoS 2 PUBLISH twice. So delivered ids are kept here until their PUBREL,
-//!   with a digest of the message: another message with the same id is new.
+//! - It delivers a resent QoS 2 PUBLISH twice. So [`Unreleased`] recognizes it.
 //! - After an error, its buffered events stay and would mix with those of the next connection. So
 //!   they are handled before the disconnection.
 //! - Its channel keeps requests over a reconnect, and on session present = 0 it drops everything.
@@ -30,8 +29,6 @@
 //! - It sends PUBREC before the program has handled the message. That is correct here: the
 //!   program's memory is lost with its process, and the next process asks for the kept messages.
 
-use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -46,6 +43,7 @@ use super::outbox::{Outbox, to_rumqttc};
 use crate::mqtt::Reason;
 use crate::mqtt::Topic;
 use crate::program::limits::{KEEP_ALIVE, MAX_IN_FLIGHT};
+use crate::program::unreleased::Unreleased;
 use crate::program::{ConnectOptions, Input, Link};
 
 /// The longest remaining length of an MQTT packet, in bytes. [MQTT 3.1.1, section 2.2.3]
@@ -72,8 +70,7 @@ pub(super) struct Client {
     address: SocketAddr,
     events: EventLoop,
     outbox: Outbox,
-    /// Inbound QoS 2 ids between delivery and PUBREL, each with a digest of its message.
-    delivered: BTreeMap<u16, u64>,
+    unreleased: Unreleased,
     /// Whether an earlier process may have left handshakes open.
     pub(super) releases_old_ids: bool,
 }
@@ -133,8 +130,8 @@ impl Client {
         let (requests, mut events) = AsyncClient::new(options, 2 * usize::from(MAX_IN_FLIGHT));
         events.network_options.set_tcp_nodelay(true);
         let outbox = Outbox::new(requests);
-        let delivered = BTreeMap::new();
-        Self { connect_options, link, address, events, outbox, delivered, releases_old_ids: true }
+        let unreleased = Unreleased::default();
+        Self { connect_options, link, address, events, outbox, unreleased, releases_old_ids: true }
     }
 
     fn event(&mut self, event: rumqttc::Event) -> Option<ClientEvent> {
@@ -153,7 +150,7 @@ impl Client {
             Packet::SubAck(suback) => Some(self.subscribed(&suback)),
             Packet::Publish(publish) => return self.publish(publish),
             Packet::PubRel(pubrel) => {
-                self.delivered.remove(&pubrel.pkid);
+                self.unreleased.release(pubrel.pkid);
                 self.register(pubrel.pkid);
                 None
             }
@@ -181,7 +178,7 @@ impl Client {
         if session_present {
             (1..=u16::MAX).for_each(|id| self.register(id));
         } else {
-            self.delivered.clear();
+            self.unreleased.clear();
             self.outbox.in_flight.clear();
             self.outbox.resent.clear();
         }
@@ -219,15 +216,12 @@ impl Client {
     }
 
     fn publish(&mut self, publish: Publish) -> Option<ClientEvent> {
-        if publish.qos == rumqttc::QoS::ExactlyOnce {
-            let mut digest = DefaultHasher::new();
-            (&publish.topic, &publish.payload, publish.retain).hash(&mut digest);
-            let digest = digest.finish();
-            if self.delivered.insert(publish.pkid, digest) == Some(digest) {
-                return None;
-            }
+        let Publish { topic, payload, retain, qos, pkid, .. } = publish;
+        if qos == rumqttc::QoS::ExactlyOnce
+            && !self.unreleased.receive(pkid, &topic, &payload, retain)
+        {
+            return None;
         }
-        let Publish { topic, payload, retain, .. } = publish;
         Some(match Topic::parse(&topic) {
             Ok(topic) => ClientEvent::Input(Input::Message { topic, payload, retain }),
             Err(error) => ClientEvent::InvalidMessage { topic, reason: error.to_string() },
