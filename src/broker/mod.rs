@@ -201,8 +201,14 @@ impl Broker {
             Input::Traffic { received_bytes, sent_bytes } => {
                 self.counters.bytes += Traffic { received: received_bytes, sent: sent_bytes };
             }
-            Input::DeadlineReached => self.run_due_timers(),
-            Input::Shutdown => self.shut_down(),
+            Input::DeadlineReached => {
+                self.journal.flush_lazy_records();
+                self.run_due_timers();
+            }
+            Input::Shutdown => {
+                self.journal.flush_lazy_records();
+                self.shut_down();
+            }
         }
         self.finish_input(outputs);
     }

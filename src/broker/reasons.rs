@@ -70,6 +70,7 @@ reasons! {
     /// The ends of a connection, or of a bridge, that other code reacts to. The other ends are only shown.
     Ending {
         TakenOver => "another connection has taken over the client id",
+        Disconnect => "it sent DISCONNECT",
         Shutdown => "the broker stops",
         NoPingAnswer => "PINGREQ was not answered within the keep-alive",
         RetainNotAvailable => "retained messages are not available",

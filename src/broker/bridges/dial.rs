@@ -61,7 +61,7 @@ impl Broker {
             (BridgeCommand::Stop, Link::Up { conn, .. }) => {
                 let conn = *conn;
                 self.bridges[bridge.0].link = Link::Stopped;
-                self.notify_remote(bridge, conn, false);
+                self.notify_remote(bridge, conn, false, false);
                 let notice = self.disconnect_notice();
                 self.send(conn, Packet::Disconnect(notice), false);
                 self.close(conn, "the bridge was stopped");

@@ -150,6 +150,9 @@ impl Broker {
         let name = settings.name.clone();
         self.emit_event(Event::BridgeUp { bridge: name, session_present });
         let accepts = Accepts::of(&answer.properties);
+        // After its first packet, the remote broker calls a new session present. So the loss of the
+        // old one must be on the disk before.
+        let after_commit = !session_present && self.expects_remote_session(bridge);
         if session_present {
             let (outgoing, mut journal) =
                 self.sessions[key].outgoing_and_journal(&mut self.journal);
@@ -157,7 +160,7 @@ impl Broker {
         } else {
             self.remote_session_lost(bridge, accepts);
         }
-        self.notify_remote(bridge, conn, true);
+        self.notify_remote(bridge, conn, true, after_commit);
         self.sessions[key].begin_connection(conn);
         if self.settings.limits.has(Difference::RetainedAgain) && !settings.peer {
             // In this order, the new state is among the retained messages, and the remote broker sends none of them back.
@@ -206,11 +209,17 @@ impl Broker {
         }
     }
 
+    /// Whether a bridge has had a session that its remote broker should have kept.
+    fn expects_remote_session(&self, bridge: BridgeNumber) -> bool {
+        let session = &self.sessions[self.bridges[bridge.0].session];
+        let had_session = session.retained_sent_for.is_some() || !session.subscriptions.is_empty();
+        had_session && !self.bridge_settings(bridge).cleansession
+    }
+
     /// The remote broker has no session of this bridge: unfinished messages are sent as new ones.
     fn remote_session_lost(&mut self, bridge: BridgeNumber, accepts: Accepts) {
         let key = self.bridges[bridge.0].session;
-        let session = &self.sessions[key];
-        let had_session = session.retained_sent_for.is_some() || !session.subscriptions.is_empty();
+        let was_expected = self.expects_remote_session(bridge);
         // Mosquitto does not look at Session Present.
         let resumes_anyway = self.settings.limits.has(Difference::Packets);
         let unreleased_count =
@@ -231,7 +240,7 @@ impl Broker {
         }
         self.forget_granted(key);
         let settings = self.bridge_settings(bridge);
-        if had_session && !settings.cleansession {
+        if was_expected {
             let in_flight = unreleased_count + done.len() + resent_count;
             let bridge = settings.name.clone();
             self.emit_event(Event::RemoteForgot { bridge, in_flight });
@@ -274,7 +283,13 @@ impl Broker {
     }
 
     /// Publishes the bridge's notification on the remote broker: `1` if it is `up`, else `0`.
-    pub(super) fn notify_remote(&mut self, bridge: BridgeNumber, conn: ConnId, up: bool) {
+    pub(super) fn notify_remote(
+        &mut self,
+        bridge: BridgeNumber,
+        conn: ConnId,
+        up: bool,
+        after_commit: bool,
+    ) {
         let settings = self.bridge_settings(bridge);
         if !settings.notifications || settings.notifications_local_only {
             return;
@@ -295,7 +310,7 @@ impl Broker {
         let retain = message.retain && outgoing_retain && accepts.retain;
         let publish = Publish::of(&Message { retain, ..message }, id);
         let trace_info = TraceInfo { message: None, cause: Cause::Live };
-        self.send_message(conn, Packet::Publish(publish), trace_info, false);
+        self.send_message(conn, Packet::Publish(publish), trace_info, after_commit);
     }
 }
 

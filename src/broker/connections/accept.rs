@@ -265,12 +265,20 @@ impl Broker {
         let records_before = self.journal.waiting();
         let is_peer = connect.level == ProtocolLevel::V5 && peer::is_peer(&connect.properties);
         self.has_peers |= is_peer;
-        if (is_peer || connect.bridge) && !connect.clean_start {
+        let is_bridge = (is_peer || connect.bridge) && !self.settings.limits.like_mosquitto;
+        if is_bridge && !connect.clean_start {
             self.end_unknown_session(client);
+        }
+        // A node that starts anew gives up its queue here, whether or not it gets the CONNACK.
+        if is_peer
+            && connect.clean_start
+            && let Some(old) = self.sessions.find(client)
+        {
+            self.note_ended_session(old);
         }
         let (key, session_present) =
             self.open_session(client, connect.clean_start, expiry, is_peer);
-        self.sessions[key].is_unconfirmed = !session_present;
+        self.sessions[key].set_unconfirmed(is_bridge && !session_present, &mut self.journal);
         self.sessions[key].begin_connection(conn);
         self.sessions[key].is_v5 = connect.level == ProtocolLevel::V5;
         self.sessions[key].connected_at = self.now;
@@ -322,15 +330,14 @@ impl Broker {
     }
 
     /// Ends the empty session of a bridge that may not know of it, because the CONNACK that called it new was lost. The
-    /// bridge would take it for an earlier session, and never subscribe again. A peer always has a subscription, so its
-    /// session is recognized after a restart, too. Mosquitto's bridges subscribe on each connection, and need none of this.
+    /// bridge would take it for an earlier session, and never subscribe again.
+    /// Mosquitto's bridges subscribe on each connection, and need none of this.
     /// A broker may discard a session under conditions of its own. [MQTT 3.1.1, section 4.1]
     fn end_unknown_session(&mut self, client: &ClientId) {
         let Some(key) = self.sessions.find(client) else { return };
         let session = &self.sessions[key];
         let is_unsubscribed_peer = session.outgoing.for_peer && session.subscriptions.is_empty();
-        if (session.is_unconfirmed || is_unsubscribed_peer) && !self.settings.limits.like_mosquitto
-        {
+        if session.is_unconfirmed || is_unsubscribed_peer {
             self.note_ended_session(key);
             self.end_session(key);
         }

@@ -108,7 +108,7 @@ impl Broker {
         if notice.reason == Reason::Success && !defect::is_planted(Defect::WillAfterDisconnect) {
             self.sessions[key].set_will(None, &mut self.journal);
         }
-        let text = "it sent DISCONNECT";
+        let text = Ending::Disconnect.text();
         let latest = self.journal.latest();
         if self.journal.is_durable(latest) || self.journal.commit_error().is_some() {
             return self.close(conn, text);

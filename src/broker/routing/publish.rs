@@ -39,7 +39,7 @@ impl Broker {
         key: SessionKey,
         packet: Packet,
     ) {
-        self.sessions[key].is_unconfirmed = false;
+        self.sessions[key].set_unconfirmed(false, &mut self.journal);
         match packet {
             Packet::Publish(publish) => self.client_publish(conn, key, publish),
             Packet::Subscribe(packet) => self.subscribe(conn, key, &packet),

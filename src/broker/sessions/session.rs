@@ -74,7 +74,7 @@ pub(crate) struct Session {
     pub connected_at: Duration,
     /// Whether this is a node that cannot continue the session after a restart.
     pub has_no_store: bool,
-    /// Whether a CONNECT has begun it, and its client has sent no further packet.
+    /// Whether the CONNECT of a bridge has begun it, and that has sent no further packet.
     pub is_unconfirmed: bool,
     /// Whether its last connection is closed, but packets from it still wait for slow subscribers.
     pub closing: bool,
@@ -128,6 +128,7 @@ impl Session {
                 .map(|(id, digest)| (*id, ReceivedQos2 { digest: *digest, connection_number: 0 }))
                 .collect(),
             retained_sent_for: stored.retained_sent_for,
+            is_unconfirmed: stored.missed_retained && stored.subscriptions.is_empty(),
             missed_retained: stored.missed_retained,
             ..Self::new(client, true, bridge)
         }
@@ -227,6 +228,17 @@ impl Session {
         if self.retained_sent_for != rules {
             self.retained_sent_for = rules;
             self.journal(journal).record(|client| Record::BridgeRetainedSent { client, rules });
+        }
+    }
+
+    /// An unconfirmed session is stored as one that has missed retained messages, although it has no
+    /// subscription. That of a peer needs no record: a peer always subscribes.
+    pub(crate) fn set_unconfirmed(&mut self, is_unconfirmed: bool, journal: &mut Journal) {
+        let has_changed =
+            std::mem::replace(&mut self.is_unconfirmed, is_unconfirmed) != is_unconfirmed;
+        if has_changed && self.persistent && !self.outgoing.for_peer {
+            let client = self.client.clone();
+            journal.record_lazily(Record::MissedRetained { client, missed: is_unconfirmed });
         }
     }
 

@@ -29,6 +29,8 @@ pub(crate) struct Journal {
     last_taken: u64,
     /// Number of records that were taken and are not durable yet.
     records_at_store: usize,
+    /// How many of `records` come from [`Self::record_lazily`].
+    lazy: usize,
     /// The number of the last durable commit.
     committed: u64,
     /// Messages that retained messages, deliveries and wills refer to, durable or not.
@@ -64,6 +66,22 @@ impl Journal {
         }
     }
 
+    /// Adds a record that is not worth a commit of its own, and for which no packet waits. It goes
+    /// with the next commit, whose event does not count it: the checksums of saved runs depend on that.
+    pub(crate) fn record_lazily(&mut self, record: Record) {
+        self.lazy += usize::from(self.enabled);
+        self.record(record);
+    }
+
+    /// Lets the lazy records have a commit, even if nothing else changes.
+    pub(crate) fn flush_lazy_records(&mut self) {
+        self.lazy = 0;
+    }
+
+    fn is_idle(&self) -> bool {
+        self.records.len() == self.lazy
+    }
+
     /// Whether the wills of sessions that end with their connection are stored. Mosquitto stores no wills.
     pub(crate) fn stores_wills(&self) -> bool {
         self.enabled && !self.saves_rarely
@@ -91,7 +109,7 @@ impl Journal {
 
     /// The commit that the newest change belongs to, whether it was taken or not.
     pub(crate) fn latest(&self) -> u64 {
-        match (self.saves_rarely, self.records.is_empty()) {
+        match (self.saves_rarely, self.is_idle()) {
             (true, _) => self.committed,
             (false, true) => self.last_taken,
             (false, false) => self.last_taken + 1,
@@ -106,17 +124,17 @@ impl Journal {
     /// Takes all changes since the last call as one commit.
     pub(crate) fn take(&mut self) -> Option<Commit> {
         let save_due = std::mem::take(&mut self.save_due);
-        if self.records.is_empty() || self.saves_rarely && !save_due {
+        if self.is_idle() || self.saves_rarely && !save_due {
             return None;
         }
         self.last_taken += 1;
-        self.records_at_store += self.records.len();
+        self.records_at_store += self.records.len() - std::mem::take(&mut self.lazy);
         Some(Commit { number: self.last_taken, records: std::mem::take(&mut self.records) })
     }
 
     /// Number of changes that were not taken yet, although the store should have them.
     pub(crate) fn waiting(&self) -> usize {
-        if self.saves_rarely { 0 } else { self.records.len() }
+        if self.saves_rarely { 0 } else { self.records.len() - self.lazy }
     }
 
     /// Number of changes since the last save.
