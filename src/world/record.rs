@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use time::OffsetDateTime;
 
+use super::commands::membership::Membership;
 use super::console::Transcript;
 use super::snapshot::{LabView, NodeView, Snapshot};
 use super::view::{self, HostInfo};
@@ -60,6 +61,7 @@ pub(super) struct WorldRecord {
     pub(super) observed: ObservedConnections,
     pub(super) history: History,
     pub(super) console: Transcript,
+    pub(super) membership: Membership,
     /// Those of `causes` that are present mistakes of the user's own clients.
     mistakes: Arc<[Diagnosis]>,
     /// All diagnoses of the ledger at the last verdict.
@@ -84,10 +86,11 @@ pub(super) struct WorldRecord {
 }
 
 impl WorldRecord {
-    /// Tells the history which system runs now. Returns the event that tells the trace of it.
+    /// Notes which system runs now. Returns the event that tells the trace of it.
     #[must_use]
     pub(super) fn follow_system(&mut self, system: &System) -> Event {
         self.history.follow_system(system, &self.ledger);
+        self.membership.follow_system(system);
         Fact::System(SystemFacts::of(system)).into()
     }
 
@@ -104,6 +107,7 @@ impl WorldRecord {
             }
             _ => {}
         }
+        self.membership.record(&event);
         let entry = self.trace.add(at, event);
         self.ledger.record(&entry);
         self.history.record(&entry, &self.ledger);

@@ -6,6 +6,7 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use crate::common::answer::{BOTH_WORLDS, answer_in, with_script};
 use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};
 use crate::common::twinboard;
@@ -51,6 +52,25 @@ fn the_script_passes_in_both_worlds() {
     twinboard(&["sim", "cluster"]);
     twinboard(&["sim", "cluster", "--seeds", &format!("0..{}", sample::count(20))]);
     twinboard(&["run", "--ports", "auto", "--data", data, "cluster"]);
+}
+
+#[test]
+fn a_node_that_was_frozen_during_a_restart_connects_again_in_both_worlds() {
+    let steps = [
+        "wait_until = { connected = 'node2_from_node3' }",
+        "wait_until = { shows = { program = 'global_display', sensor = 5, as = 'ok' } }",
+        "freeze = { broker = 'node2' }",
+        "restart = { broker = 'node3' }",
+        "wait = 1",
+        "thaw = { broker = 'node2' }",
+        "set = { program = 'card2_monitor', sensor = 5, ok = false }",
+        "wait_until = { shows = { program = 'global_display', sensor = 5, as = 'ko' } }\nwithin = 60",
+        "wait_until = { connected = 'node2_from_node3' }\nwithin = 60",
+    ];
+    for world in BOTH_WORLDS {
+        let (said, status) = answer_in(with_script("cluster", &steps).path(), world);
+        assert_eq!(status, Some(0), "{said}");
+    }
 }
 
 #[test]

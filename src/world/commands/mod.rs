@@ -11,11 +11,13 @@
 //! request. The flag of `world.end` is true for a clean stop, and false for a kill.
 
 mod goal;
+pub(super) mod membership;
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
+use self::membership::announce_members;
 use super::console;
 use super::request::Request;
 use super::snapshot::RunState;
@@ -43,6 +45,7 @@ pub(super) async fn execute<W: WorldBackend>(world: &mut W, request: Request) {
         }
         Request::Live(request) => world.handle_live(request).await,
     };
+    announce_members(world).await;
     let error = match result {
         Ok(()) => goal::why_ignored(world, &request).await,
         Err(error) => {
@@ -111,12 +114,11 @@ async fn carry_out<W: WorldBackend>(world: &mut W, command: Command) -> Result<(
 /// command.
 pub(super) async fn start_everything<W: WorldBackend>(world: &mut W) -> Result<(), String> {
     let mut result = Ok(());
-    let cluster = cluster_nodes(world);
     for host in 0..world.system().hosts.len() {
         world.mend_cables(host);
         world.set_disk(host, None);
         if !world.system().hosts[host].spare
-            && let Err(why) = power_on(world, host, &cluster).await
+            && let Err(why) = power_on(world, host).await
         {
             result = Err(why);
         }
@@ -250,8 +252,7 @@ async fn act_on_node<W: WorldBackend>(
         ended = end(world, node, action != Action::Kill).await;
     }
     if matches!(action, Action::Start | Action::Restart) {
-        let cluster = cluster_nodes(world);
-        start(world, node, &cluster).await?;
+        start(world, node).await?;
     }
     ended
 }
@@ -267,53 +268,14 @@ async fn end<W: WorldBackend>(world: &mut W, node: NodeIndex, cleanly: bool) -> 
     }
 }
 
-/// Starts a node. The error says why it does not run. `cluster` is what [`cluster_nodes`] returns.
-async fn start<W: WorldBackend>(
-    world: &mut W,
-    node: NodeIndex,
-    cluster: &[NodeIndex],
-) -> Result<(), String> {
+/// Starts a node. The error says why it does not run.
+async fn start<W: WorldBackend>(world: &mut W, node: NodeIndex) -> Result<(), String> {
     world.start(node).await;
     if let RunState::Failed(why) = world.run_state(node) {
         return Err(why.clone());
     }
-    introduce(world, node, cluster)
-}
-
-/// The brokers that are members of a cluster.
-fn cluster_nodes<W: WorldBackend>(world: &W) -> Vec<NodeIndex> {
-    let nodes = world.system().brokers().filter(|(.., broker)| broker.settings.cluster.is_some());
-    nodes.map(|(index, ..)| index).collect()
-}
-
-/// Lets a node of a cluster and all others that run connect to each other. Outside the lab, they
-/// find each other.
-fn introduce<W: WorldBackend>(
-    world: &mut W,
-    new: NodeIndex,
-    cluster: &[NodeIndex],
-) -> Result<(), String> {
-    let system = Arc::clone(world.system());
-    let is_new = |node: &NodeName| *node == system.node(new).name;
-    for &index in cluster {
-        if *world.run_state(index) != RunState::Running {
-            continue;
-        }
-        let Some(broker) = system.node(index).as_broker() else { continue };
-        let bridges = broker.bridges.iter().zip(&broker.settings.bridges);
-        for (bridge_index, (bridge, settings)) in bridges.enumerate() {
-            if !settings.peer {
-                continue;
-            }
-            let Some(remote) = &bridge.remote else { continue };
-            let involves_new_node = index == new || is_new(remote);
-            if involves_new_node
-                && *world.run_state(system.node_index(remote)?) == RunState::Running
-            {
-                let commands = [BridgeCommand::Start, BridgeCommand::Retry];
-                command_bridge_at(world, index, bridge_index, &commands)?;
-            }
-        }
+    if !is_program(world.system(), node) {
+        announce_members(world).await;
     }
     Ok(())
 }
@@ -392,8 +354,7 @@ async fn power<W: WorldBackend>(world: &mut W, name: &HostName, on: bool) -> Res
     }
     world.record(Event::Power { board: name.clone(), on });
     if on {
-        let cluster = cluster_nodes(world);
-        return power_on(world, host, &cluster).await;
+        return power_on(world, host).await;
     }
     world.set_power(host, false);
     for node in nodes_of(world, host) {
@@ -402,16 +363,12 @@ async fn power<W: WorldBackend>(world: &mut W, name: &HostName, on: bool) -> Res
     Ok(())
 }
 
-async fn power_on<W: WorldBackend>(
-    world: &mut W,
-    host: usize,
-    cluster: &[NodeIndex],
-) -> Result<(), String> {
+async fn power_on<W: WorldBackend>(world: &mut W, host: usize) -> Result<(), String> {
     world.set_power(host, true);
     let mut result = Ok(());
     for node in nodes_of(world, host) {
         if !world.system().node(node).is_spare() {
-            result = result.and(start(world, node, cluster).await);
+            result = result.and(start(world, node).await);
         }
     }
     result
@@ -561,12 +518,11 @@ async fn change_system<W: WorldBackend>(world: &mut W, new: Arc<System>) -> Resu
             world.set_power(at, true);
         }
     }
-    let cluster = cluster_nodes(world);
     for index in system.indexes().filter(|index| world.has_power(index.host)).collect::<Vec<_>>() {
         let node = system.node(index);
         let is_new = old.find(&node.name).is_none() && !node.is_spare();
         if is_new || restarted.contains(&node.name) {
-            result = result.and(start(world, index, &cluster).await);
+            result = result.and(start(world, index).await);
         }
     }
     result.and(retry_bridges(world))

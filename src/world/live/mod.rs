@@ -60,6 +60,7 @@ use self::last_states::LastStatesFile;
 use self::ports::PublicPorts;
 use self::reports::{ReportSender, WorldReport};
 use super::backend::WorldBackend;
+use super::commands::membership::{ANNOUNCE_EVERY, announce_members};
 use super::commands::{execute, start_everything, stop_everything};
 use super::lab_view::HttpAnswer;
 use super::record::WorldRecord;
@@ -480,6 +481,8 @@ impl World {
         let mut next_look = Instant::now();
         let mut end_checks = interval(CHECK_ENDS_EVERY);
         end_checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut announcements = interval(ANNOUNCE_EVERY);
+        announcements.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             // An old verdict is renewed even if nothing else changes.
             let judge_again = Instant::from_std(self.clock.instant(self.judge_again));
@@ -503,6 +506,9 @@ impl World {
                 }
                 () = self.report_sender.changed(), if !dirty => dirty = true,
                 _ = end_checks.tick(), if !dirty => dirty = self.has_ended_node(),
+                _ = announcements.tick(), if self.record.membership.has_cluster() => {
+                    announce_members(&mut self).await;
+                }
                 () = sleep_until(due), if dirty || self.record.is_verdict_stale() => {
                     self.send_snapshot().await;
                     next_snapshot = Instant::now() + SNAPSHOT_EVERY;

@@ -182,6 +182,8 @@ enum SimEvent {
     /// A program's timer.
     Alarm(ClientNumber),
     PowerOn(NodeNumber),
+    /// Does nothing here. A [`World`] looks at its own timer after each event.
+    WakeWorld,
     /// A balancer checks its brokers.
     CheckTargets {
         node: NodeNumber,
@@ -284,7 +286,8 @@ impl Sim {
             SimEvent::Committed { node, start } => self.committed(node, start),
             SimEvent::Wake { node, start } => {
                 if self.nodes[node.0].still_runs(start) {
-                    self.nodes[node.0].wake = None;
+                    // An event whose timer was moved must not clear it: each would set a further one.
+                    self.nodes[node.0].wake.take_if(|at| *at <= self.now);
                     self.input(node, Input::DeadlineReached);
                 }
             }
@@ -300,6 +303,7 @@ impl Sim {
             SimEvent::Ping { client, dials } => self.ping(client, dials),
             SimEvent::Unanswered { client, dials } => self.unanswered(client, dials),
             SimEvent::Alarm(program) => self.alarm(program),
+            SimEvent::WakeWorld => {}
             SimEvent::PowerOn(node) => self.power_on(node),
             SimEvent::CheckTargets { node, start } => {
                 if self.nodes[node.0].still_runs(start) {

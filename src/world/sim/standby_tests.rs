@@ -609,3 +609,20 @@ fn a_machine_that_stops_leaves_no_deadline_due() {
         assert!(machine.deadline().is_none_or(|at| at > later), "{:?}", machine.deadline());
     }
 }
+
+/// Each timer that stays costs time in each further second.
+#[test]
+fn a_busy_pair_does_not_gather_timers() {
+    let mut test = PairTest::new(SERVES_ALONE);
+    let mut most_events_during = |messages: usize| {
+        let mut most = 0;
+        for _ in 0..messages {
+            test.publish(1);
+            test.sim.run_for(Duration::from_millis(200));
+            most = most.max(test.sim.event_queue.len());
+        }
+        most
+    };
+    let (early, late) = (most_events_during(100), most_events_during(900));
+    assert!(late < 2 * early, "{early} events, and then {late}");
+}

@@ -19,7 +19,7 @@ use super::client::Client;
 use super::latency::LatencyModel;
 use super::watch::Recorded;
 use super::wiring::Wiring;
-use super::{ClientNumber, NodeNumber, Sim};
+use super::{ClientNumber, NodeNumber, Sim, SimEvent};
 use crate::conf::Engine;
 use crate::program::ProgramState;
 use crate::system::Command;
@@ -29,6 +29,7 @@ use crate::trace::{BridgeFacts, Endpoint, Entry, Event};
 use crate::verdict::Verdict;
 use crate::verdict::ledger::Ledger;
 use crate::world::backend::WorldBackend;
+use crate::world::commands::membership::{ANNOUNCE_EVERY, announce_members};
 use crate::world::commands::{cut_looping_bridge, execute, start_everything};
 use crate::world::console;
 use crate::world::record::WorldRecord;
@@ -42,6 +43,8 @@ pub struct World {
     pub(super) hosts: Vec<Host>,
     /// The cables of each host, and which programs connect to which node.
     pub(super) wiring: Arc<Wiring>,
+    /// When the members of a cluster are announced again.
+    announce_at: Duration,
 }
 
 #[derive(Debug, Clone)]
@@ -103,6 +106,7 @@ impl World {
             sim: Sim { latency_model, record: Some(Recorded::default()), ..Sim::new() },
             hosts: Vec::new(),
             wiring: Arc::default(),
+            announce_at: Duration::ZERO,
         };
         world.place(&system)?;
         Ok(world)
@@ -226,8 +230,17 @@ impl World {
         // it follows only an event: otherwise the run would depend on where its caller pauses.
         if stepped {
             ready(console::end_finished(self));
+            self.repeat_announcement();
         }
         stepped
+    }
+
+    fn repeat_announcement(&mut self) {
+        if self.now() >= self.announce_at && self.world_record().membership.has_cluster() {
+            self.announce_at = self.now() + ANNOUNCE_EVERY;
+            self.sim.schedule(ANNOUNCE_EVERY, SimEvent::WakeWorld);
+            ready(announce_members(self));
+        }
     }
 
     /// Processes all events that are due by `until`.

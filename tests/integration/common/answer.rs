@@ -51,3 +51,18 @@ pub fn assert_says(answer: &str, said: &[&str], not_said: &[&str]) {
 pub fn compose(tag: &str, volumes: &[&str]) -> String {
     format!("services:\n  hub:\n    image: eclipse-mosquitto:{tag}\n    volumes: {volumes:?}\n")
 }
+
+/// The files of a built-in system with another script. Each step is the text of one `[[step]]`.
+pub fn with_script(system: &str, steps: &[&str]) -> TempDir {
+    let folder = folder(&[]);
+    let (said, status) = answer_in(folder.path(), &["new", "--like", system]);
+    assert_eq!(status, Some(0), "{said}");
+    let file = folder.path().join("scenario.toml");
+    let scenario = std::fs::read_to_string(&file).expect("a scenario");
+    let (boards, _) = scenario.split_once("\n[[step]]").expect("a script");
+    std::fs::write(file, [&[boards], steps].concat().join("\n[[step]]\n")).expect("a file");
+    folder
+}
+
+/// The commands that play a script in the simulated world, and in the live one.
+pub const BOTH_WORLDS: [&[&str]; 2] = [&["sim"], &["run", "--ports", "auto", "--data", "data"]];
