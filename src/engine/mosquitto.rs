@@ -113,6 +113,11 @@ pub fn dropped_client(line: &str) -> Option<&str> {
     line.strip_prefix(DROP_PREFIX)?.strip_suffix('.')
 }
 
+/// Whether a line of mosquitto's log says that it has refused a connection for `max_connections`.
+pub(crate) fn is_connection_limit(line: &str) -> bool {
+    line.starts_with("Client connection from") && line.ends_with("max_connections exceeded.")
+}
+
 /// Whether this process, and so each mosquitto that it starts, runs as root.
 pub fn is_root() -> bool {
     #[cfg(unix)]

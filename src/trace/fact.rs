@@ -42,6 +42,10 @@ pub(crate) enum Fact {
         board: HostName,
         count: u64,
     },
+    /// A broker without events of its own has refused a connection for `max_connections`.
+    ConnectionLimit {
+        board: HostName,
+    },
     /// A relay has not brought something across, because of a limit of rumqttd. `board` has the relay.
     RelayGap {
         board: HostName,

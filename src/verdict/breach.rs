@@ -48,8 +48,13 @@ pub(super) fn lost(ledger: &Ledger, message: &Message, delivery: &Delivery) -> B
             message.topic, delivery.qos
         )
     } else {
+        let failure = if delivery.has_reached_receiver() {
+            format!("lost it before its handshake with {receiver} was complete")
+        } else {
+            format!("{receiver} never received it")
+        };
         format!(
-            "`{broker}` acknowledged {} ({}) from `{}`, but {receiver} never received it",
+            "`{broker}` acknowledged {} ({}) from `{}`, but {failure}",
             describe(message),
             message.qos,
             message.publisher.client

@@ -16,6 +16,8 @@ use crate::trace::Endpoint;
 
 /// For how many sessions one cause is kept. More would not help the reader.
 const MAX_CAUSES: usize = 20;
+/// How many different refusals of one kind are described for a session. Further ones are counted.
+const MAX_REASONS: usize = 5;
 /// Fewer takeovers are not reported: a client that has not noticed the end of its connection takes
 /// it over once.
 const MIN_TAKEOVERS: u64 = 3;
@@ -32,6 +34,8 @@ pub(crate) enum Cause {
     DiskErased,
     /// A broker without persistence has ended.
     InMemory,
+    /// A broker has discarded its queue for another node of its cluster.
+    NodeRemoved,
     /// A broker has accepted a message while a bridge that should fetch it had no subscription
     /// there.
     NotSubscribed,
@@ -55,6 +59,8 @@ pub(crate) enum Cause {
     KeepAlive,
     /// A broker has ended a connection for another reason.
     Disconnected,
+    /// The connection of a built-in program or a bridge ends in the same way each time.
+    ClosedAgain,
     /// A client receives messages, but does not acknowledge them.
     Unacknowledged,
     /// A client is connected, but its will message is still retained.
@@ -85,6 +91,8 @@ pub(crate) enum Cause {
     NoPersistence,
     /// A packet or a message exceeds a size limit of the broker or of its receiver.
     TooLarge,
+    /// The same for a packet of a built-in program or a bridge, which the user cannot change.
+    PacketLimit,
     /// A built-in program could not use a message.
     Ignored,
     /// A client has replaced its retained state with its defaults at its start.
@@ -124,6 +132,8 @@ pub(crate) enum RumqttdLimit {
     DupFlag,
     /// A second SUBSCRIBE has not changed the QoS.
     FirstQos,
+    /// It has ignored an UNSUBSCRIBE in a resumed session.
+    Unsubscribe,
     /// A relay has dropped a message that rumqttd does not take.
     RelayMessage,
     /// A relay may not have got all retained messages.
@@ -155,7 +165,8 @@ pub(crate) struct Diagnosis {
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Causes {
-    found: BTreeMap<(Cause, SessionKey), Occurrences>,
+    /// Only refusals have more than one item, one for each reason.
+    found: BTreeMap<(Cause, SessionKey), Vec<Occurrences>>,
     /// Why the store of each broker has last failed.
     store_failures: BTreeMap<Endpoint, String>,
     /// The program that has first ignored a message of each client.
@@ -173,7 +184,7 @@ struct Occurrences {
 
 impl Causes {
     /// Counts that a cause has happened to a session. `what` describes that in a sentence without
-    /// its full stop, and is called only the first time.
+    /// its full stop. Except for refusals, it is called only the first time.
     pub(super) fn add(
         &mut self,
         cause: Cause,
@@ -181,22 +192,30 @@ impl Causes {
         what: impl FnOnce() -> String,
     ) {
         let key = (cause, session.clone());
-        if self.found.contains_key(&key)
-            || self.found.keys().filter(|(other, _)| *other == cause).count() < MAX_CAUSES
+        if !self.found.contains_key(&key)
+            && self.found.keys().filter(|(other, _)| *other == cause).count() >= MAX_CAUSES
         {
-            let store_failure = self.store_failures.get(&session.broker);
-            let first = || {
-                // A broker tells its clients only that its store takes nothing, and not why.
-                let what = match store_failure {
-                    Some(why) => what().replace(&DropReason::Store.to_string(), why),
-                    None => what(),
-                };
-                Occurrences { count: 0, what, is_outdated: false }
-            };
-            let found = self.found.entry(key).or_insert_with(first);
-            found.count += 1;
-            found.is_outdated = false;
+            return;
         }
+        let found = self.found.entry(key).or_default();
+        let mut index = 0;
+        if found.is_empty() || cause.is_refusal() {
+            // A broker tells its clients only that its store takes nothing, and not why.
+            let mut what = match self.store_failures.get(&session.broker) {
+                Some(why) => what().replace(&DropReason::Store.to_string(), why),
+                None => what(),
+            };
+            let equal = found.iter().position(|earlier| earlier.what == what);
+            index = equal.unwrap_or(found.len().min(MAX_REASONS));
+            if index == found.len() {
+                if index == MAX_REASONS {
+                    what = format!("other refusals of this kind, such as: {what}");
+                }
+                found.push(Occurrences { count: 0, what, is_outdated: false });
+            }
+        }
+        found[index].count += 1;
+        found[index].is_outdated = false;
     }
 
     /// Notes that a program has ignored a client's message. The text names one program, so the others
@@ -208,7 +227,7 @@ impl Causes {
         what: impl FnOnce() -> String,
     ) {
         let key = (Cause::Ignored, session.clone());
-        if let Some(found) = self.found.get_mut(&key)
+        if let Some(found) = self.found.get_mut(&key).and_then(|found| found.first_mut())
             && self.first_to_ignore.get(session) != Some(program)
         {
             found.is_outdated = false;
@@ -222,7 +241,8 @@ impl Causes {
 
     /// Marks what this client has caused so far as outdated, until it happens again.
     pub(super) fn outdate(&mut self, session: &SessionKey) {
-        for (_, found) in self.found.iter_mut().filter(|((_, owner), _)| owner == session) {
+        let of_client = self.found.iter_mut().filter(|((_, owner), _)| owner == session);
+        for found in of_client.flat_map(|(_, found)| found) {
             found.is_outdated = true;
         }
     }
@@ -321,18 +341,47 @@ impl Causes {
 
     pub(super) fn into_diagnoses(self) -> Vec<Diagnosis> {
         let mut diagnoses = Vec::new();
-        for ((cause, session), Occurrences { count, what, is_outdated }) in self.found {
-            if matches!(cause, Cause::SameId | Cause::LeftOpen) && count < MIN_TAKEOVERS {
-                continue;
+        for ((cause, session), found) in self.found {
+            for Occurrences { count, what, is_outdated } in found {
+                if count < cause.min_count() {
+                    continue;
+                }
+                let what = if count == 1 { what } else { format!("{count} times: {what}") };
+                let session = session.clone();
+                diagnoses.push(Diagnosis { cause, session, what, fix: cause.fix(), is_outdated });
             }
-            let what = if count == 1 { what } else { format!("{count} times: {what}") };
-            diagnoses.push(Diagnosis { cause, session, what, fix: cause.fix(), is_outdated });
         }
         diagnoses
     }
 }
 
 impl Cause {
+    /// Whether its sentence says what a broker has refused, and why. Only equal ones are merged.
+    fn is_refusal(self) -> bool {
+        use RumqttdLimit::{Connect, Publish, RelayMessage, Subscribe};
+        matches!(
+            self,
+            Self::Refused
+                | Self::SubscriptionRefused
+                | Self::Disconnected
+                | Self::ClosedAgain
+                | Self::TooLarge
+                | Self::PacketLimit
+                | Self::StoreFails
+                | Self::Dropped(_)
+                | Self::Rumqttd(Connect | Subscribe | Publish | RelayMessage)
+        )
+    }
+
+    /// How often it must happen to be reported.
+    fn min_count(self) -> u64 {
+        match self {
+            Self::SameId | Self::LeftOpen => MIN_TAKEOVERS,
+            Self::ClosedAgain => 2,
+            _ => 1,
+        }
+    }
+
     /// Whether the fix is in a client, and not in a config file.
     pub(crate) fn is_client_mistake(self) -> bool {
         if let Self::Rumqttd(limit) = self {
@@ -345,6 +394,9 @@ impl Cause {
                 | Self::Diverged
                 | Self::DiskErased
                 | Self::InMemory
+                | Self::NodeRemoved
+                | Self::ClosedAgain
+                | Self::PacketLimit
                 | Self::NotSubscribed
                 | Self::LinesDropped
                 | Self::NoDisk
@@ -371,6 +423,7 @@ impl Cause {
                 | Self::Diverged
                 | Self::DiskErased
                 | Self::InMemory
+                | Self::NodeRemoved
                 | Self::NoDisk
                 | Self::CutHandshake
         )
@@ -443,6 +496,7 @@ impl Cause {
                  its ACL"
             }
             Self::TooLarge => "send smaller messages, or raise the limit",
+            Self::PacketLimit => "raise `max_packet_size` in that broker's config file",
             Self::Ignored => {
                 "change the payload, or the sensor's `key`, `values` or `range` in scenario.toml, \
                  so that they fit"
@@ -461,6 +515,8 @@ impl Cause {
             | Self::SubscriptionRefused
             | Self::LeftOpen
             | Self::Disconnected
+            | Self::ClosedAgain
+            | Self::NodeRemoved
             | Self::Dropped(_)
             | Self::OldName => return None,
         })

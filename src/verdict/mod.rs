@@ -23,6 +23,8 @@ pub(crate) mod journey;
 pub mod ladder;
 pub mod ledger;
 pub mod protocol;
+mod quirks;
+mod refusals;
 mod retained;
 mod shared_map;
 mod tracker;
@@ -165,6 +167,23 @@ fn conclude(ledger: &Ledger, settled: bool) -> Verdict {
         ));
     }
     verdict
+}
+
+/// The owed deliveries that a final verdict counts as not done, each with its status.
+#[cfg(test)]
+pub(crate) fn counted_deliveries(
+    ledger: &Ledger,
+    settled: bool,
+) -> Vec<(&Message, &Delivery, DeliveryStatus)> {
+    let transit = Transit::of(ledger, !settled);
+    let mut counted = Vec::new();
+    for message in ledger.unfulfilled() {
+        for delivery in message.deliveries.iter().filter(|delivery| delivery.owed) {
+            counted.push((message, delivery, transit.final_status(message, delivery)));
+        }
+    }
+    counted.retain(|(.., status)| *status != DeliveryStatus::Fulfilled);
+    counted
 }
 
 /// Judges a ledger in which each owed delivery has the status that `status_of` gives it.

@@ -18,6 +18,7 @@ use bytes::Bytes;
 
 use super::breach::Breach;
 use super::ledger::{BrokerState, DeliveryProgress, Ledger, Message, Transit};
+use super::quirks::Quirk;
 use crate::conf::rumqttd;
 use crate::conf::scenario::BreachKind;
 use crate::mqtt::{BridgeRule, ClientId, Direction, QoS, Topic, TopicIndex, TopicSet};
@@ -91,7 +92,7 @@ pub fn disagreements(ledger: &Ledger, inspection: &RetainedTopics) -> (Vec<Breac
 
 /// Whether a broker may retain more than it has answered.
 fn may_be_incomplete(ledger: &Ledger, broker: &Endpoint, answer: &BTreeMap<Topic, Bytes>) -> bool {
-    answer.len() >= rumqttd::MAX_RETAINED && ledger.is_rumqttd(broker)
+    answer.len() >= rumqttd::MAX_RETAINED && ledger.has_quirk(broker, Quirk::LimitsRetained)
 }
 
 fn index(retained: &BTreeMap<Topic, Bytes>) -> TopicIndex<&Topic> {

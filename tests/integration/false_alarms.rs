@@ -1,6 +1,6 @@
 //! Runs in which nothing is wrong must pass, and what is wrong must have its right name.
 
-use crate::common::answer::{answer, answer_in, assert_says, folder};
+use crate::common::answer::{BOTH_WORLDS, answer, answer_in, assert_says, folder, with_script};
 use crate::common::process::free_port;
 
 const LOCAL: &str = "listener 1883 127.0.0.1\nallow_anonymous true\n";
@@ -48,4 +48,40 @@ fn looking_at_the_retained_messages_leaves_no_entry_in_the_trace() {
         answer_in(folder.path(), &["run", "--data", "data", "--trace", "trace.jsonl"]);
     let trace = std::fs::read_to_string(folder.path().join("trace.jsonl")).expect("a trace");
     assert!(status == Some(0) && !trace.contains("twinboard-"), "{said}\n{trace}");
+}
+
+#[test]
+fn what_a_mended_fault_still_delays_is_not_lost() {
+    let delay = |cable| format!("fault = {{ cable = '{cable}', delay = {{ ms = 8000 }} }}");
+    let narrow = "fault = { cable = 'tally2', bandwidth = { bytes_per_s = 5 } }";
+    let simulated = &BOTH_WORLDS[..1];
+    for (fault, repair, worlds) in [
+        (&*delay("bridge_to_broker2"), "mend = 'bridge_to_broker2'", &BOTH_WORLDS[..]),
+        (&*delay("tally2"), "mend = 'tally2'", simulated),
+        (narrow, "mend = 'tally2'", simulated),
+        ("disk_slow = { board = 'board2', ms = 8000 }", "disk_ok = 'board2'", simulated),
+    ] {
+        let connected = "wait_until = { connected = 'bridge_to_broker2' }";
+        let publish = "publish = { program = 'counter', count = 1 }";
+        let steps = [connected, "wait = 0.5", fault, publish, "wait = 0.5", repair];
+        for world in worlds {
+            let (said, _) = answer_in(with_script("counting", &steps).path(), world);
+            assert_says(&said, &["PASSED"], &["lost"]);
+        }
+    }
+}
+
+#[test]
+fn what_a_full_disk_makes_a_peer_repeat_is_not_reordered() {
+    let steps = [
+        "wait = 2",
+        "disk_full = 'child1'",
+        "publish = { program = 'shop', count = 40 }",
+        "wait = 1",
+        "disk_ok = 'child1'",
+        "wait_until = { counted = { program = 'at_child1', received = 40, out_of_order = 0 } }\nwithin = 30",
+    ];
+    let folder = with_script("redundant-tree", &steps);
+    let (said, status) = answer_in(folder.path(), &["sim", "--seeds", "0..40"]);
+    assert_eq!(status, Some(0), "{said}");
 }

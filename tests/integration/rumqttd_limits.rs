@@ -5,8 +5,8 @@ use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 
 use twinboard::conf::Folder;
-use twinboard::mqtt::packet::{Notice, ProtocolLevel};
-use twinboard::mqtt::{Packet, QoS};
+use twinboard::mqtt::packet::{Connect, Notice, ProtocolLevel, Unsubscribe};
+use twinboard::mqtt::{ClientId, Filter, Packet, PacketId, QoS};
 use twinboard::system::{Action, Command, System};
 use twinboard::world::Snapshot;
 
@@ -276,5 +276,65 @@ fn the_relay_keeps_a_fatal_topic_from_rumqttd() {
         }
         assert_eq!(topics_until_end(&mut reader), ["light/salon"]);
         wait_for_cause(world, &["bridge_to_broker1", "état/salon", "dropped"]);
+    });
+}
+
+#[test]
+fn a_pubrel_from_an_earlier_connection_does_not_lock_its_client_out() {
+    run_hub(|world| {
+        let mut reader = subscriber(world, "hub", "later/#");
+        let mut writer = Client::new("writer", false);
+        writer.connect(address(world, "hub")).expect("it connects");
+        writer.publish("cut", "1", QoS::ExactlyOnce, false).expect("sent");
+        // It reads the PUBREC, but not the PUBCOMP, and so it repeats its PUBREL.
+        writer.receive().expect("the PUBREC");
+        assert_eq!(writer.unfinished(), 1);
+        writer.connect(address(world, "hub")).expect("it connects again");
+        let sent = publish_many(&mut writer, "later", 3, "1", QoS::ExactlyOnce, false);
+        publish_many(&mut writer, "later", 1, "end", QoS::ExactlyOnce, false);
+        assert_eq!(topics_until_end(&mut reader), sent);
+        writer.ping().expect("its own PINGREQ is answered");
+    });
+}
+
+#[test]
+fn the_password_of_a_second_connect_is_not_logged() {
+    run_hub(|world| {
+        let connect = Connect {
+            client_id: ClientId::new("second-id"),
+            username: Some("me".to_owned()),
+            password: Some("S3CRET".into()),
+            ..Connect::unknown(ProtocolLevel::V311)
+        };
+        let mut client = subscriber(world, "hub", "twice");
+        client.send(&Packet::Connect(Box::new(connect))).expect("sent");
+        let log = |snapshot: &Snapshot| -> String {
+            let lines = snapshot.entries.iter().filter_map(|entry| match &entry.event {
+                twinboard::trace::Event::EngineSays { line, .. } => Some(line.clone()),
+                _ => None,
+            });
+            lines.collect()
+        };
+        world.wait_until("the packet is logged", |snapshot| log(snapshot).contains("second-id"));
+        assert_says(&log(world.snapshot()), &[], &["S3CRET"]);
+    });
+}
+
+#[test]
+fn an_unsubscribe_in_a_resumed_session_is_ignored() {
+    run_hub(|world| {
+        let mut reader = Client::new("reader", false);
+        reader.connect(address(world, "hub")).expect("it connects");
+        reader.subscribe("news/#", QoS::AtLeastOnce).expect("it subscribes");
+        assert!(reader.connect(address(world, "hub")).expect("it connects again"));
+        let filters = vec![Filter::parse("news/#").expect("a filter")];
+        let id = PacketId::new(99).expect("an id");
+        reader.send(&Packet::Unsubscribe(Unsubscribe::new(id, filters))).expect("sent");
+        reader.ping().expect("it was read");
+        wait_for_cause(world, &["`reader` stays subscribed to news/#"]);
+        let mut writer = subscriber(world, "hub", "writer");
+        let sent = publish_many(&mut writer, "news", 1, "1", QoS::AtLeastOnce, false);
+        publish_many(&mut writer, "news", 1, "end", QoS::AtLeastOnce, false);
+        assert_eq!(topics_until_end(&mut reader), sent);
     });
 }

@@ -11,6 +11,7 @@ mod kinds;
 mod text;
 
 use std::fmt;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -109,6 +110,21 @@ kinds! {
         "packets are split into TCP segments of this many bytes"
     "slow_close" SlowClose true "{ ms = 500 }"
         "when one end closes the connection, the other end learns of it with this delay"
+}
+
+impl FaultKind {
+    /// The longest time for which it delays a packet of this size, or the end of a connection. It is
+    /// zero for a fault that holds packets until a command.
+    pub(crate) fn longest_delay(&self, packet_bytes: usize) -> Duration {
+        Duration::from_millis(match self {
+            Self::Delay(delay) => delay.ms.saturating_add(delay.jitter_ms),
+            Self::SlowClose(close) => close.ms,
+            Self::Bandwidth(limit) => {
+                (packet_bytes as u64).saturating_mul(1_000) / limit.bytes_per_s.max(1)
+            }
+            _ => 0,
+        })
+    }
 }
 
 impl FaultKind {

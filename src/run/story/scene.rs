@@ -15,7 +15,7 @@ use crate::cable::Direction;
 use crate::mqtt::{ClientId, Topic};
 use crate::program::count::CountMessage;
 use crate::system::{CableName, System};
-use crate::trace::payload_preview;
+use crate::trace::{Endpoint, payload_preview};
 use crate::verdict::journey::text::{self, Words};
 use crate::verdict::journey::{Hop, HopState, Journey, JourneyKey, Loss};
 
@@ -109,7 +109,7 @@ impl Caption {
     /// The caption of a hop (one leg of a message's journey) at which the message waits or ends, so
     /// that there is no packet to show. `state` is its present state or an earlier one.
     pub(super) fn of_hop(journey: &Journey, hop: &Hop, state: &HopState, system: &System) -> Self {
-        let broker = journey.visit_of(hop).map(|visit| visit.broker.name());
+        let broker = journey.sender_of(hop).map(Endpoint::name);
         let cable = hop.to.cable();
         // The caption stands on the cable if the cause is there, and otherwise at the broker.
         let place = match state {

@@ -18,11 +18,10 @@ use crate::text::counted;
 use crate::trace::PacketEvent;
 use crate::verdict::LOST_AFTER;
 use crate::verdict::causes::{Cause, Causes};
+use crate::verdict::refusals::REFUSAL_TIME;
 
 /// No broker is expected to refuse a smaller packet for its size, in bytes.
 const MIN_REFUSED_BYTES: usize = 1_024;
-/// A broker that does not accept a packet closes the connection within this time.
-const REFUSAL_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Publishing {

@@ -102,6 +102,8 @@ pub(crate) struct Hop {
     /// The rule of a bridge that takes it out.
     pub rule: Option<String>,
     pub state: HopState,
+    /// The machine that has its queue now, if its broker has a standby.
+    pub queued_at: Option<Endpoint>,
     /// The state in which it began, if it could not be sent at once. `InFlight` says that it waited
     /// behind other messages.
     pub delay: Option<HopState>,
@@ -155,8 +157,8 @@ pub(crate) enum HopState {
     InFlight,
     /// In a persistent session without a connection.
     Queued,
-    /// It is a retained copy or a will message with QoS 1 or 2, and its connection ended before it
-    /// arrived.
+    /// It is a retained copy or a will message with QoS 1 or 2, and its connection or its broker
+    /// ended before it arrived.
     Interrupted,
     /// The broker has not accepted the message yet, or has ended before it acknowledged it.
     Unacknowledged,
@@ -227,6 +229,11 @@ impl Journey {
         self.visits.get(hop.visit?)
     }
 
+    /// The broker or the machine that sends a hop.
+    pub(crate) fn sender_of<'a>(&'a self, hop: &'a Hop) -> Option<&'a Endpoint> {
+        hop.queued_at.as_ref().or_else(|| Some(&self.visit_of(hop)?.broker))
+    }
+
     /// The hops that begin at the visit with this index.
     pub(crate) fn hops_from(&self, visit: usize) -> impl Iterator<Item = &Hop> {
         self.hops.iter().filter(move |hop| hop.visit == Some(visit))
@@ -286,6 +293,7 @@ impl Hop {
             qos,
             rule: None,
             state,
+            queued_at: None,
             delay: None,
             is_retained: false,
             is_inferred: false,

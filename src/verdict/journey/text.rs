@@ -72,7 +72,8 @@ fn words_of_state(
     system: &System,
 ) -> Words {
     let visit = journey.visit_of(hop);
-    let broker = visit.map(|visit| names::broker(system, &visit.broker)).unwrap_or_default();
+    let broker =
+        journey.sender_of(hop).map(|sender| names::broker(system, sender)).unwrap_or_default();
     let topic = visit.map_or(&hop.topic, |visit| &visit.topic);
     match state {
         HopState::Delivered => Words::new(format!("delivered to {to}"), ""),

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::session::Subscription;
+use super::session::{Content, Subscription};
 use super::subscribers::Subscribers;
 use super::{BrokerState, Session, SessionKey};
 use crate::broker::acl::{Acl, Action};
@@ -16,6 +16,9 @@ use crate::broker::http;
 use crate::mqtt::{ClientId, Filter, PacketId, Topic};
 use crate::system::HostName;
 use crate::trace::Endpoint;
+
+/// The wills of at most so many clients are remembered.
+const MAX_WILL_OWNERS: usize = 10_000;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Brokers {
@@ -30,6 +33,8 @@ pub(super) struct Brokers {
     /// The new sessions of bridges that have sent nothing since their CONNECT. A broker may discard
     /// those.
     unused_sessions: BTreeSet<SessionKey>,
+    /// The last two wills of each client, the newer one first. A takeover publishes the older one.
+    wills: BTreeMap<SessionKey, Vec<Content>>,
 }
 
 impl Brokers {
@@ -127,6 +132,34 @@ impl Brokers {
         let Some(acl) = self.access_lists.get(&client.broker) else { return true };
         let user = self.find_session(client).and_then(|session| session.user.as_deref());
         acl.allows(action, topic, &client.client, user)
+    }
+
+    /// Notes the will in a CONNECT. All clients without an id count as one.
+    pub(super) fn add_will_of(&mut self, owner: SessionKey, will: Content) {
+        if self.wills.len() >= MAX_WILL_OWNERS {
+            self.wills.pop_last();
+        }
+        let wills = self.wills.entry(owner).or_default();
+        wills.truncate(1);
+        wills.insert(0, will);
+    }
+
+    /// The wills that a broker may publish for a client, which may have got its id from the broker.
+    pub(super) fn wills_of(&self, owner: &SessionKey) -> &[Content] {
+        let without_id = || {
+            self.wills
+                .get(&SessionKey { broker: owner.broker.clone(), client: ClientId::default() })
+        };
+        self.wills.get(owner).or_else(without_id).map_or(&[], Vec::as_slice)
+    }
+
+    /// A broker has ended a connection without reading a DISCONNECT, which its cable may show all the same.
+    pub(super) fn make_wills_due(&mut self, owner: &SessionKey) {
+        for content in self.wills_of(owner).to_vec() {
+            if let Some(will) = self.get_or_add(&owner.broker).wills.get_mut(&content) {
+                will.is_due = true;
+            }
+        }
     }
 
     pub(super) fn add_unused_session(&mut self, session: &SessionKey) {

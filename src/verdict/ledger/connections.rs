@@ -36,6 +36,7 @@ use crate::trace::Event;
 use crate::trace::{Connection, Endpoint, Entry, PacketEvent};
 use crate::verdict::causes::Cause;
 use crate::verdict::journey::Loss;
+use crate::verdict::quirks::Quirk;
 use crate::verdict::tracker::{SessionKey, TrackedConnection, Transition};
 
 /// The time by which a broker's clock and the trace may differ.
@@ -222,6 +223,8 @@ impl Ledger {
             });
         }
         if let Some(will) = will_of(connect) {
+            let owner = SessionKey { broker: broker.clone(), client: connect.client_id.clone() };
+            self.brokers.add_will_of(owner, will.clone());
             let broker = self.brokers.get_or_add(&key.broker);
             if broker.add_will(will, connection.number) {
                 self.messages.mark_incomplete();
@@ -239,11 +242,12 @@ impl Ledger {
             return;
         }
         self.causes.connected(key);
+        self.unread.awaiting_connack.remove(key);
         let Some(connection) = self.tracker().connection(number) else { return };
         let connect = Arc::clone(&connection.connect);
         let bridge_session = connection.bridge.clone();
         let may_be_resumed = connection.may_be_resumed();
-        let has_id = connection.ends.client.is_some();
+        let ends = Arc::clone(&connection.ends);
         let early_requests = connection.requests.clone();
         let lost_messages = self.restarts.take_lost_session(key);
         // The broker's other machine may have the session. A session that the broker has lost is
@@ -274,6 +278,9 @@ impl Ledger {
                 .unwrap_or(self.session(key).pending.len() + self.session(key).outgoing.len());
             self.anomalies.forgotten_sessions.add(owed, key, entry);
         }
+        if !connect.clean_start {
+            self.reopen_unfinished(key, &ends, forgotten);
+        }
         if !session_present {
             self.begin_new_session(key, number, forgotten);
             for request in &early_requests {
@@ -290,17 +297,17 @@ impl Ledger {
         session.peer = is_peer;
         session.user.clone_from(&connect.username);
         // A client without a client id cannot resume its session.
-        session.persistent = connect.keeps_session() && has_id;
+        session.persistent = connect.keeps_session() && ends.client.is_some();
         session.connection = Some(number);
         session.max_packet_size = max_packet_size.and_then(|size| usize::try_from(size).ok());
         session.queue.connect(connect.properties.receive_maximum(), entry.at);
         session.seen_from_start |= !session_present;
         session.expires_s = expires_s.filter(|seconds| *seconds < u32::MAX);
         session.away_since = None;
-        // The relay, which runs the bridges of a rumqttd, reads its retained messages on a second
-        // connection, with a client id of its own.
+        // A relay reads such a broker's retained messages on a second connection, with a client id
+        // of its own.
         let is_retained_reader = connect.clean_start
-            && self.is_rumqttd(&key.broker)
+            && self.has_quirk(&key.broker, Quirk::RetainedOnlyOnce)
             && self.behind_bridge(key).is_none();
         if let Some(bridge_session) = bridge_session
             && !is_retained_reader
@@ -332,6 +339,9 @@ impl Ledger {
 
     /// Ends a session and its open deliveries. If the broker has `forgotten` it, these are lost.
     pub(super) fn end_session(&mut self, key: &SessionKey, forgotten: bool) {
+        if !forgotten {
+            self.lose_queue_of_peer(key);
+        }
         self.unread.clear_subscriptions(key);
         self.restarts.take_lost_session(key);
         self.rumqttd.session_ended(key);
@@ -438,6 +448,7 @@ impl Ledger {
     /// Marks a session as offline if its connection has an end at `board`, which has given that
     /// connection up.
     pub(super) fn hang_up(&mut self, board: &HostName, key: &SessionKey) {
+        self.unread.awaiting_connack.remove(key);
         let connection = self
             .find_session(key)
             .and_then(|session| self.tracker().connection(session.connection?));
@@ -456,13 +467,17 @@ impl Ledger {
         let number = connection.ends.number;
         self.end_will(&connection.session, will_of(&connection.connect), number, None);
         for key in [Some(&connection.session), connection.bridge.as_ref()].into_iter().flatten() {
+            let is_taken_over = self.unread.awaiting_connack.contains(&**key);
             let session = self.session(key);
             if session.connection != Some(number) {
                 continue;
             }
             session.connection = None;
             session.away_since = session.away_since.or(Some(at));
-            session.expected.clear();
+            // After a takeover, the reported packets are those of the new connection.
+            if !is_taken_over {
+                session.expected.clear();
+            }
             session.queue.update(false, at);
             let has_ended = !session.persistent && session.rules.is_none();
             self.cut_handshakes(key);
@@ -472,6 +487,7 @@ impl Ledger {
                 self.brokers.get_or_add(&key.broker).sessions.remove(&key.client);
             } else {
                 self.lose_unsaved(key);
+                self.lose_refused_copies(key);
             }
         }
         // The broker no longer waits for a standby at the other end of this connection.

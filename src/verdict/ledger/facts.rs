@@ -67,6 +67,9 @@ impl Ledger {
                 self.causes.add(Cause::Crashed, &broker, || format!("at `{board}`, {how}"));
                 Arc::make_mut(&mut self.totals).crashes.insert(board, why);
             }
+            Fact::ConnectionLimit { board } => {
+                self.refusals.limit_reached(&board, entry.at, &mut self.causes)
+            }
             Fact::DiskErased { board } => self.erase_state(&board),
             Fact::LinesDropped { board, count } => {
                 let total = Arc::make_mut(&mut self.totals).dropped_lines.entry(board).or_default();

@@ -19,6 +19,7 @@ use crate::mqtt::QoS;
 use crate::mqtt::{Packet, PacketId};
 use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::Cause;
+use crate::verdict::quirks::Quirk;
 use crate::verdict::tracker::SessionKey;
 
 impl Ledger {
@@ -99,6 +100,7 @@ impl Ledger {
         if ends_handshake {
             outgoing.remove(&id);
         }
+        self.resume_unfinished(&end.session, (message_key, index));
         if let Some(message) = self.messages.get_mut(message_key) {
             let delivery = &mut message.deliveries[index];
             delivery.packets.push(Arc::clone(entry));
@@ -108,13 +110,13 @@ impl Ledger {
         }
     }
 
-    /// Frees the packet id of a PUBLISH from rumqttd, if the last delivery with that id has had its
-    /// PUBREL. rumqttd does not wait for PUBCOMP, and the receiver takes the PUBLISH for a new
+    /// Frees the packet id of a PUBLISH from a broker that reuses ids, if the last delivery with that
+    /// id has had its PUBREL. The receiver takes the PUBLISH for a new
     /// message, even if its content is equal. [MQTT-4.3.3-2]
     pub(super) fn displace_released_delivery(&mut self, to: &SessionKey, sent: &PublishPacket<'_>) {
         let publish = sent.publish;
         // A PUBLISH that a cable repeats has DUP, and is still the old message.
-        if publish.dup || !self.is_rumqttd(&to.broker) {
+        if publish.dup || !self.has_quirk(&to.broker, Quirk::ReusesPacketIds) {
             return;
         }
         let Some(id) = publish.packet_id else { return };
@@ -142,10 +144,10 @@ impl Ledger {
         }
     }
 
-    /// rumqttd forgets the open handshakes of a connection that ends. No PUBCOMP follows, so its
-    /// PUBREC makes a message due.
+    /// Ends the open handshakes of a connection, if its broker forgets them. No PUBCOMP follows, so
+    /// its PUBREC makes a message due.
     pub(super) fn cut_handshakes(&mut self, key: &SessionKey) {
-        if !self.is_rumqttd(&key.broker) {
+        if !self.has_quirk(&key.broker, Quirk::ForgetsHandshakes) {
             return;
         }
         let Some(session) = self.find_session(key) else { return };

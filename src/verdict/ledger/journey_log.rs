@@ -64,6 +64,8 @@ pub(super) struct JourneyLog {
 struct Pending {
     /// The numbers of will messages at native brokers.
     wills: BTreeMap<(MessageId, Endpoint), JourneyKey>,
+    /// When each native broker has finished its last commit. It is noted only while there are wills.
+    last_commits: BTreeMap<Endpoint, Duration>,
     /// The messages with QoS 1 or 2 that have not reached their first broker.
     unsent: BTreeMap<(SessionKey, PacketId), JourneyKey>,
     /// The journeys that began without a message, oldest first. They are forgotten with their
@@ -136,6 +138,12 @@ impl JourneyRecord {
             self.delays.iter().rfind(|delay| delay.message == message && delay.client == *client);
         last.map(|delay| &delay.state)
     }
+
+    /// Why a will message has not been sent to a session; `None` if it has been.
+    fn unsent_will(&self, session: &SessionKey) -> Option<&HopState> {
+        let is_sent = self.copies.iter().any(|copy| copy.to == *session);
+        if is_sent { None } else { self.last_delay(None, &session.client) }
+    }
 }
 
 /// A will message that a native broker has reported.
@@ -178,6 +186,12 @@ impl JourneyLog {
 
     fn record_mut(&mut self, key: JourneyKey) -> Option<&mut JourneyRecord> {
         self.records.get_mut(key.0).map(Arc::make_mut)
+    }
+
+    fn note_will(&mut self, key: JourneyKey, session: &SessionKey, state: HopState) {
+        if let Some(record) = self.record_mut(key) {
+            record.delays.push(Delay { message: None, client: session.client.clone(), state });
+        }
     }
 
     fn tag(&mut self, entry: &Entry, journey: JourneyKey, came: u64) {
@@ -251,20 +265,30 @@ impl RecordedJourneys {
             .filter(|((number, _), _)| is_kept(*number))
             .map(|(_, journey)| *journey)
             .collect();
-        let is_queued = |record: &Arc<JourneyRecord>| {
-            record.last_delay(None, &session.client) == Some(&HopState::Queued)
-                && record.copies.iter().all(|copy| copy.to != *session)
-        };
         for (_, journey) in wills() {
-            if !kept.contains(journey)
-                && self.log.records.get(journey.0).is_some_and(is_queued)
-                && let Some(record) = self.log.record_mut(*journey)
-            {
-                record.delays.push(Delay {
-                    message: None,
-                    client: session.client.clone(),
-                    state: HopState::Lost(loss),
-                });
+            let Some(record) = self.log.records.get(journey.0) else { continue };
+            let state = match (record.unsent_will(session), kept.contains(journey)) {
+                (Some(HopState::Queued | HopState::Interrupted), false) => HopState::Lost(loss),
+                (Some(HopState::Interrupted), true) => HopState::Queued,
+                _ => continue,
+            };
+            self.log.note_will(*journey, session, state);
+        }
+    }
+
+    /// A broker has ended. It may not have saved the will messages that it has queued since its last
+    /// commit began. A slow disk adds `disk_delay` to each commit.
+    pub(super) fn doubt_unsaved_wills(&mut self, broker: &Endpoint, disk_delay: Duration) {
+        let last_commit = self.pending.last_commits.get(broker).copied().unwrap_or_default();
+        for (_, journey) in self.pending.wills.iter().filter(|((_, at), _)| at == broker) {
+            let Some(record) = self.log.records.get(journey.0).cloned() else { continue };
+            if record.at.saturating_add(disk_delay) < last_commit {
+                continue;
+            }
+            for (delivery, _) in record.will.iter().flat_map(|will| &will.deliveries) {
+                if record.unsent_will(&delivery.to) == Some(&HopState::Queued) {
+                    self.log.note_will(*journey, &delivery.to, HopState::Interrupted);
+                }
             }
         }
     }
@@ -621,6 +645,9 @@ impl<'a> Recorder<'a> {
                     self.pending.wills.insert((*becomes, broker.clone()), journey);
                 }
             }
+            BrokerEvent::Committed { .. } if !self.pending.wills.is_empty() => {
+                self.pending.last_commits.insert(broker.clone(), entry.at);
+            }
             BrokerEvent::Queued { message, client, behind, .. } => {
                 let state = if *behind == WaitReason::Offline {
                     HopState::Queued
@@ -666,13 +693,11 @@ impl<'a> Recorder<'a> {
         if super::is_brokers_own(topic) {
             return;
         }
-        // The event has no payload. The first copy corrects this if two wills have the same topic
-        // and size.
-        let wills = self.brokers.get(&owner.broker).into_iter().flat_map(|broker| &broker.wills);
-        let fitting = wills.filter(|((will_topic, payload), _)| {
-            will_topic == topic && payload.len() == *size_bytes
-        });
-        let Some(((_, payload), _)) = fitting.max_by_key(|(_, will)| will.is_due) else { return };
+        // The event has no payload.
+        let mut wills = self.brokers.wills_of(owner).iter();
+        let fitting =
+            wills.find(|(will_topic, payload)| will_topic == topic && payload.len() == *size_bytes);
+        let Some((_, payload)) = fitting else { return };
 
         // The broker may report the will before the cable reports the end of that connection.
         if self.brokers.find_session(owner).is_some_and(|session| !session.persistent) {

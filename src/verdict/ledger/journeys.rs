@@ -48,7 +48,12 @@ pub(crate) struct Journeys {
     /// The brokers whose packets may wait for a standby that does not answer.
     awaiting_standby: BTreeSet<Endpoint>,
     open_connections: BTreeSet<u64>,
-    connecting: BTreeSet<Arc<SessionKey>>,
+    /// The sessions whose CONNECT has no answer yet, each with its cable.
+    connecting: BTreeMap<Arc<SessionKey>, CableName>,
+    /// Those of them that their brokers have accepted.
+    awaiting_connack: BTreeSet<Arc<SessionKey>>,
+    /// For each broker with a standby, the machine that serves its clients.
+    active_machines: BTreeMap<Endpoint, Endpoint>,
     now: Duration,
 }
 
@@ -144,7 +149,17 @@ impl Journeys {
                 .cloned()
                 .collect(),
             open_connections: ledger.tracker().connections().map(|open| open.ends.number).collect(),
-            connecting: ledger.tracker().connecting().cloned().collect(),
+            connecting: ledger
+                .tracker()
+                .unanswered()
+                .map(|open| (Arc::clone(&open.session), open.ends.cable.clone()))
+                .collect(),
+            awaiting_connack: ledger
+                .tracker()
+                .connecting()
+                .filter(|key| ledger.unread.awaiting_connack.contains(&***key))
+                .cloned()
+                .collect(),
             awaiting_standby: ledger
                 .pairs
                 .iter()
@@ -152,8 +167,17 @@ impl Journeys {
                 .filter(|broker| ledger.awaits_standby(broker))
                 .cloned()
                 .collect(),
+            active_machines: ledger.active_machines(),
             now: ledger.now,
         }
+    }
+
+    /// The cable through which a client waits for its CONNACK.
+    pub(crate) fn cable_of_connecting(&self, client: &ClientId) -> Option<&CableName> {
+        self.connecting
+            .iter()
+            .find(|(session, _)| session.client == *client)
+            .map(|(_, cable)| cable)
     }
 
     /// How many messages a board's broker still has to send to a client, as far as the packets show
@@ -376,6 +400,9 @@ impl JourneyBuilder<'_> {
         let is_open =
             connection.is_some_and(|number| self.journeys.open_connections.contains(&number));
         let state = match delay.clone() {
+            Some(HopState::Queued) if self.journeys.doubts.is_diverged(&delivery.to.broker) => {
+                HopState::Diverged
+            }
             Some(state) => state,
             None if is_open => self.without_news(self.record.at),
             None if delivery.qos == QoS::AtMostOnce => HopState::Lost(Loss::OnCable),
@@ -439,7 +466,9 @@ impl JourneyBuilder<'_> {
 
     fn hop(&self, delivery: &Delivery, state: HopState) -> Hop {
         let to = self.receiver(&delivery.to, &delivery.packets);
+        let active_machine = self.journeys.active_machines.get(&delivery.to.broker);
         Hop {
+            queued_at: if state == HopState::Queued { active_machine.cloned() } else { None },
             rule: delivery.rule.clone(),
             is_retained: delivery.as_retained,
             is_inferred: !delivery.exact
@@ -592,9 +621,13 @@ impl JourneyBuilder<'_> {
         let came = self.journey.visits[self.current_visit()].at;
         let index = message.deliveries.iter().position(|other| other.to == delivery.to);
         let is_unsaved = index.is_some_and(|index| doubts.is_in_doubt((message.key, index)));
+        let has_reconnected = session.queue.connected_at() > came;
+        // Its sender may repeat it, and then the present connection gets it.
+        let may_come_again =
+            message.packet_id.is_some() && (has_reconnected || !session.is_online());
         let would_be_queued = is_kept && !session.is_online();
-        let stays_unread =
-            self.is_unread(message) && (would_be_queued || *now >= came + LOST_AFTER);
+        let stays_unread = self.is_unread(message)
+            && (would_be_queued || may_come_again || *now >= came + LOST_AFTER);
         if !message.promised && (is_unsaved || stays_unread) {
             return HopState::Unacknowledged;
         }
@@ -605,21 +638,29 @@ impl JourneyBuilder<'_> {
         if is_unsaved && session.connection.is_some() {
             return HopState::InFlight;
         }
-        if !session.is_online() && (is_kept || was_queued) {
+        let is_offline =
+            !session.is_online() && !self.journeys.awaiting_connack.contains(&delivery.to);
+        if is_offline && (is_kept || was_queued) {
             return HopState::Queued;
         }
-        if connecting.contains(&delivery.to) {
+        if connecting.contains_key(&delivery.to) {
             return HopState::InFlight;
         }
         // The broker has sent it into a connection that has ended since.
-        let has_reconnected = session.queue.connected_at() > came;
         if session.connection.is_none() || (has_reconnected && !is_kept && !was_queued) {
             return HopState::Lost(Loss::OnCable);
         }
         if let Some(cable) = self.stalling_cable(message, delivery, session) {
             return HopState::Stalled(cable.clone());
         }
-        if delivery.owed || was_queued || awaiting_standby.contains(&message.broker) {
+        // The packets of a connection keep their order, so one with QoS 0 waits with the others.
+        let waits_with_others =
+            message.number.is_some() && self.journeys.queue_lengths.get(&delivery.to) > Some(&1);
+        if delivery.owed
+            || was_queued
+            || waits_with_others
+            || awaiting_standby.contains(&message.broker)
+        {
             return HopState::InFlight;
         }
         self.without_news(came)

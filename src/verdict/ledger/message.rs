@@ -14,6 +14,7 @@ use bytes::Bytes;
 use super::session::{Content, DeliveryKey, OrderKey, Session};
 use crate::broker::MessageId;
 use crate::broker::event::DropReason;
+use crate::broker::inventory::{Inventory, PayloadDigest};
 use crate::mqtt::{ClientId, PacketId, QoS, Reason, Topic};
 use crate::system::HostName;
 use crate::trace::{Endpoint, Entry};
@@ -161,6 +162,10 @@ impl Message {
         self.incoming_packets.first().is_some_and(|entry| entry.event.is_fact())
     }
 
+    pub(super) fn may_have_payload(&self, digest: PayloadDigest) -> bool {
+        self.is_restored() || PayloadDigest::of(&self.payload) == digest
+    }
+
     /// The last PUBLISH with which it came.
     pub(super) fn last_publish(&self) -> Option<&PacketEvent> {
         self.incoming_packets.iter().rev().find_map(|entry| match &entry.event {
@@ -201,6 +206,20 @@ impl Message {
     /// is sent with QoS `sent`.
     pub(super) fn order_key(&self, sent: QoS) -> OrderKey {
         (self.topic.clone(), self.publisher.client.clone(), self.qos, sent)
+    }
+
+    /// Whether its broker has certainly accepted it before `other`. The first PUBLISH alone does not
+    /// show that: a broker that closes a connection, as with a full disk, reads only the repeats.
+    pub(super) fn precedes(&self, other: &Self) -> bool {
+        let last_arrival = |message: &Self| {
+            let mut packets = message.incoming_packets.iter();
+            packets.rfind(|entry| entry.event.is_arrived_publish()).map(|entry| entry.number)
+        };
+        self.key < other.key
+            && match (self.number, other.other_numbers.iter().chain(&other.number).min()) {
+                (Some(last), Some(first_of_other)) => last < *first_of_other,
+                _ => last_arrival(self) <= last_arrival(other),
+            }
     }
 
     /// Whether both have the same publisher and topic.
@@ -314,6 +333,21 @@ impl Messages {
     pub(super) fn forget_numbers_from(&mut self, broker: &Endpoint, next: MessageId) {
         let start = |number: MessageId| number.0 >> MessageId::START_SHIFT;
         self.numbers.retain(|(number, owner), _| start(*number) != start(next) || owner != broker);
+    }
+
+    /// Gives the numbers in a machine's queues back to their messages. The other machine of its pair
+    /// has used them again if it has started with an empty disk.
+    pub(super) fn restore_numbers(&mut self, broker: &Endpoint, inventory: &Inventory) {
+        let queued = inventory.sessions.items.iter().flat_map(|session| &session.queue.items);
+        let listed: BTreeMap<_, _> =
+            queued.map(|(message, _)| (message.number, message.payload)).collect();
+        for message in self.by_key.values().filter(|message| message.broker == *broker) {
+            if let Some(number) = message.number
+                && listed.get(&number).is_some_and(|payload| message.may_have_payload(*payload))
+            {
+                self.numbers.insert((number, broker.clone()), message.key);
+            }
+        }
     }
 
     /// Sets the payload of a restored message.

@@ -77,6 +77,7 @@ use crate::broker::Event as BrokerEvent;
 use crate::broker::acl::Action;
 use crate::broker::event::DropReason;
 use crate::broker::http::is_for_bridge;
+use crate::broker::reasons::Ending;
 use crate::mqtt::{ClientId, Reason, Topic};
 use crate::program;
 use crate::program::fence::is_fence;
@@ -88,6 +89,8 @@ use crate::verdict::causes::{Cause, Causes, Diagnosis};
 use crate::verdict::clients::Clients;
 use crate::verdict::journey::JourneyKey;
 use crate::verdict::protocol::ProtocolChecker;
+use crate::verdict::quirks::Quirk;
+use crate::verdict::refusals::Refusals;
 use crate::verdict::tracker::{Tracker, Transition};
 
 /// The state of all brokers, sessions and messages. See the module.
@@ -109,6 +112,7 @@ pub struct Ledger {
     /// The messages that a broker may or may not still have.
     doubts: Doubts,
     rumqttd: RumqttdLog,
+    refusals: Refusals,
     /// The user's own clients. Its field `lab` describes the system and its brokers.
     pub(crate) clients: Clients,
     /// Duplicates, loops, forgotten sessions and the like.
@@ -135,6 +139,7 @@ impl Ledger {
         }
         let transition = self.protocol.follow(entry);
         self.clients.record(entry, &self.protocol.tracker, transition.as_ref(), &mut self.causes);
+        self.refusals.record(entry, &self.protocol, &self.clients, &mut self.causes);
         match &entry.event {
             Event::Packet(event) => self.record_packet(entry, event, transition),
             Event::ConnectionEnded { .. } => {
@@ -147,6 +152,7 @@ impl Ledger {
                 self.follow_presence(board, event);
                 Recorder::of(self).follow_broker_event(&broker, event, entry);
                 self.record_broker_event(&broker, event, entry);
+                self.doubt_last_wills(board, &broker, event);
             }
             Event::Program { program, event: program::Event::Ignored { topic, reason } } => {
                 self.record_ignored_message(program, topic, reason);
@@ -170,6 +176,7 @@ impl Ledger {
                 self.restarts.follow_command(&entry.event);
                 if let Event::Node { node, action } = &entry.event {
                     self.follow_freezing(node, *action);
+                    self.unread.follow_freezing(node, *action, entry.number);
                 }
             }
             // The whole system starts again without its data.
@@ -251,8 +258,8 @@ impl Ledger {
         broker.as_board().is_some_and(|board| self.clients.lab.without_persistence.contains(board))
     }
 
-    pub(super) fn is_rumqttd(&self, broker: &Endpoint) -> bool {
-        self.clients.lab.is_rumqttd(broker)
+    pub(super) fn has_quirk(&self, broker: &Endpoint, quirk: Quirk) -> bool {
+        self.clients.lab.has_quirk(broker, quirk)
     }
 
     /// The reasons why something does not work as its owner expects, each in words.
@@ -375,13 +382,19 @@ impl Ledger {
                     self.add_unforeseen_delivery(key, &key_of(client));
                 }
             }
-            BrokerEvent::Subscribed { client, .. } => {
-                self.unread.clear_subscriptions(&key_of(client));
+            BrokerEvent::Subscribed { client, filter, .. } => {
+                self.unread.remove_subscription(&key_of(client), filter);
             }
             BrokerEvent::Unsubscribed { client, filter } => {
                 self.unsubscribed(&key_of(client), filter);
             }
+            BrokerEvent::Disconnected { client, reason }
+                if Ending::parse(reason) != Some(Ending::Disconnect) =>
+            {
+                self.brokers.make_wills_due(&key_of(client));
+            }
             BrokerEvent::Connected { client, .. } => {
+                self.unread.awaiting_connack.insert(key_of(client));
                 // The last PUBLISH of the connection before may not have been sent.
                 if let Some(session) = broker.sessions.get_mut(client) {
                     session.expected.clear();
@@ -392,7 +405,11 @@ impl Ledger {
                 // A message of a client that has come without a packet is its will.
                 if let (None, Some(client)) = (packet, client) {
                     let owner = key_of(client);
-                    let deliveries = self.deliveries_for(&owner, topic, *qos, *retain);
+                    let mut deliveries = self.deliveries_for(&owner, topic, *qos, *retain);
+                    if let Event::Broker { board, .. } = &entry.event {
+                        deliveries
+                            .retain(|delivery| !self.is_at_other_machine(&delivery.to, board));
+                    }
                     Recorder::of(self).follow_will(&owner, event, deliveries, entry);
                 }
                 if let Some(key) =
@@ -521,7 +538,7 @@ impl Ledger {
     }
 
     /// The retained messages that a split brain has cost, besides those with a lost delivery.
-    pub(super) fn retained_set_aside(&self) -> &CappedList<Message> {
+    pub(crate) fn retained_set_aside(&self) -> &CappedList<Message> {
         self.pairs.retained_set_aside()
     }
 

@@ -92,7 +92,7 @@ impl<'a> Transit<'a> {
     /// faults have ended.
     fn may_still_arrive(&self, message: &Message, delivery: &Delivery) -> bool {
         let Some(session) = self.ledger.find_session(&delivery.to) else { return false };
-        if is_overtaken(session, message, delivery) {
+        if is_overtaken(self.ledger, session, message, delivery) {
             return false;
         }
         let Some(connection) = self.connection_of(session) else { return false };
@@ -223,16 +223,13 @@ impl<'a> Transit<'a> {
         let one_way = faults.map(|fault| match &fault.kind {
             FaultKind::Silent(_) => Duration::MAX,
             FaultKind::Hold(_) if self.may_hold_packets => Duration::MAX,
-            FaultKind::Delay(delay) => {
-                Duration::from_millis(delay.ms.saturating_add(delay.jitter_ms))
-            }
-            FaultKind::SlowClose(close) => Duration::from_millis(close.ms),
-            FaultKind::Bandwidth(limit) => Duration::from_millis(
-                (self.largest_bytes as u64).saturating_mul(1_000) / limit.bytes_per_s.max(1),
-            ),
-            _ => Duration::ZERO,
+            kind => kind.longest_delay(self.largest_bytes),
         });
-        one_way.fold(protocol.pause_of_ends(connection), Duration::saturating_add).saturating_mul(2)
+        let rest = protocol.remaining_delay(connection, self.ledger.now);
+        one_way
+            .chain([rest])
+            .fold(protocol.pause_of_ends(connection), Duration::saturating_add)
+            .saturating_mul(2)
     }
 }
 
@@ -242,12 +239,18 @@ fn cables_of(connection: &Connection) -> impl Iterator<Item = &CableName> {
 }
 
 /// Whether a later message has arrived that must not come before this one. [MQTT-4.6.0-6]
-fn is_overtaken(session: &Session, message: &Message, delivery: &Delivery) -> bool {
+fn is_overtaken(
+    ledger: &Ledger,
+    session: &Session,
+    message: &Message,
+    delivery: &Delivery,
+) -> bool {
     // With a full window, mosquitto 2.0 sends some new messages before waiting ones.
     delivery.progress == DeliveryProgress::NotSent
         && (message.number.is_some() || !session.queue.awaits_acknowledgement())
         && session
             .newest
             .get(&message.order_key(delivery.qos))
-            .is_some_and(|newest| *newest > message.key)
+            .and_then(|newest| ledger.message(*newest))
+            .is_some_and(|newest| message.precedes(newest))
 }

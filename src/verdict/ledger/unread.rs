@@ -1,10 +1,11 @@
 //! Remembers the packets that the trace shows as arrived, but that their receivers have not read.
 //! The trace is recorded between the two ends of a connection, so the ledger would otherwise draw
-//! wrong conclusions in two cases:
+//! wrong conclusions in these cases:
 //!
 //! - A broker handles a message before it reads a SUBSCRIBE that was recorded earlier. That
 //!   subscriber does not get the message.
 //! - A PUBLISH goes to a receiver that has closed the connection already. It is not delivered.
+//! - A PUBLISH goes to a frozen program, which is killed before it reads it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use super::{Session, SessionKey};
 use crate::broker::cluster::all_retained;
 use crate::cable::PacketOutcome;
 use crate::mqtt::{Filter, Topic};
+use crate::system::{Action, NodeName};
 use crate::trace::{Entry, Event};
 
 #[derive(Debug, Clone, Default)]
@@ -21,6 +23,10 @@ pub(super) struct UnreadPackets {
     subscriptions: BTreeMap<SessionKey, BTreeSet<Filter>>,
     /// The entry of the last PUBLISH whose receiver had closed its connection.
     publish: Option<u64>,
+    /// For each node that was frozen and not thawed, the entry with which it was frozen.
+    frozen_since: BTreeMap<NodeName, u64>,
+    /// The sessions that a native broker has reported as connected, until their CONNACK is seen.
+    pub(super) awaiting_connack: BTreeSet<SessionKey>,
 }
 
 impl UnreadPackets {
@@ -28,7 +34,14 @@ impl UnreadPackets {
         self.subscriptions.entry(session.clone()).or_default().insert(filter.clone());
     }
 
-    /// The broker has read the subscriptions of a session, or the session has ended.
+    /// The broker has accepted this filter. It may have refused others of the same packet.
+    pub(super) fn remove_subscription(&mut self, session: &SessionKey, filter: &Filter) {
+        if let Some(unread) = self.subscriptions.get_mut(session) {
+            unread.remove(filter);
+        }
+    }
+
+    /// The broker has answered the subscriptions of a session, or the session has ended.
     pub(super) fn clear_subscriptions(&mut self, session: &SessionKey) {
         self.subscriptions.remove(session);
     }
@@ -53,6 +66,20 @@ impl UnreadPackets {
             && matching.all(|(filter, subscription)| {
                 subscription.since.is_none() && unread.contains(filter)
             })
+    }
+
+    pub(super) fn follow_freezing(&mut self, node: &NodeName, action: Action, entry: u64) {
+        match action {
+            Action::Freeze => drop(self.frozen_since.insert(node.clone(), entry)),
+            Action::Thaw => drop(self.frozen_since.remove(node)),
+            Action::Start | Action::Stop | Action::Restart | Action::Kill => {}
+        }
+    }
+
+    /// A program has connected again. If its last process has ended while it was frozen, this returns
+    /// the entry from which on that has read nothing.
+    pub(super) fn take_unread_since(&mut self, program: &NodeName) -> Option<u64> {
+        self.frozen_since.remove(program)
     }
 
     /// Notes that the entry after this one is a PUBLISH whose receiver has closed the connection.

@@ -15,6 +15,7 @@
 //! faults that excuse a late packet. [`Direction::Out`] is from the client (the *dialer*) to the
 //! broker (the *target*).
 
+mod remaining_delays;
 #[cfg(test)]
 mod tests;
 
@@ -22,13 +23,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::remaining_delays::RemainingDelays;
 use super::breach::Breach;
 use super::tracker::{FirstConnAck, TrackedConnection, Tracker, Transition, Violation};
 use crate::broker;
 use crate::cable::Direction;
 use crate::conf::scenario::BreachKind;
 use crate::system::command::{Action, DiskFault};
-use crate::system::name::CableName;
+use crate::system::name::{CableName, HostName};
 use crate::trace::{CableFaults, Connection, Endpoint, Entry, Event, PacketEvent};
 
 pub use super::tracker::{ProtocolRule, UnfinishedMessage};
@@ -57,6 +59,7 @@ pub struct ProtocolChecker {
     /// Follows the connections, and finds the broken rules. The ledger reads it, too.
     pub(super) tracker: Tracker,
     cables: CableFaults,
+    remaining_delays: RemainingDelays,
     /// The names of boards, programs and balancers that cannot answer at once, each with a cause
     /// and with the time that an answer takes.
     paused: BTreeMap<(String, PauseCause), Duration>,
@@ -75,6 +78,7 @@ impl ProtocolChecker {
     pub(super) fn follow(&mut self, entry: &Arc<Entry>) -> Option<Transition> {
         let mut violations = Vec::new();
         let transition = self.tracker.follow(entry, &mut violations);
+        self.remaining_delays.record(entry, &self.cables);
         self.cables.record(&entry.event);
         match &entry.event {
             Event::Packet(event) => {
@@ -152,15 +156,23 @@ impl ProtocolChecker {
             || is_faulty(&connection.cable)
             || is_paused(connection.dialer.name())
             || is_paused(connection.target.name())
+            || self.remaining_delays.end_for(connection).is_some()
+    }
+
+    /// How much longer faults that have been mended may delay a packet of this connection.
+    pub(super) fn remaining_delay(&self, connection: &Connection, now: Duration) -> Duration {
+        self.remaining_delays.end_for(connection).unwrap_or_default().saturating_sub(now)
     }
 
     pub(super) fn cables(&self) -> &CableFaults {
         &self.cables
     }
 
-    /// Whether any cable, process or disk has a fault.
+    /// Whether any cable, process or disk has a fault, or its remaining delay.
     pub(super) fn has_faults(&self) -> bool {
-        !self.paused.is_empty() || self.cables.is_any_disturbed()
+        !self.paused.is_empty()
+            || self.cables.is_any_disturbed()
+            || !self.remaining_delays.is_empty()
     }
 
     /// How much longer than usual the ends of a connection take to answer; [`Duration::MAX`] if one
@@ -171,6 +183,11 @@ impl ProtocolChecker {
         let pauses =
             self.paused.iter().filter(|((name, _), _)| ends.contains(&Some(name.as_str())));
         pauses.map(|(_, pause)| *pause).fold(Duration::ZERO, Duration::saturating_add)
+    }
+
+    /// How much longer a commit takes on a board's disk.
+    pub(super) fn disk_delay(&self, board: &HostName) -> Duration {
+        self.remaining_delays.slow_disks.get(board).copied().unwrap_or_default()
     }
 
     pub(super) fn is_frozen(&self, name: &str) -> bool {

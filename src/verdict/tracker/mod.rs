@@ -163,7 +163,12 @@ impl Tracker {
 
     /// The sessions whose CONNECT has no CONNACK yet. The broker may count them as connected.
     pub(crate) fn connecting(&self) -> impl Iterator<Item = &Arc<SessionKey>> {
-        self.unanswered.iter().filter_map(|number| Some(&self.connections.get(number)?.session))
+        self.unanswered().map(|connection| &connection.session)
+    }
+
+    /// The connections whose CONNECT has no answer yet.
+    pub(crate) fn unanswered(&self) -> impl Iterator<Item = &TrackedConnection> {
+        self.unanswered.iter().filter_map(|number| self.connections.get(number))
     }
 
     /// Whether this is the session of a program or a bridge that has subscribed before.

@@ -54,6 +54,9 @@ impl World {
                     let client = ClientId::new(client);
                     self.add(at, Event::EngineDrops { board: board.clone(), client });
                 }
+                if mosquitto::is_connection_limit(&line) {
+                    self.add(at, Fact::ConnectionLimit { board: board.clone() }.into());
+                }
                 self.add(at, Event::EngineSays { board, line });
             }
             WorldReport::Cable { ends, event } => self.record_cable_event(&ends, event),

@@ -184,7 +184,11 @@ impl Follower<'_> {
     /// Marks a hop as held or silenced, if a fault of a cable keeps its message back.
     /// `came_by` is the cable that has brought the message to the hop's broker.
     fn apply_cable_faults(&self, hop: &mut Hop, visit: &Visit, came_by: Option<&str>) {
-        let cable = self.faulty_balancer_cable(hop, visit).or(hop.to.cable()).map(str::to_owned);
+        let cable = self
+            .faulty_balancer_cable(hop, visit)
+            .or(hop.to.cable())
+            .or_else(|| self.outside_cable(hop))
+            .map(str::to_owned);
         // No packet shows that the message has arrived.
         let is_unseen = matches!(hop.state, HopState::InFlight | HopState::Unknown);
         if hop.delay.is_none()
@@ -221,6 +225,16 @@ impl Follower<'_> {
         hop.publishes().next().is_none_or(|(_, first)| {
             hop.is_retained || first.publish().is_some_and(|publish| publish.dup)
         })
+    }
+
+    /// For a client from outside: the cable of its last connection.
+    fn outside_cable(&self, hop: &Hop) -> Option<&str> {
+        if let Some(cable) = self.snapshot.lab.journeys.cable_of_connecting(hop.to.session()?) {
+            return Some(cable.as_str());
+        }
+        let clients = self.snapshot.lab.clients.iter();
+        let with_id = clients.filter(|client| Some(&client.session.client) == hop.to.session());
+        Some(with_id.max_by_key(|client| client.connection)?.cable.as_str())
     }
 
     /// For the client of a balancer: the one of its two cables that holds packets or is cut

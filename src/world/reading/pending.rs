@@ -7,7 +7,7 @@ use std::iter::Sum;
 use crate::broker::durable::Stage;
 use crate::broker::status::{BridgeState, WaitingMessage};
 use crate::world::Snapshot;
-use crate::world::snapshot::{BridgeView, BrokerView, SessionView};
+use crate::world::snapshot::{BridgeView, BrokerView, RunState, SessionView};
 
 /// It is displayed as "3 queued", "1 in flight", or both.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -95,13 +95,13 @@ pub(crate) fn sessions(broker: &BrokerView) -> impl Iterator<Item = BusySession<
         client: &session.client,
         total: session.queued,
         first: &session.waiting,
-        is_connected: broker.run.is_alive() && session.connected,
+        is_connected: broker.run == RunState::Running && session.connected,
     });
     let bridges = broker.bridges.iter().map(|bridge| BusySession {
         client: bridge.name.as_str(),
         total: bridge.queued,
         first: &bridge.waiting,
-        is_connected: broker.run.is_alive()
+        is_connected: broker.run == RunState::Running
             && matches!(bridge.state, BridgeState::Connected { .. }),
     });
     clients.chain(bridges).filter(|session| session.total > 0)

@@ -13,6 +13,7 @@
 //! nothing is certainly wrong.
 
 use super::{PublishMatch, PublishPacket};
+use crate::broker::MessageId;
 use crate::broker::cluster::all_retained;
 use crate::broker::event::Cause;
 use crate::mqtt::packet::Publish;
@@ -48,13 +49,15 @@ pub enum WrongDeliveryKind {
 pub(in crate::verdict::ledger) struct ReportedPublish {
     /// The reason why it is sent.
     pub(in crate::verdict::ledger) cause: Cause,
+    /// The broker's number of the message.
+    pub(in crate::verdict::ledger) number: MessageId,
     /// The message, if it came to the broker in a packet.
     pub(in crate::verdict::ledger) message: Option<MessageKey>,
 }
 
 impl Ledger {
     /// Returns what is wrong with a PUBLISH that is sent for the first time.
-    pub(in crate::verdict::ledger) fn check_publish(
+    pub(super) fn check_publish(
         &self,
         to: &SessionKey,
         sent: &PublishPacket<'_>,

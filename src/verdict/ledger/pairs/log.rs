@@ -18,7 +18,7 @@ use crate::verdict::ledger::Message;
 use crate::verdict::ledger::anomalies::CappedList;
 
 /// A primary that is thawed after a takeover steps down within this time. Such a split is reported
-/// only if it has cost a message.
+/// only if it has done harm, or still may.
 const BRIEF_SPLIT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, Default)]
@@ -172,12 +172,14 @@ impl Pair {
         &self,
         machines: &[HostName],
         is_diverged: bool,
+        has_done_harm: bool,
     ) -> Option<String> {
+        let matters = is_diverged || has_done_harm || self.set_aside > 0;
         let both = joined(machines.iter().map(|machine| format!("`{machine}`")), "and");
         let cost = describe_cost(self.set_aside, is_diverged);
         match (self.split_since, self.split_for) {
             (Some(_), _) => Some(format!("split brain: {both} both serve clients; {cost}")),
-            (None, Some(time)) if time >= BRIEF_SPLIT || self.set_aside > 0 => Some(format!(
+            (None, Some(time)) if time >= BRIEF_SPLIT || matters => Some(format!(
                 "split brain: {both} both served clients for {:.1} s; {cost}",
                 time.as_secs_f64()
             )),
@@ -190,10 +192,10 @@ impl Pair {
     pub(in crate::verdict::ledger) fn describe_old_start(
         &self,
         is_diverged: bool,
-        has_duplicates: bool,
+        has_done_harm: bool,
     ) -> Option<String> {
         let OldStart { machine, other, has_ended, set_aside } = self.old_start.as_ref()?;
-        if *has_ended && *set_aside == 0 && !has_duplicates {
+        if *has_ended && *set_aside == 0 && !has_done_harm {
             return None;
         }
         let cost = describe_cost(*set_aside, is_diverged && !has_ended);
@@ -221,7 +223,7 @@ mod tests {
     fn split_between(pair: &mut Pair, from_s: u64, until_s: u64) -> Option<String> {
         pair.set_split(true, Duration::from_secs(from_s));
         pair.set_split(false, Duration::from_secs(until_s));
-        pair.describe_split(&[HostName::new("a"), HostName::new("b")], false)
+        pair.describe_split(&[HostName::new("a"), HostName::new("b")], false, false)
     }
 
     #[test]

@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::log::Pair;
 use super::{Delivery, DeliveryProgress, Ledger, Message, MessageKey, SessionKey};
+use crate::broker::Event as BrokerEvent;
 use crate::broker::inventory::{Inventory, PayloadDigest};
 use crate::mqtt::QoS;
 use crate::system::{Action, HostName, NodeName};
@@ -38,6 +39,45 @@ impl Ledger {
         self.tracker().same_brokers.machines(broker).cloned().collect()
     }
 
+    /// For each pair, a machine that serves its clients now.
+    pub(super) fn active_machines(&self) -> BTreeMap<Endpoint, Endpoint> {
+        let active = self.pairs.iter().filter_map(|(broker, _)| {
+            let machine = self
+                .machines(broker)
+                .into_iter()
+                .find(|machine| self.restarts.is_running(machine))?;
+            Some((broker.clone(), Endpoint::Board(machine)))
+        });
+        active.collect()
+    }
+
+    /// Whether the partner of this machine serves a session, as it may during a split brain.
+    pub(super) fn is_at_other_machine(&self, key: &SessionKey, machine: &HostName) -> bool {
+        let session = self.find_session(key).filter(|session| session.is_online());
+        let connection = session.and_then(|session| self.tracker().connection(session.connection?));
+        self.is_diverged(&key.broker)
+            && connection.is_some_and(|open| {
+                [&open.ends.dialer, &open.ends.target]
+                    .iter()
+                    .all(|end| end.as_board() != Some(machine))
+            })
+    }
+
+    /// A machine that steps down still publishes the wills of its clients, but does not save them.
+    pub(super) fn doubt_last_wills(
+        &mut self,
+        machine: &HostName,
+        broker: &Endpoint,
+        event: &BrokerEvent,
+    ) {
+        if matches!(event, BrokerEvent::Published { .. } | BrokerEvent::Queued { .. })
+            && self.pairs.get(broker).is_some()
+            && !self.restarts.is_running(machine)
+        {
+            self.journeys.doubt_unsaved_wills(broker, self.protocol.disk_delay(machine));
+        }
+    }
+
     /// Records that a machine begins to serve clients with this state, and whether the pair
     /// diverges.
     pub(super) fn machine_serves(&mut self, board: &HostName, inventory: &Inventory) {
@@ -46,6 +86,7 @@ impl Ledger {
         else {
             return;
         };
+        self.messages.restore_numbers(&broker, inventory);
         let pair = self.pairs.get_or_add(&broker);
         let is_old_start = pair.serves(board, &other);
         // If the other machine's disk was erased, this state is the only one left.

@@ -13,6 +13,7 @@
 
 pub(super) mod log;
 pub(super) mod opening;
+mod unfinished;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use crate::system::HostName;
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::Cause;
 use crate::verdict::journey::{HopState, Loss};
+use crate::verdict::quirks::Quirk;
 
 /// How a session in the ledger differs from a broker's inventory.
 pub(super) struct Difference<'a> {
@@ -103,6 +105,7 @@ impl Ledger {
             return;
         }
         self.update_split(&broker);
+        self.journeys.doubt_unsaved_wills(&broker, self.protocol.disk_delay(board));
         for session in self.brokers.sessions_at(&broker) {
             self.hang_up(board, &session);
             let unacknowledged = self
@@ -114,8 +117,8 @@ impl Ledger {
         }
         // A restart is judged at its start: the system may be changed in between.
         let is_restart = self.restarts.is_restarting(board);
-        let is_rumqttd = self.is_rumqttd(&broker);
-        if is_rumqttd {
+        let has_no_disk = self.has_quirk(&broker, Quirk::NoDisk);
+        if has_no_disk {
             self.rumqttd.broker_ended(&broker);
             self.clients.forget_retained(&broker);
             self.causes.add(Cause::NoDisk, &SessionKey::of_whole_broker(&broker), || {
@@ -129,7 +132,7 @@ impl Ledger {
         if is_in_memory {
             self.restarts.wiped(&broker, board, Wipe::InMemory);
         }
-        if (is_rumqttd || is_in_memory) && !is_restart {
+        if (has_no_disk || is_in_memory) && !is_restart {
             self.reconcile(&broker, &Inventory::default(), Loss::QueueGone);
         }
     }
@@ -138,8 +141,7 @@ impl Ledger {
     pub(super) fn erase_state(&mut self, board: &HostName) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
         self.restarts.erased(&broker, self.entries.last_number());
-        // rumqttd had nothing on that disk.
-        if !self.is_rumqttd(&broker) {
+        if !self.has_quirk(&broker, Quirk::NoDisk) {
             self.restarts.wiped(&broker, board, Wipe::Erased);
         }
         if self.erase_machine(board) {
@@ -149,7 +151,7 @@ impl Ledger {
     }
 
     /// The deliveries with QoS 1 or 2 that have not reached a session.
-    fn open_deliveries(
+    pub(super) fn open_deliveries(
         &self,
         session: &SessionKey,
     ) -> impl Iterator<Item = (DeliveryKey, &Message)> {
@@ -223,13 +225,17 @@ impl Ledger {
             return Vec::new();
         }
         let queue = || listed.queue.items.iter().map(|(message, _)| message);
-        let numbers: BTreeSet<_> = queue().map(|message| message.number).collect();
+        let payloads: BTreeMap<_, _> =
+            queue().map(|message| (message.number, message.payload)).collect();
         let contents: BTreeSet<_> =
             queue().map(|message| (&message.topic, message.payload)).collect();
         let is_queued = |index: usize, message: &Message| match message.number {
-            Some(number) => {
-                message.other_numbers.iter().chain([&number]).any(|number| numbers.contains(number))
-            }
+            Some(number) => message
+                .other_numbers
+                .iter()
+                .chain([&number])
+                .filter_map(|number| payloads.get(number))
+                .any(|payload| message.may_have_payload(*payload)),
             // A broker like mosquitto numbers a QoS 2 message only after its handshake.
             None => {
                 message.promised
@@ -279,6 +285,8 @@ impl Ledger {
             }
         }
         self.adopt_sessions(broker, inventory);
+        self.lose_unacknowledged_copies();
+        self.note_unfetched_retained(broker);
     }
 
     fn adopt_sessions(&mut self, broker: &Endpoint, inventory: &Inventory) {

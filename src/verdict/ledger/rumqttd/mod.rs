@@ -66,6 +66,10 @@ impl RumqttdLog {
 }
 
 impl Ledger {
+    fn is_rumqttd(&self, broker: &Endpoint) -> bool {
+        self.clients.lab.is_rumqttd(broker)
+    }
+
     /// Follows a packet, if a client has sent it to a rumqttd. The rest of the ledger has not seen
     /// it yet.
     pub(super) fn follow_rumqttd_client(&mut self, event: &PacketEvent, packet: &Packet) {
@@ -85,8 +89,23 @@ impl Ledger {
                 Packet::Subscribe(_) => RumqttdLimit::Subscribe,
                 _ => RumqttdLimit::Publish,
             };
+            self.refusals.explained(&event.connection);
             let what = || format!("`{broker}` closed the connection of `{client}`: {refusal}");
             return self.causes.add(Cause::Rumqttd(limit), session, what);
+        }
+        if let Packet::Unsubscribe(request) = packet
+            && let Some(state) = self.brokers.find_session(session)
+            && let Some(filter) = request
+                .filters
+                .iter()
+                .find(|filter| is_subscribed_before(state, filter, connection.connect_entry))
+        {
+            self.causes.add(Cause::Rumqttd(RumqttdLimit::Unsubscribe), session, || {
+                format!(
+                    "`{client}` stays subscribed to {filter} at `{broker}`, because rumqttd \
+                     ignores an UNSUBSCRIBE for a filter from an earlier connection"
+                )
+            });
         }
         // The remaining limits concern wills. rumqttd delivers none on a topic that begins with
         // `$`.
@@ -241,6 +260,12 @@ fn check_packet(packet: &Packet, connect: &Connect) -> Result<(), Refusal> {
         }),
         _ => Ok(()),
     }
+}
+
+/// Whether a session has this filter, and its last SUBSCRIBE for it came before that entry.
+fn is_subscribed_before(session: &Session, filter: &Filter, entry: u64) -> bool {
+    let last = session.history.iter().rfind(|period| period.filter == *filter);
+    last.is_some_and(|period| period.until.is_none() && period.renewed < entry)
 }
 
 /// The first filter of a session that matches a topic; none for the session of a bridge at its own

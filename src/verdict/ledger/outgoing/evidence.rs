@@ -1,0 +1,227 @@
+//! Looks up what the ledger knows about a PUBLISH of a broker, so that [`matching`](super::matching)
+//! can decide which delivery it is.
+//!
+//! A native broker reports which message it sends, and then the match is *exact*. For other brokers,
+//! it is the oldest pending delivery with the same topic and payload.
+
+use super::PublishPacket;
+use super::matching::{ByContent, ByReport, KnownDelivery, PublishMatch, RetainFlag, SentBefore};
+use super::wrong_delivery::ReportedPublish;
+use crate::broker::event::Cause;
+use crate::mqtt::ClientId;
+use crate::verdict::ledger::session::{Content, DeliveryKey};
+use crate::verdict::ledger::{DeliveryProgress, Ledger, Message, MessageKey, Session, SessionKey};
+
+/// A search among equal messages looks at no more than this many deliveries or messages.
+const MAX_SEARCHED_DELIVERIES: usize = 100;
+
+fn retain_flag(session: &Session, sent: &PublishPacket<'_>) -> RetainFlag {
+    if !sent.publish.retain {
+        RetainFlag::Unset
+    } else if session.keeps_retain_flag(sent.topic) {
+        RetainFlag::MayBeLive
+    } else {
+        RetainFlag::OfCopy
+    }
+}
+
+impl Ledger {
+    /// What a PUBLISH contains, and whether that is exact.
+    pub(super) fn match_publish(
+        &mut self,
+        to: &SessionKey,
+        sent: &PublishPacket<'_>,
+        report: Option<ReportedPublish>,
+    ) -> (PublishMatch, bool) {
+        let exact = report.and_then(|report| self.evidence_by_report(to, sent, report)?.decide());
+        let found = exact.or_else(|| Some(self.evidence_by_content(to, sent)?.decide()));
+        let found = found.unwrap_or(PublishMatch::Unknown);
+        if matches!(found, PublishMatch::Unknown | PublishMatch::Retained)
+            && let Some(delivery) = self.match_unknown_subscription(to, sent, report)
+        {
+            return (PublishMatch::Pending(delivery), exact.is_some());
+        }
+        (found, exact.is_some())
+    }
+
+    /// The delivery whose unfinished handshake this PUBLISH repeats, with the same packet id.
+    pub(super) fn find_resent_delivery(
+        &self,
+        to: &SessionKey,
+        sent: &PublishPacket<'_>,
+        report: Option<ReportedPublish>,
+    ) -> Option<DeliveryKey> {
+        let PublishPacket { publish, topic, .. } = *sent;
+        let id = publish.packet_id?;
+        let &(message_key, index) = self.find_session(to)?.outgoing.get(&id)?;
+        // A broker that has lost its state may use an open packet id for an equal message.
+        let reported = report.and_then(|report| report.message);
+        if !publish.dup && reported.is_some_and(|key| key != message_key) {
+            return None;
+        }
+        let message = self.messages.get(message_key)?;
+        let delivery = &message.deliveries[index];
+        if delivery.topic != *topic
+            || message.payload != publish.payload
+            || delivery.progress == DeliveryProgress::Lost
+        {
+            return None;
+        }
+        Some((message_key, index))
+    }
+
+    fn evidence_by_report(
+        &self,
+        to: &SessionKey,
+        sent: &PublishPacket<'_>,
+        report: ReportedPublish,
+    ) -> Option<ByReport> {
+        let session = self.find_session(to)?;
+        let ReportedPublish { cause, number, message } = report;
+        let retain = retain_flag(session, sent);
+        let Some(message) = message else {
+            let first = self.brokers.get(&to.broker)?.first_number;
+            let is_from_before = first.is_none_or(|first| number < first);
+            return Some(ByReport::UnknownMessage { cause, retain, is_from_before });
+        };
+        let mut deliveries = self.messages.get(message)?.deliveries.iter().enumerate();
+        let Some((index, delivery)) =
+            deliveries.find(|(_, delivery)| delivery.to == *to && delivery.topic == *sent.topic)
+        else {
+            return Some(ByReport::NoDelivery { cause, retain });
+        };
+        let delivery = KnownDelivery {
+            key: (message, index),
+            progress: delivery.progress,
+            is_pending: session.pending.contains(&(message, index)),
+            is_exact: delivery.exact,
+            may_be_copy: sent.publish.retain
+                && delivery.progress.arrived()
+                && self.may_resend_retained(to, message),
+        };
+        Some(ByReport::Delivery { cause, retain, delivery })
+    }
+
+    fn evidence_by_content(&self, to: &SessionKey, sent: &PublishPacket<'_>) -> Option<ByContent> {
+        let PublishPacket { publish, topic, .. } = *sent;
+        let broker = self.brokers.get(&to.broker)?;
+        let session = broker.sessions.get(&to.client)?;
+        let content = (topic.clone(), publish.payload.clone());
+        // The group of a shared subscription has a session of its own, named after its filter.
+        let groups = session.subscriptions.keys().filter(|filter| filter.group().is_some());
+        let groups =
+            groups.filter_map(|filter| broker.sessions.get(&ClientId::new(filter.as_str())));
+        let pending = std::iter::once(session)
+            .chain(groups)
+            .find_map(|session| self.find_pending(session, &content));
+        let retain = retain_flag(session, sent);
+        let mut evidence =
+            ByContent { retain, pending, sent_before: None, is_retained_for_bridge: false };
+        // The rest takes longer to find, and matters only if nothing is pending.
+        if pending.is_some() {
+            return Some(evidence);
+        }
+        evidence.is_retained_for_bridge = session.rules.is_some()
+            && broker.retained.iter().any(|(local_topic, retained)| {
+                retained.payload == publish.payload && session.is_sent_as(local_topic, topic)
+            });
+        if let Some((message, index)) = session.copies.get(&content).and_then(|copies| copies.last)
+        {
+            let qos = self.messages.get(message).map(|message| message.deliveries[index].qos);
+            evidence.sent_before = Some(SentBefore {
+                key: (message, index),
+                // Only the copy for another subscription may have another QoS.
+                has_fitting_qos: qos.is_none_or(|qos| qos == publish.qos)
+                    || session.count_matching(topic) > 1,
+                equals_will: broker.wills.contains_key(&content),
+                may_be_copy: publish.retain && self.may_resend_retained(to, message),
+            });
+        }
+        Some(evidence)
+    }
+
+    /// Adds a delivery for a new message that a session from before the trace gets by a
+    /// subscription which the ledger does not know.
+    fn match_unknown_subscription(
+        &mut self,
+        to: &SessionKey,
+        sent: &PublishPacket<'_>,
+        report: Option<ReportedPublish>,
+    ) -> Option<DeliveryKey> {
+        let session = self.find_session(to)?;
+        if session.seen_from_start
+            || session.count_matching(sent.topic) > 0
+            || self.restarts.knows_all_subscriptions(&to.broker)
+        {
+            return None;
+        }
+        let key = match report {
+            Some(ReportedPublish { cause: Cause::Live, message, .. }) => message?,
+            Some(_) => return None,
+            None => {
+                // Takes the oldest equal message after the last one that this session has a
+                // delivery of.
+                let recent = self.messages.iter().rev().take(MAX_SEARCHED_DELIVERIES);
+                let equal = recent.filter(|message| {
+                    message.topic == *sent.topic
+                        && message.payload == sent.publish.payload
+                        && message.broker == to.broker
+                });
+                equal
+                    .take_while(|message| {
+                        message.deliveries.iter().all(|delivery| delivery.to != *to)
+                    })
+                    .last()?
+                    .key
+            }
+        };
+        self.add_unforeseen_delivery(key, to)
+    }
+
+    /// Whether a session may get a message again because it is retained: the session subscribed
+    /// after the message came, or it may have missed retained messages. A native broker does not
+    /// store this cause: after a restart, it reports such a delivery as [`Cause::Live`].
+    fn may_resend_retained(&self, to: &SessionKey, message: MessageKey) -> bool {
+        let Some(session) = self.find_session(to) else { return true };
+        let Some(message) = self.messages.get(message) else { return true };
+        let (came, _) = message.accepted_between();
+        let mut later = session.history.iter().filter(|period| period.renewed >= came);
+        session.may_resend_retained
+            || message.is_restored()
+            || later.any(|period| period.filter.matches(&message.topic))
+    }
+
+    /// The first pending delivery with this content. The broker may not know a message that was cut
+    /// before its acknowledgement and that the publisher does not repeat. Then the next equal one
+    /// is taken, if the order allows it.
+    fn find_pending(&self, session: &Session, content: &Content) -> Option<DeliveryKey> {
+        let mut equal =
+            session.copies.get(content)?.pending.iter().copied().take(MAX_SEARCHED_DELIVERIES);
+        let first = equal.next()?;
+        let doubtful = self.messages.get(first.0).filter(|message| self.is_given_up(message));
+        let Some(doubtful) = doubtful else { return Some(first) };
+        let is_sure = |delivery: &DeliveryKey| {
+            self.messages.get(delivery.0).is_some_and(|message| !self.is_given_up(message))
+        };
+        let Some(next) = equal.find(is_sure) else { return Some(first) };
+        let mut between = session
+            .pending
+            .range(first..next)
+            .take(MAX_SEARCHED_DELIVERIES)
+            .filter(|delivery| is_sure(delivery));
+        let would_break_order = between.any(|delivery| {
+            self.messages.get(delivery.0).is_some_and(|message| doubtful.is_ordered_with(message))
+        });
+        Some(if would_break_order { first } else { next })
+    }
+
+    /// Whether a message has no acknowledgement, and its publisher will not repeat it.
+    fn is_given_up(&self, message: &Message) -> bool {
+        if message.promised {
+            return false;
+        }
+        let Some(id) = message.packet_id else { return false };
+        let publisher = self.find_session(&message.publisher_key());
+        publisher.is_some_and(|session| session.has_given_up(message.key, id))
+    }
+}
