@@ -328,9 +328,11 @@ impl Pair {
                 self.forward(Input::DeadlineReached);
             }
             Input::Shutdown => {
-                // The last commits still go to the standby.
+                // The last commits still go to the standby. They need not wait for it, because no
+                // client is left to get an acknowledgement.
                 self.phase = Phase::Stopping;
                 self.forward(Input::Shutdown);
+                self.stop_awaiting_standby();
             }
             other => {
                 if let Input::Closed { conn, .. } = &other {

@@ -76,7 +76,7 @@ impl World {
                 }
                 SimEvent::Committed { node, start }
                     if self.sim.nodes[node.0].still_runs(*start)
-                        && self.sim.nodes[node.0].disk.is_busy() =>
+                        && self.sim.nodes[node.0].disk.writing().is_some() =>
                 {
                     let description =
                         format!("{}: a commit is durable", self.sim.nodes[node.0].name);

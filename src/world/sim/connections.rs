@@ -313,6 +313,8 @@ impl Sim {
         let direction = connection.towards(to);
         let outcome = decision.outcome;
         if !outcome.arrived() {
+            #[cfg(test)]
+            self.witness(super::witness::Sighting::Dropped { connection: number });
             self.release_bytes(number, to, bytes.len());
         }
         let packet = ObservedPacket {

@@ -35,8 +35,9 @@ impl Disk {
         self.writing = Some(commit);
     }
 
-    pub(super) fn is_busy(&self) -> bool {
-        self.writing.is_some()
+    /// The number of the commit that is being written.
+    pub(super) fn writing(&self) -> Option<u64> {
+        self.writing.as_ref().map(|commit| commit.number)
     }
 
     /// How much longer a commit takes on a slow disk.

@@ -23,8 +23,9 @@ use crate::trace::Event;
 use crate::trace::fact::Fact;
 use crate::world::sim::connections::ConnectionEnd;
 
-/// The limit for the last commit of a clean stop.
-const STOP_LIMIT: Duration = Duration::from_millis(300);
+/// A clean stop waits for at most so many commits. It needs the one that is being written, and one
+/// with what the stop itself changes. A standby may get further ones without an end.
+const COMMITS_AT_STOP: usize = 3;
 
 /// The nodes by their names, and by the ports on which they listen.
 #[derive(Debug, Clone, Default)]
@@ -48,6 +49,8 @@ pub(super) struct Machine {
     /// Whether the host has no power. Then an attempt to connect gets no answer, not even a
     /// refusal.
     pub(super) is_dark: bool,
+    /// Whether its ports are closed, and it only waits for its last commit.
+    is_stopping: bool,
     /// Counts the starts: events of an earlier start are ignored.
     start: u64,
     /// When the broker's next timer is due.
@@ -68,6 +71,7 @@ impl Machine {
             balancer: None,
             disk: Disk::default(),
             is_dark: false,
+            is_stopping: false,
             start: 0,
             wake: None,
             frozen: None,
@@ -94,7 +98,8 @@ impl Machine {
 
     /// Whether it accepts connections: a standby does not.
     pub(super) fn accepts(&self) -> bool {
-        self.broker.as_ref().is_some_and(Replica::listens) || self.is_balancing()
+        (self.broker.as_ref().is_some_and(Replica::listens) && !self.is_stopping)
+            || self.is_balancing()
     }
 
     /// Whether it has had power since that start.
@@ -175,12 +180,16 @@ impl Sim {
         }
     }
 
-    /// Stops a broker cleanly: it closes its connections and saves its state within [`STOP_LIMIT`].
+    /// Stops a broker cleanly: it closes its connections and saves its state, however slow its disk is.
     pub(super) fn shut_down(&mut self, node: NodeNumber) {
         self.freeze_node(node, false);
         self.input(node, Input::Shutdown);
-        let until = self.now + STOP_LIMIT;
-        while self.nodes[node.0].disk.is_busy() && self.step_until(until) {}
+        self.nodes[node.0].is_stopping = true;
+        for _ in 0..COMMITS_AT_STOP {
+            let Some(commit) = self.disk(node).writing() else { break };
+            while self.disk(node).writing() == Some(commit) && self.step_until(Duration::MAX) {}
+        }
+        self.nodes[node.0].is_stopping = false;
         self.power_off(node);
     }
 
@@ -315,6 +324,8 @@ impl Sim {
         }
         let mut stalled = Vec::new();
         for output in outputs {
+            #[cfg(test)]
+            self.witness_output(node, &output);
             match output {
                 Output::Send { conn, packet } => {
                     if self.send(ConnectionEnd::Node(node, conn), &packet) {
@@ -346,7 +357,7 @@ impl Sim {
         let now = self.now;
         let machine = &mut self.nodes[node.0];
         let Some(broker) = &mut machine.broker else { return };
-        let commit = if machine.disk.is_busy() { None } else { broker.take_commit() };
+        let commit = if machine.disk.writing().is_some() { None } else { broker.take_commit() };
         let deadline = broker.deadline();
         if let Some(commit) = commit {
             machine.disk.begin(commit);

@@ -13,33 +13,48 @@ use bytes::Bytes;
 use super::client::Client;
 use super::latency::LatencyModel;
 use super::world::ready;
-use super::{ConnectionEnd, NodeNumber, Sim, SimEvent, World};
+use super::{ClientNumber, ConnectionEnd, NodeNumber, Sim, SimEvent, World};
 use crate::broker::status::{Role, SessionStatus};
-use crate::broker::{Broker, Input, StoredState};
+use crate::broker::{Broker, Input, Output, StoredState};
 use crate::mqtt::packet::Publish;
-use crate::mqtt::{Message, Packet};
-use crate::program::Link;
+use crate::mqtt::{ClientId, Filter, Message, Packet, QoS, Topic};
+use crate::program::{self, Link};
 use crate::system::{CableName, HostName, NodeName};
+use crate::trace::Endpoint;
 use crate::world::commands::stop_everything;
 
 /// No built-in system has this many events at one instant, unless it loops.
 const MAX_EVENTS_AT_ONCE: u32 = 100_000;
 
+/// A packet that has reached an end of a connection that is still open there.
+#[derive(Debug, Clone)]
+pub(crate) struct Handed {
+    pub connection: u64,
+    pub cable: CableName,
+    /// The broker or the balancer that has sent it; none for a client.
+    pub from: Option<HostName>,
+    pub to: Option<HostName>,
+    pub is_from_dialer: bool,
+    pub packet: Packet,
+}
+
 /// Something that has really happened in the simulation.
 #[derive(Debug, Clone)]
 pub(crate) enum Sighting {
-    /// A packet has reached an end of a connection that is still open there.
-    Handed {
-        connection: u64,
-        cable: CableName,
-        /// The broker or the balancer that has sent it; none for a client.
-        from: Option<HostName>,
-        to: Option<HostName>,
-        is_from_dialer: bool,
-        packet: Packet,
-    },
+    /// See [`Handed`].
+    Handed(Handed),
     /// A broker with these sessions reads a PUBLISH.
     Read { at: Duration, broker: HostName, publish: Publish, sessions: Vec<SessionStatus> },
+    /// A broker with these sessions sends a CONNACK that accepts a client, or a SUBACK.
+    Answered { at: Duration, broker: HostName, connection: u64, sessions: Vec<SessionStatus> },
+    /// A step ends a session, whose queue has these payloads.
+    SessionEnded { at: Duration, client: ClientId, queued: Vec<Bytes> },
+    /// A client's library gives a message to its program.
+    Got { client: ClientId, topic: Topic, payload: Bytes, retain: bool },
+    /// A program starts as a new process.
+    Started { client: ClientId },
+    /// A cable drops a packet.
+    Dropped { connection: u64 },
 }
 
 impl Sim {
@@ -64,30 +79,101 @@ impl Sim {
             ConnectionEnd::Node(NodeNumber(node), _) => Some(self.nodes[node].name.clone()),
             ConnectionEnd::Client(_) | ConnectionEnd::RawClient(_) => None,
         };
-        sightings.push(Sighting::Handed {
+        sightings.push(Sighting::Handed(Handed {
             connection: number,
             cable: connection.cable.clone(),
             from: name(connection.other(to)),
             to: name(to),
             is_from_dialer: to == connection.target,
             packet: crate::mqtt::codec::decode(bytes, level).expect("it was encoded here"),
-        });
+        }));
     }
 
-    /// Notes the sessions of a broker at the moment when it reads a PUBLISH.
+    pub(super) fn witness(&mut self, sighting: Sighting) {
+        if let Some(sightings) = &mut self.sightings {
+            sightings.push(sighting);
+        }
+    }
+
+    /// Notes the state of a broker at the moment when it reads a PUBLISH, or ends a session.
     pub(super) fn witness_input(&mut self, node: NodeNumber, input: &Input) {
-        let node = &self.nodes[node.0];
-        if let (Some(sightings), Some(replica)) = (&mut self.sightings, &node.broker)
-            && let Input::Packet { packet: Packet::Publish(publish), .. } = input
-            && !node.is_frozen()
+        let machine = &self.nodes[node.0];
+        let Some(replica) = &machine.broker else { return };
+        if self.sightings.is_none() || machine.is_frozen() {
+            return;
+        }
+        match input {
+            Input::Packet { packet: Packet::Publish(publish), .. } => {
+                self.witness(Sighting::Read {
+                    at: self.now,
+                    broker: machine.name.clone(),
+                    publish: publish.clone(),
+                    sessions: replica.status().sessions,
+                });
+            }
+            Input::EndSession { client } => {
+                let sessions = replica.status().sessions;
+                if !sessions.iter().any(|session| session.client == *client && !session.connected) {
+                    return;
+                }
+                let deliveries = replica.broker().into_iter().flat_map(Broker::queued);
+                let queued = deliveries
+                    .filter(|(session, _)| session.client == *client)
+                    .map(|(_, delivery)| delivery.numbered.message.payload.clone())
+                    .collect();
+                self.witness(Sighting::SessionEnded {
+                    at: self.now,
+                    client: client.clone(),
+                    queued,
+                });
+            }
+            _ => {}
+        }
+    }
+
+    /// Notes the sessions of a broker at the moment when it answers a CONNECT or a SUBSCRIBE.
+    pub(super) fn witness_output(&mut self, node: NodeNumber, output: &Output) {
+        let conn = match output {
+            Output::Send { conn, packet: Packet::ConnAck(ack) } if !ack.reason.is_error() => conn,
+            Output::Send { conn, packet: Packet::SubAck(_) } => conn,
+            _ => return,
+        };
+        if self.sightings.is_some()
+            && let Some((connection, _)) = self.other_end(ConnectionEnd::Node(node, *conn))
+            && let Some(broker) = self.broker(node)
         {
-            sightings.push(Sighting::Read {
+            let sessions = broker.status().sessions;
+            self.witness(Sighting::Answered {
                 at: self.now,
-                broker: node.name.clone(),
-                publish: publish.clone(),
-                sessions: replica.status().sessions,
+                broker: self.nodes[node.0].name.clone(),
+                connection,
+                sessions,
             });
         }
+    }
+
+    /// Notes what a client's library tells its program.
+    pub(super) fn witness_program_input(&mut self, number: ClientNumber, input: &program::Input) {
+        let session = &mut self.clients[number.0].session;
+        match input {
+            program::Input::Message { topic, payload, retain } => {
+                let client = session.options.client_id.clone();
+                self.witness(Sighting::Got {
+                    client,
+                    topic: topic.clone(),
+                    payload: payload.clone(),
+                    retain: *retain,
+                });
+            }
+            // This makes a client of `subscribe_from_outside` subscribe on each connection.
+            program::Input::Disconnected { .. } if session.is_program => session.granted.clear(),
+            _ => {}
+        }
+    }
+
+    pub(super) fn witness_program_start(&mut self, number: ClientNumber) {
+        let client = self.clients[number.0].session.options.client_id.clone();
+        self.witness(Sighting::Started { client });
     }
 }
 
@@ -129,13 +215,39 @@ impl World {
         self.sim.add_client(client);
     }
 
-    pub(crate) fn packets_in_cables(&self) -> Vec<Bytes> {
+    /// Adds a client with a persistent session that is no program of the system. It dials these
+    /// boards in turn, through the cable of the first.
+    pub(crate) fn subscribe_from_outside(
+        &mut self,
+        boards: &[HostName],
+        id: &ClientId,
+        link: Link,
+        filters: Vec<(Filter, QoS)>,
+    ) {
+        let number = |board: &HostName| self.sim.node_number(&NodeName::new(board.as_str()));
+        let client = Client::new(number(&boards[0]), id.as_str(), false);
+        let mut client = boards[1..].iter().map(number).fold(client, Client::with_other_broker);
+        client.session.link = link;
+        client.session.subscriptions = filters;
+        let cable = CableName::new(boards[0].as_str());
+        self.sim.add_client(client.of_program(Endpoint::Client(id.clone()), cable));
+    }
+
+    /// The cable of a connection, while that is open.
+    pub(crate) fn cable_of(&self, connection: u64) -> Option<CableName> {
+        Some(self.sim.connections.get(connection)?.cable.clone())
+    }
+
+    /// The packets that wait in cables, each with the number of its connection.
+    pub(crate) fn packets_in_cables(&self) -> Vec<(u64, Bytes)> {
         self.sim
             .connections
             .held()
             .into_values()
             .flatten()
-            .flat_map(|(_, packets)| packets)
+            .flat_map(|((connection, _), packets)| {
+                packets.into_iter().map(move |packet| (connection, packet))
+            })
             .collect()
     }
 

@@ -113,8 +113,15 @@ fn check_link(cx: &ViewContext, card: &Statement, world: &World) -> Result<(), F
 pub(super) struct SeenStates(BTreeMap<(NodeName, SensorName), String>);
 
 impl SeenStates {
-    /// Forgets a sensor that the command is about to change on purpose.
-    pub(super) fn note_command(&mut self, command: &Command) {
+    /// Forgets a sensor that the command is about to change on purpose, and those that have measured since.
+    pub(super) fn note_command(&mut self, command: &Command, world: &World) {
+        for (program, state) in world.program_states() {
+            for sensor in &state.own_sensors {
+                if matches!(sensor.origin, Some((Origin::Measured, _))) {
+                    self.0.remove(&(program.clone(), sensor.name.clone()));
+                }
+            }
+        }
         if let Command::Toggle { program, sensor } | Command::Set { program, sensor, .. } = command
         {
             self.0.remove(&(program.clone(), sensor.clone()));

@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::clients::WATCHER;
 use super::truth::{Item, Truth};
 use crate::broker::event::DropReason;
 use crate::broker::status::SessionStatus;
@@ -94,6 +95,10 @@ impl Claims {
             if is_lost && refused.contains(&item.1) {
                 continue;
             }
+            // Its library may wait for a PUBREL, or its process was killed before it read the packet.
+            if truth.is_missed_by_program(item) {
+                continue;
+            }
             let is_claimed =
                 states_by_item.get(item).is_some_and(|all| all.contains(&HopState::Delivered));
             ensure(
@@ -103,7 +108,13 @@ impl Claims {
             )?;
             let is_copy = copied.contains(item) || retain_flags.iter().all(|retain| *retain);
             let loss = self.called_lost.get(item);
-            ensure(loss.is_none() || is_copy, "called lost, and then received", (item, loss))?;
+            // The loss at one broker stands, and the client has got the message from another.
+            let is_from_another = is_lost && truth.clients.moved.contains(&item.0);
+            ensure(
+                loss.is_none() || is_copy || is_from_another,
+                "called lost, and then received",
+                (item, loss),
+            )?;
         }
         Ok(())
     }
@@ -218,7 +229,8 @@ fn false_claim(
         session.subscriptions.iter().any(|(filter, _)| filter.matches(&visit.topic))
     };
     let cable = |name| cx.cables.iter().find(|cable| Some(cable.name.as_str()) == name);
-    let is_silent = || cable(hop.to.cable()).is_some_and(|cable| cable.state == CableState::Silent);
+    let name = hop.to.cable().or_else(|| hop.to.session()?.as_str().strip_prefix(WATCHER));
+    let is_silent = || cable(name).is_some_and(|cable| cable.state == CableState::Silent);
     let is_silent_behind_balancer = || {
         cx.hosts
             .iter()
@@ -242,6 +254,7 @@ fn false_claim(
         HopState::Unacknowledged => (
             truth.is_unique(&content)
                 && journey.visits.iter().filter(|other| other.broker == visit.broker).count() == 1
+                && !truth.not_promised.contains(&content)
                 && truth.has_acknowledged(broker, &content),
             "it was acknowledged",
         ),

@@ -28,7 +28,7 @@ const CLICK: &str = "toggle = { program = 'card1_monitor', sensor = 2 }";
 const ERASE_BOARD1: [&str; 2] = ["stop = { broker = 'board1' }", "erase_disk = 'board1'"];
 
 /// Plays steps of a script, six seconds apart. `close` and `kill` end the whole lab, and start it again.
-fn play(system: &str, texts: &[&str]) -> Run {
+pub(super) fn play(system: &str, texts: &[&str]) -> Run {
     let step = |text: &&str| {
         let action = match *text {
             "close" | "kill" => Action::RestartLab { cleanly: *text == "close" },
@@ -45,7 +45,7 @@ fn play(system: &str, texts: &[&str]) -> Run {
 }
 
 /// Plays the steps, asks for the final verdict, and returns what the Lab would show then.
-fn view_after(system: &str, texts: &[&str]) -> ViewContext {
+pub(super) fn view_after(system: &str, texts: &[&str]) -> ViewContext {
     let mut world = play(system, texts).world;
     world.execute(Command::Judge);
     ViewContext::new(Arc::new(world.snapshot()))
@@ -290,7 +290,7 @@ fn the_timeline_ends_with_the_roles_after_a_hand_over() {
 }
 
 /// The causes of a verdict, as sentences.
-fn causes(cx: &ViewContext) -> Vec<String> {
+pub(super) fn causes(cx: &ViewContext) -> Vec<String> {
     cx.lab.causes.iter().map(|diagnosis| diagnosis.what.clone()).collect()
 }
 

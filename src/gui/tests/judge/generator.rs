@@ -42,8 +42,13 @@ pub(super) fn schedule(lab: &Lab, seed: u64) -> Schedule {
         // A loss with an innocent explanation at hand could hide another one, so half of the schedules destroy nothing.
         may_destroy: seed % 2 == 1,
     };
-    while generator.steps.len() < STEPS {
-        generator.add_any();
+    // A later fault often repairs what an earlier one has broken, so a third of the schedules are short.
+    if seed % 3 == 2 {
+        generator.add_few_faults();
+    } else {
+        while generator.steps.len() < STEPS {
+            generator.add_any();
+        }
     }
     Schedule { seed, steps: generator.steps }
 }
@@ -116,11 +121,31 @@ impl Generator<'_> {
         }
     }
 
+    /// Adds some faults that overlap, mostly of brokers, with a message here and there.
+    fn add_few_faults(&mut self) {
+        if self.random_below(2) == 0 {
+            self.add_spare();
+        }
+        for _ in 0..=self.random_below(6) {
+            match self.random_below(8) {
+                0..4 => self.add_broker_fault(),
+                4..6 => self.add_cable_fault(),
+                6 => self.add_disk_fault(),
+                _ => self.add_node_fault(),
+            }
+            match self.random_below(4) {
+                0 => self.add_program_message(),
+                1 => self.add_console_message(),
+                _ => self.steps.last_mut().expect("a fault").pause *= 3,
+            }
+        }
+    }
+
     /// A program publishes something.
     fn add_program_message(&mut self) {
         let (_, name, program) = self.choose(self.lab.system.programs());
         if program.setup.can("publish") {
-            let count = self.choose([1, 2, 5, 25]);
+            let count = self.choose([1, 2, 5, 40]);
             if self.random_below(8) == 0 {
                 self.add(format!("keep_counting = '{name}'"));
             } else {
@@ -159,7 +184,14 @@ impl Generator<'_> {
         let number = self.steps.len();
         let flags = self.flags(&broker);
         let retain = self.choose(["", "", " -r"]);
-        self.add(format!("console = 'mosquitto_pub {flags} -i p{number} -m m{number}{retain}'"));
+        let will = format!(
+            " --will-topic {} --will-payload p{number}-gone",
+            self.choose(&self.lab.topics)
+        );
+        let will = self.choose(["", "", &will]);
+        self.add(format!(
+            "console = 'mosquitto_pub {flags} -i p{number} -m m{number}{retain}{will}'"
+        ));
     }
 
     /// Adds a `mosquitto_sub`. With `-c -E`, it leaves a persistent session behind, which a later
@@ -169,7 +201,12 @@ impl Generator<'_> {
         let id = format!("s{}", self.steps.len());
         let line = format!("console = 'mosquitto_sub {} -i {id}", self.flags(&broker));
         let session = self.choose(["", " -c", " -c -E", " -c -E"]);
-        self.add(format!("{line}{session}'"));
+        let will = format!(
+            " --will-topic {} --will-payload {id}-gone --will-qos 1",
+            self.choose(&self.lab.topics)
+        );
+        let will = self.choose(["", &will]);
+        self.add(format!("{line}{session}{will}'"));
         if session.ends_with("-E") {
             let end = format!("end_session = {{ board = '{broker}', client = '{id}' }}");
             let later = self.choose([format!("{line} -c -C 1'"), end]);
@@ -217,7 +254,7 @@ impl Generator<'_> {
             ("cut_before", selector.clone()),
             ("cut_after", selector.clone()),
             ("lose", format!("{{ chance = {} }}", self.choose(["0.05", "0.3", "1.0"]))),
-            ("delay", format!("{{ ms = {}, jitter_ms = 1 }}", self.choose([20, 50, 900]))),
+            ("delay", format!("{{ ms = {}, jitter_ms = 1 }}", self.choose([20, 50, 900, 8_000]))),
             ("bandwidth", format!("{{ bytes_per_s = {} }}", self.choose([100, 5_000]))),
             ("slice", "{ bytes = 1 }".to_owned()),
             ("slow_close", format!("{{ ms = {} }}", self.choose([10, 1_500]))),

@@ -14,18 +14,23 @@
 //! the system's files ---> promises: who must get what -------------------------+
 //! ```
 //!
-//! `screen` compares the Lab's statements with each other.
+//! `screen` compares the Lab's statements with each other. `repair` undoes the faults, and `account`
+//! checks the final verdict message by message.
 //!
 //! `truth` and `promises` share no code with the ledger. `TWINBOARD_SCHEDULES=0..2000` chooses the seeds for each system.
 //! With a single seed, a failure also prints its trace.
 
+mod account;
 mod cards;
 mod claims;
+mod clients;
 mod examples;
 mod generator;
+mod healing;
 mod live;
 mod promises;
 mod recovery;
+mod repair;
 mod schedule;
 mod screen;
 mod truth;
@@ -36,13 +41,17 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::account::Account;
 use self::cards::SeenStates;
 use self::claims::{Claims, Falsehood};
+use self::promises::{Subscriber, allows, broker_name};
+use self::repair::StoppedBridges;
 use self::schedule::{Action, Lab, Schedule, Step};
 use self::truth::Truth;
+use crate::broker::acl::Action as Access;
 use crate::gui::app::test_app::{DESKTOP, TestApp};
 use crate::gui::context::view::ViewContext;
-use crate::system::{Command, NodeName};
+use crate::mqtt::{ClientId, Filter, QoS, Topic};
 use crate::testing::sample;
 use crate::text::listed;
 use crate::trace::EntryLog;
@@ -69,8 +78,9 @@ struct Run {
     claims: Claims,
     /// What the sensors have shown so far.
     states: SeenStates,
-    /// The programs that must get each message that is published after the first wait.
-    subscribers: BTreeSet<NodeName>,
+    /// See [`clients`].
+    watchers: Vec<Subscriber>,
+    stopped_bridges: StoppedBridges,
     comparisons: Comparisons,
 }
 
@@ -84,13 +94,14 @@ impl Run {
             truth,
             claims: Claims::default(),
             states: SeenStates::default(),
-            subscribers: BTreeSet::new(),
+            watchers: Vec::new(),
+            stopped_bridges: StoppedBridges::default(),
             comparisons: Comparisons::default(),
         }
     }
 
     /// Closes the lab (`cleanly`) or kills it, and starts it again.
-    fn restart(&mut self, cleanly: bool, seed: u64) {
+    fn restart(&mut self, lab: &Lab, cleanly: bool, seed: u64) {
         let next = self.world.restarted(cleanly, seed);
         self.truth.look(&mut self.world);
         self.world = next;
@@ -98,10 +109,71 @@ impl Run {
         self.claims = Claims::default();
         // Only the live world notes the states for the next start.
         self.states = SeenStates::default();
-        // A verdict knows only its own start, and so cannot explain a session that was lost before.
-        if self.truth.may_have_lost_sessions() {
-            self.subscribers.clear();
+        self.stopped_bridges = StoppedBridges::default();
+        self.truth.read_subscriptions(&self.world);
+        if !std::mem::take(&mut self.watchers).is_empty() {
+            self.add_watchers(lab);
         }
+        self.truth.look(&mut self.world);
+    }
+
+    /// Connects a subscriber of all topics to each broker that is not spare.
+    fn add_watchers(&mut self, lab: &Lab) {
+        let mut brokers = BTreeMap::<_, Vec<_>>::new();
+        for (_, host, _) in lab.system.brokers().filter(|(_, host, _)| !host.spare) {
+            brokers
+                .entry(broker_name(&lab.system, &host.name))
+                .or_default()
+                .push(host.name.clone());
+        }
+        let topics: BTreeSet<_> = lab.topics.iter().collect();
+        let user = lab.link().username;
+        for (broker, machines) in brokers {
+            let mut filters = Vec::new();
+            for name in &topics {
+                let topic = Topic::parse(name).expect("a topic");
+                if allows(&lab.system, &broker, user.as_deref(), Access::Read, &topic) {
+                    filters.push((Filter::parse(name).expect("a filter"), QoS::ExactlyOnce));
+                }
+            }
+            let client = ClientId::new(&format!("{}{broker}", clients::WATCHER));
+            self.world.subscribe_from_outside(&machines, &client, lab.link(), filters.clone());
+            self.watchers.push(Subscriber {
+                client,
+                brokers: vec![broker],
+                user: user.clone(),
+                filters,
+                is_clean: false,
+            });
+        }
+    }
+
+    /// The clients that must stay connected from now on.
+    fn subscribers(&self) -> Vec<Subscriber> {
+        let system = self.world.system();
+        let running: BTreeSet<_> = self.world.program_states().map(|(name, _)| name).collect();
+        let mut subscribers = self.watchers.clone();
+        for (_, name, program) in system.programs() {
+            let subscriber = Subscriber::of(system, program);
+            // A client of the console ends by these flags, or if it is refused.
+            let may_end = program.setup.line().is_some_and(|line| {
+                [" -m ", " -C ", " -E"].iter().any(|flag| line.text.contains(flag))
+                    || recovery::connected_session(
+                        &self.world,
+                        &subscriber.brokers,
+                        &subscriber.client,
+                    )
+                    .is_none()
+            });
+            if running.contains(name) && !program.link.http && !may_end {
+                subscribers.push(subscriber);
+            }
+        }
+        subscribers
+    }
+
+    fn wait(&mut self, time: Duration) {
+        self.world.run_until(self.world.now() + time);
         self.truth.look(&mut self.world);
     }
 
@@ -134,6 +206,9 @@ impl Run {
 /// last start.
 fn play(lab: &Lab, schedule: &Schedule) -> Result<Comparisons, (Falsehood, EntryLog)> {
     let mut run = Run::new(lab, schedule.seed);
+    if schedule.seed % 5 >= 3 {
+        run.add_watchers(lab);
+    }
     let played = catch_unwind(AssertUnwindSafe(|| {
         play_steps(&mut run, lab, schedule.seed, &schedule.steps)?;
         finish(&mut run, lab, schedule.seed)
@@ -152,19 +227,18 @@ fn play(lab: &Lab, schedule: &Schedule) -> Result<Comparisons, (Falsehood, Entry
 fn play_steps(run: &mut Run, lab: &Lab, seed: u64, steps: &[Step]) -> Result<(), Falsehood> {
     let mut starts = 0;
     run.wait_and_compare(Duration::from_secs(2))?;
-    run.subscribers = recovery::lasting_subscribers(&run.world);
-    run.truth.begin_promises();
     for step in steps {
         match &step.action {
             Action::Script(text) => {
                 let command = lab.command(text)?;
                 run.truth.note_command(&command);
-                run.states.note_command(&command);
-                run.world.execute(command);
+                run.states.note_command(&command, &run.world);
+                run.world.execute(command.clone());
+                run.stopped_bridges.follow(&command, &run.world.snapshot());
             }
             Action::RestartLab { cleanly } => {
                 starts += 1;
-                run.restart(*cleanly, seed + starts);
+                run.restart(lab, *cleanly, seed + starts);
             }
         }
         run.wait_and_compare(step.pause)?;
@@ -172,17 +246,23 @@ fn play_steps(run: &mut Run, lab: &Lab, seed: u64, steps: &[Step]) -> Result<(),
     Ok(())
 }
 
-/// Repairs everything, checks the final verdict, and then whether the system works.
+/// Undoes the faults, checks the final verdict, and then whether the system works.
 fn finish(run: &mut Run, lab: &Lab, seed: u64) -> Result<(), Falsehood> {
-    recovery::repair(run, lab)?;
+    // A script may also end with its faults, or right after their repair.
+    Account::of(&mut run.world.clone(), &run.truth).check_breaches()?;
+    repair::undo_faults(run, &lab.system, seed);
+    run.wait(Duration::from_secs(2));
+    Account::of(&mut run.world.clone(), &run.truth).check_breaches()?;
+    recovery::wait_until_healed(run)?;
     run.wait_and_compare(Duration::from_secs(3))?;
-    run.world.execute(Command::Judge);
-    claims::check_breaches(&run.world.verdict(), &run.truth)?;
+    let subscribers = run.subscribers();
+    let account = Account::of(&mut run.world, &run.truth);
+    account.check_breaches()?;
+    account.check_messages(&subscribers)?;
     // A sample of the runs is also saved and read again.
     if seed.is_multiple_of(8) {
         claims::check_saved_trace(&run.world.take_entries(), &run.world.verdict())?;
     }
-    recovery::check_losses(run, lab)?;
     recovery::check_retained(run, lab)?;
     recovery::probe(run, lab)
 }

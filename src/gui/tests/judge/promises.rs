@@ -1,17 +1,74 @@
 //! Computes who must get a message, from the bridge rules, ACLs and subscriptions in the system's
-//! files. The judge, a randomized test, checks deliveries against these promises.
+//! files.
 //!
-//! To be an independent check, this file must use neither the ledger (the product's own account of
-//! what is owed to whom) nor the subscriptions that the running brokers have.
-//!
-//! `reach` follows the bridges from the broker at which a message is published. `promised_qos` then
-//! tells whether a program (an MQTT client of the system) must get it.
+//! To be an independent check, this file must use neither the ledger nor the subscriptions that the
+//! running brokers have. [`reach`] follows the bridges from the broker at which a message is
+//! published. [`Subscriber::promised_qos`] then tells whether a client must get it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use crate::broker::acl::Action;
-use crate::mqtt::{ClientId, Direction, QoS, Topic};
+use crate::mqtt::{ClientId, Direction, Filter, QoS, Topic};
 use crate::system::{HostName, NodeName, Program, Role, System, Target};
+
+/// A session, by the name of its broker and its client id.
+pub(super) type SessionName = (HostName, ClientId);
+
+/// How a message comes to a broker.
+pub(super) struct Route {
+    /// The topic that it has there.
+    pub topic: Topic,
+    /// The lowest QoS of the rules on its way.
+    pub qos: QoS,
+    /// The sessions of the bridges in whose queues it is on its way.
+    /// Each has the topic at its broker.
+    pub bridges: Vec<(SessionName, Topic)>,
+}
+
+/// What a client has asked for.
+#[derive(Debug, Clone)]
+pub(super) struct Subscriber {
+    pub client: ClientId,
+    /// The brokers that may serve it.
+    pub brokers: Vec<HostName>,
+    pub user: Option<String>,
+    pub filters: Vec<(Filter, QoS)>,
+    pub is_clean: bool,
+}
+
+impl Subscriber {
+    pub(super) fn of(system: &System, program: &Program) -> Self {
+        let facts = &program.setup.facts;
+        Self {
+            client: facts.session.client_id.clone(),
+            brokers: brokers_of(system, program),
+            user: program.link.username.clone(),
+            filters: facts.subscribes.clone(),
+            is_clean: facts.session.clean_session,
+        }
+    }
+
+    /// The QoS with which it must get a message that has reached these brokers. `None` unless each
+    /// broker that may serve it would deliver the message.
+    pub(super) fn promised_qos(
+        &self,
+        system: &System,
+        reached: &BTreeMap<HostName, Route>,
+    ) -> Option<QoS> {
+        let qos_at = |broker: &HostName| {
+            let topic = &reached.get(broker)?.topic;
+            if !allows(system, broker, self.user.as_deref(), Action::Read, topic) {
+                return None;
+            }
+            self.filters
+                .iter()
+                .filter(|(filter, _)| filter.matches(topic))
+                .map(|(_, qos)| *qos)
+                .max()
+        };
+        self.brokers.iter().map(qos_at).min()?
+    }
+}
 
 /// The name under which a machine's broker is known. A standby has that of its primary.
 pub(super) fn broker_name(system: &System, machine: &HostName) -> HostName {
@@ -29,7 +86,7 @@ pub(super) fn brokers_at(system: &System, node: &NodeName) -> Vec<HostName> {
 }
 
 /// The brokers that may serve a program.
-pub(super) fn brokers_of(system: &System, program: &Program) -> Vec<HostName> {
+fn brokers_of(system: &System, program: &Program) -> Vec<HostName> {
     let brokers = program.targets().flat_map(|target| match target {
         Target::Node(node) => brokers_at(system, node),
         Target::Outside(_) => Vec::new(),
@@ -51,66 +108,50 @@ pub(super) fn allows(
     acl.is_none_or(|acl| acl.allows(action, topic, &ClientId::default(), user))
 }
 
-/// The brokers that a message reaches from `origin` with QoS 1 or 2, each with the topic that the message has there.
+/// The brokers that a message reaches from `origin` with QoS 1 or 2, each by its shortest route.
 pub(super) fn reach(
     system: &System,
     origin: &HostName,
     topic: &Topic,
-) -> BTreeMap<HostName, Topic> {
+) -> BTreeMap<HostName, Route> {
     let mut reached = BTreeMap::new();
-    let mut next = vec![(broker_name(system, origin), topic.clone())];
-    while let Some((broker, topic)) = next.pop() {
+    let start = Route { topic: topic.clone(), qos: QoS::ExactlyOnce, bridges: Vec::new() };
+    let mut next = VecDeque::from([(broker_name(system, origin), start)]);
+    while let Some((broker, route)) = next.pop_front() {
         if reached.contains_key(&broker) {
             continue;
         }
-        next.extend(neighbours(system, &broker, &topic));
-        reached.insert(broker, topic);
+        next.extend(neighbours(system, &broker, &route));
+        reached.insert(broker, route);
     }
     reached
 }
 
-/// Where the bridges of and to one broker forward a topic.
-fn neighbours(system: &System, from: &HostName, topic: &Topic) -> Vec<(HostName, Topic)> {
+/// Where the bridges of and to one broker forward a message that has come there by `route`.
+fn neighbours(system: &System, from: &HostName, route: &Route) -> Vec<(HostName, Route)> {
     let mut found = Vec::new();
     for (_, host, broker) in system.brokers() {
         let local = broker_name(system, &host.name);
         for (bridge, settings) in broker.bridges.iter().zip(&broker.settings.bridges) {
             let Some(remote) = &bridge.remote else { continue };
             let remote = broker_name(system, &HostName::new(remote.as_str()));
-            let (direction, to) = if local == *from {
-                (Direction::Out, remote)
+            let (direction, session, to) = if local == *from {
+                (Direction::Out, &settings.local_clientid, remote)
             } else if remote == *from {
-                (Direction::In, local.clone())
+                (Direction::In, &settings.remote_clientid, local.clone())
             } else {
                 continue;
             };
-            if let Some((rule, renamed)) = settings.rules.forward(direction, topic)
+            if let Some((rule, topic)) = settings.rules.forward(direction, &route.topic)
                 && rule.qos() > QoS::AtMostOnce
             {
-                found.push((to, renamed));
+                let mut bridges = route.bridges.clone();
+                bridges.push(((from.clone(), session.clone()), route.topic.clone()));
+                found.push((to, Route { topic, qos: route.qos.min(rule.qos()), bridges }));
             }
         }
     }
     found
-}
-
-/// The QoS with which a program must get a message that has reached these brokers. `None` unless
-/// each broker that may serve the program would deliver the message.
-pub(super) fn promised_qos(
-    system: &System,
-    program: &Program,
-    reached: &BTreeMap<HostName, Topic>,
-) -> Option<QoS> {
-    let user = program.link.username.as_deref();
-    let qos_at = |broker: &HostName| {
-        let topic = reached.get(broker)?;
-        if !allows(system, broker, user, Action::Read, topic) {
-            return None;
-        }
-        let subscriptions = program.setup.facts.subscribes.iter();
-        subscriptions.filter(|(filter, _)| filter.matches(topic)).map(|(_, qos)| *qos).max()
-    };
-    brokers_of(system, program).iter().map(qos_at).min()?
 }
 
 #[test]

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use super::claims::Falsehood;
 use crate::files::folder::{CheckedScenario, Folder};
+use crate::program::Link;
 use crate::system::command::to_command;
 use crate::system::{Command, System};
 use crate::world::sim::World;
@@ -84,6 +85,16 @@ impl Lab {
         })
     }
 
+    /// How a client from outside logs in.
+    pub(super) fn link(&self) -> Link {
+        let (username, password) = self.login().unzip();
+        Link {
+            username: username.map(str::to_owned),
+            password: password.map(str::to_owned),
+            ..Link::default()
+        }
+    }
+
     /// The schedules in the system's file, if it has one.
     pub(super) fn kept_schedules(&self) -> Vec<Schedule> {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/schedules");
@@ -106,7 +117,7 @@ impl Lab {
 }
 
 impl Step {
-    fn parse(line: &str) -> Self {
+    pub(super) fn parse(line: &str) -> Self {
         let (action, seconds) = line.rsplit_once("; ").expect("a step and its pause");
         let action = match action {
             CLOSE_LAB => Action::RestartLab { cleanly: true },

@@ -14,6 +14,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::clients::{Clients, is_watcher};
+use super::promises::{SessionName, broker_name};
+use crate::broker::BridgeSettings;
 use crate::broker::durable::{Stage, StoredState};
 use crate::broker::status::SessionStatus;
 use crate::cable::{CableCommand, FaultKind};
@@ -23,7 +26,7 @@ use crate::mqtt::{ClientId, Message, Packet, PacketId, Topic};
 use crate::system::{Command, HostName, System};
 use crate::verdict::Cause;
 use crate::world::sim::World;
-use crate::world::sim::witness::Sighting;
+use crate::world::sim::witness::{Handed, Sighting};
 
 /// A message is known by its payload, because bridges and aliases change its topic.
 type Content = Bytes;
@@ -60,8 +63,13 @@ pub(super) struct Publication {
 pub(super) struct Truth {
     system: Arc<System>,
     pub held: Vec<Held>,
-    /// The packets that wait in cables.
-    pub in_cables: Vec<Bytes>,
+    pub clients: Clients,
+    /// The connections on which a cable has dropped a packet.
+    pub stalled: BTreeSet<u64>,
+    /// The payloads that have reached each receiver since the start of the lab, in order.
+    pub arrivals: BTreeMap<ClientId, Vec<Content>>,
+    /// The packets that wait in cables, with the numbers of their connections.
+    pub in_cables: Vec<(u64, Bytes)>,
     /// Whether a broker has two machines, and neither has a complete copy of the other.
     pub is_pair_apart: bool,
     /// The brokers that accept clients, or would if they were not frozen.
@@ -74,19 +82,19 @@ pub(super) struct Truth {
     pub read: BTreeMap<(HostName, Content), Vec<SessionsAt>>,
     /// How often clients have published each content, in all starts of the lab.
     published: BTreeMap<Content, usize>,
-    /// What they have published with the retain flag since the start of the lab.
+    wills: BTreeSet<Content>,
+    /// What clients have published with the retain flag since the start of the lab.
     pub retained: BTreeSet<Content>,
-    acknowledged: BTreeSet<(HostName, Content)>,
+    /// What each broker has acknowledged, and on which topics to a client.
+    acknowledged: BTreeMap<(HostName, Content), BTreeSet<Topic>>,
     /// What clients have published, in all starts of the lab.
     publications: BTreeSet<Publication>,
-    /// The contents that were published before the programs had subscribed, or before the last start of the lab. A
-    /// verdict knows only its own start.
-    not_promised: BTreeSet<Content>,
+    /// The contents that were published before the last start of the lab. A verdict knows only its own start.
+    pub not_promised: BTreeSet<Content>,
     /// When a broker has last read each content.
     last_read: BTreeMap<Content, Duration>,
-    /// The clients whose sessions a step has ended.
-    ended_by_step: BTreeSet<ClientId>,
-    has_erased_disk: bool,
+    /// The brokers of which a step has erased a disk.
+    erased: BTreeSet<HostName>,
     /// Whether a cable was told to repeat packets, so that an older message may have come after a newer one.
     pub has_repeats: bool,
     /// Whether the two machines of a broker may have had different states.
@@ -102,13 +110,13 @@ pub(super) struct Truth {
     /// Whether a broker may have lost state: by an erased disk, for lack of a disk, or to its other machine.
     pub may_have_lost_state: bool,
     /// The client id of each connection.
-    clients: BTreeMap<u64, ClientId>,
+    client_ids: BTreeMap<u64, ClientId>,
     /// The SUBSCRIBE packets that have no SUBACK yet.
     subscribing: BTreeMap<ClientId, BTreeSet<PacketId>>,
     /// The messages that came while a client waited for a SUBACK. These need not be delivered.
     early: BTreeSet<Item>,
     /// The open PUBLISH packets: by their connection, whether the end that connected has sent them, and their id.
-    unacknowledged: BTreeMap<(u64, bool, PacketId), Content>,
+    unacknowledged: BTreeMap<(u64, bool, PacketId), (Option<Topic>, Content)>,
 }
 
 impl Truth {
@@ -123,26 +131,42 @@ impl Truth {
     /// Forgets what holds for only one start of the lab, such as its connections.
     pub(super) fn for_next_start(mut self) -> Self {
         self.received_earlier.extend(self.received.keys().cloned());
-        self.begin_promises();
+        self.not_promised.extend(self.published.keys().cloned());
         self.received.clear();
         self.retained.clear();
         self.promised.clear();
-        self.clients.clear();
+        self.client_ids.clear();
+        self.clients = Clients::default();
+        self.stalled.clear();
+        self.arrivals.clear();
         self.users.clear();
         self.unacknowledged.clear();
         self
     }
 
-    /// Only what is published from now on must reach the programs.
-    pub(super) fn begin_promises(&mut self) {
-        self.not_promised.extend(self.published.keys().cloned());
+    /// Notes the subscriptions with which the lab starts: those that all disks of a broker have.
+    pub(super) fn read_subscriptions(&mut self, world: &World) {
+        let system = &self.system;
+        for (_, host, _) in system.brokers() {
+            let broker = broker_name(system, &host.name);
+            for client in world.machine(&host.name).1.sessions.keys() {
+                let machines = system.brokers().map(|(_, host, _)| &host.name);
+                let mut sessions = machines
+                    .filter(|machine| broker_name(system, machine) == broker)
+                    .map(|machine| world.machine(machine).1.sessions.get(client));
+                if sessions
+                    .all(|stored| stored.is_some_and(|stored| !stored.subscriptions.is_empty()))
+                {
+                    self.clients.note_session(client.clone(), world.now(), true);
+                }
+            }
+        }
     }
 
     /// Notes which losses a command may cause. Call it before the world executes the command.
     pub(super) fn note_command(&mut self, command: &Command) {
         if let Command::EndSession { client, .. } = command {
             self.may_end.insert(client.clone());
-            self.ended_by_step.insert(client.clone());
         }
         let cuts_pair = |cable: &str| {
             let mut pairs =
@@ -154,8 +178,10 @@ impl Truth {
         if let Command::Cable { command: CableCommand::Set(fault), .. } = command {
             self.has_repeats |= matches!(fault.kind, FaultKind::Repeat(_));
         }
-        self.has_erased_disk |= matches!(command.private_step(), Some(PrivateStep::EraseDisk(_)));
-        self.may_have_lost_state |= self.has_erased_disk || self.has_pair_diverged;
+        if let Some(PrivateStep::EraseDisk(board)) = command.private_step() {
+            self.erased.insert(broker_name(&self.system, &HostName::new(&board)));
+        }
+        self.may_have_lost_state |= !self.erased.is_empty() || self.has_pair_diverged;
     }
 
     /// Reads the packets that have arrived since the last look, and what the brokers and the cables hold now.
@@ -244,14 +270,13 @@ impl Truth {
             .take(1)
             .flat_map(|(_, sessions)| sessions)
             .filter(|session| session.client == *client);
-        let bridges = || self.system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
-        let is_bridge = bridges().any(|bridge| bridge.local_clientid == *client);
+        let is_bridge = self.bridges().any(|bridge| bridge.local_clientid == *client);
         let had_subscribed = is_bridge
             || sessions.any(|session| {
                 session.subscriptions.iter().any(|(filter, _)| filter.matches(&message.topic))
             });
         // A peer gets only the copies for its subscription with the retain flag.
-        let is_peer = bridges().any(|bridge| bridge.peer && bridge.remote_clientid == *client);
+        let is_peer = self.bridges().any(|bridge| bridge.peer && bridge.remote_clientid == *client);
         let had_subscribed = had_subscribed && !(is_peer && retain);
         if had_subscribed && message.qos > QoS::AtMostOnce && !self.early.contains(&item) {
             self.subscribed_for.insert(item.clone());
@@ -264,26 +289,46 @@ impl Truth {
         });
     }
 
-    /// Records a packet that the simulation has handed over, or that a broker has read. `from` and
-    /// `to` are `None` for a client, and the dialer is the end that has opened the connection.
     fn note_sighting(&mut self, sighting: Sighting) {
-        let (connection, cable, from, to, is_from_dialer, packet) = match sighting {
+        match sighting {
+            Sighting::Handed(handed) => self.note_packet(handed),
             Sighting::Read { at, broker, publish, sessions } => {
                 self.last_read.insert(publish.payload.clone(), at);
-                let key = (broker, publish.payload.clone());
-                return self.read.entry(key).or_default().push((at, sessions));
+                self.read.entry((broker, publish.payload)).or_default().push((at, sessions));
             }
-            Sighting::Handed { connection, cable, from, to, is_from_dialer, packet } => {
-                (connection, cable, from, to, is_from_dialer, packet)
+            Sighting::Answered { at, broker, connection, sessions } => {
+                let client = self.client_ids.get(&connection).cloned().unwrap_or_default();
+                let is_subscribed = sessions
+                    .iter()
+                    .any(|session| session.client == client && !session.subscriptions.is_empty());
+                self.clients.note_broker(&client, &broker_name(&self.system, &broker));
+                self.clients.note_session(client, at, is_subscribed);
             }
-        };
-        let client = self.clients.get(&connection).cloned().unwrap_or_default();
+            Sighting::SessionEnded { at, client, queued } => {
+                self.clients.note_ended_session(client, at, queued);
+            }
+            Sighting::Got { client, .. } if is_watcher(&client) => {}
+            Sighting::Got { client, topic, payload, retain } => {
+                self.clients.note_receipt(client, topic, payload, retain);
+            }
+            Sighting::Started { client } => self.clients.note_start(client),
+            Sighting::Dropped { connection } => drop(self.stalled.insert(connection)),
+        }
+    }
+
+    fn note_packet(&mut self, handed: Handed) {
+        let Handed { connection, cable, from, to, is_from_dialer, packet } = handed;
+        let client = self.client_ids.get(&connection).cloned().unwrap_or_default();
+        if to.is_none() && is_watcher(&client) {
+            self.clients.hand_to_watcher(&client, &packet);
+        }
         match packet {
             Packet::Connect(connect) => {
                 if connect.clean_start {
                     self.cancel_promises_to(&connect.client_id);
                 }
-                self.clients.insert(connection, connect.client_id.clone());
+                self.client_ids.insert(connection, connect.client_id.clone());
+                self.wills.extend(connect.will.iter().map(|will| will.message.payload.clone()));
                 if let Some(user) = connect.username {
                     self.users.insert(connection, user);
                 }
@@ -296,17 +341,20 @@ impl Truth {
             }
             Packet::Unsubscribe(_) => self.cancel_promises_to(&client),
             Packet::PubAck(ack) | Packet::PubRec(ack) if !ack.reason.is_error() => {
-                let content = self.unacknowledged.remove(&(connection, !is_from_dialer, ack.id));
+                let message = self.unacknowledged.remove(&(connection, !is_from_dialer, ack.id));
                 if let Some(broker) = from
-                    && let Some(content) = content
+                    && let Some((topic, content)) = message
                 {
-                    self.acknowledged.insert((broker, content));
+                    self.acknowledged.entry((broker, content)).or_default().extend(topic);
                 }
             }
             Packet::Publish(publish) => {
                 let content = publish.payload.clone();
                 if let Some(id) = publish.packet_id {
-                    self.unacknowledged.insert((connection, is_from_dialer, id), content.clone());
+                    self.unacknowledged.insert(
+                        (connection, is_from_dialer, id),
+                        (from.is_none().then(|| publish.topic.clone()), content.clone()),
+                    );
                 }
                 let subscribing = self.subscribing.iter().filter(|(_, open)| !open.is_empty());
                 self.early.extend(subscribing.map(|(client, _)| (client.clone(), content.clone())));
@@ -327,22 +375,18 @@ impl Truth {
                     None
                 } else if is_from_dialer {
                     // A bridge sends from its session at its own broker.
-                    let mut bridges =
-                        self.system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
-                    bridges
+                    self.bridges()
                         .find(|bridge| bridge.name == cable.as_str())
                         .map(|bridge| &bridge.local_clientid)
                 } else if to.is_none_or(is_broker) {
                     // The receiver is a client or a bridge, and not a balancer on the way.
-                    self.clients.get(&connection)
+                    self.client_ids.get(&connection)
                 } else {
                     None
                 };
-                if let Some(session) = session {
-                    self.received
-                        .entry((session.clone(), content))
-                        .or_default()
-                        .push(publish.retain);
+                if let Some(session) = session.cloned() {
+                    self.arrivals.entry(session.clone()).or_default().push(content.clone());
+                    self.received.entry((session, content)).or_default().push(publish.retain);
                 }
             }
             _ => {}
@@ -356,18 +400,20 @@ impl Truth {
 
     /// Whether only one message has this content.
     pub(super) fn is_unique(&self, content: &Content) -> bool {
-        self.published.get(content) == Some(&1)
+        self.published.get(content) == Some(&1) && !self.wills.contains(content)
     }
 
     pub(super) fn has_acknowledged(&self, broker: &HostName, content: &Content) -> bool {
-        self.acknowledged.contains(&(broker.clone(), content.clone()))
+        self.acknowledged.contains_key(&(broker.clone(), content.clone()))
     }
 
-    /// What clients have published since [`Self::begin_promises`], and has been acknowledged to them.
+    /// What clients have published since the start of the lab, and has been acknowledged to them.
     pub(super) fn acknowledged_publications(&self) -> impl Iterator<Item = &Publication> {
         self.publications.iter().filter(|publication| {
-            !self.not_promised.contains(&publication.payload)
-                && self.has_acknowledged(&publication.node, &publication.payload)
+            let Publication { node, topic, payload, .. } = publication;
+            let topics = self.acknowledged.get(&(node.clone(), payload.clone()));
+            !self.not_promised.contains(payload)
+                && topics.is_some_and(|topics| topics.contains(topic))
         })
     }
 
@@ -399,22 +445,62 @@ impl Truth {
         self.last_read.get(content).copied().unwrap_or_default()
     }
 
-    pub(super) fn was_ended_by_step(&self, client: &ClientId) -> bool {
-        self.ended_by_step.contains(client)
+    /// Each time that a machine of this broker has read a message, with its sessions then.
+    pub(super) fn reads_at(&self, broker: &HostName, content: &Content) -> Vec<&SessionsAt> {
+        let machines = self.system.brokers().map(|(_, host, _)| &host.name);
+        let machines = machines.filter(|machine| broker_name(&self.system, machine) == *broker);
+        let reads =
+            machines.filter_map(|machine| self.read.get(&(machine.clone(), content.clone())));
+        reads.flatten().collect()
     }
 
-    /// Whether a broker with a disk may have lost sessions.
-    pub(super) fn may_have_lost_sessions(&self) -> bool {
-        self.has_erased_disk || self.has_pair_diverged
+    /// Whether a broker has read another retained message on this topic after this one.
+    pub(super) fn was_replaced(&self, broker: &HostName, topic: &Topic, content: &Content) -> bool {
+        let read_at =
+            |content: &Content| self.reads_at(broker, content).into_iter().map(|(at, _)| *at);
+        let others = self.publications.iter().filter(|other| {
+            other.topic == *topic
+                && other.payload != *content
+                && self.retained.contains(&other.payload)
+        });
+        others.flat_map(|other| read_at(&other.payload)).max() > read_at(content).min()
     }
 
-    /// False for a cause of losses that the schedule rules out.
-    pub(super) fn may_have_happened(&self, cause: Cause) -> bool {
+    /// Whether a broker has read a message while this session had no subscription for it.
+    pub(super) fn was_unsubscribed(
+        &self,
+        session: &SessionName,
+        topic: &Topic,
+        content: &Content,
+    ) -> bool {
+        let (broker, client) = session;
+        // At its own broker, a bridge needs no subscription.
+        if self.bridges().any(|bridge| bridge.local_clientid == *client) {
+            return false;
+        }
+        self.reads_at(broker, content).iter().any(|(_, sessions)| {
+            let sessions = sessions.iter().filter(|session| session.client == *client);
+            !sessions
+                .flat_map(|session| &session.subscriptions)
+                .any(|(filter, _)| filter.matches(topic))
+        })
+    }
+
+    /// False if the schedule rules out that this has happened to a broker.
+    pub(super) fn may_have_happened(&self, cause: Cause, broker: &HostName) -> bool {
         match cause {
-            Cause::SplitBrain | Cause::Diverged => self.may_have_lost_sessions(),
-            Cause::DiskErased => self.has_erased_disk,
-            Cause::NoDisk | Cause::CutHandshake => false,
-            _ => true,
+            Cause::SplitBrain | Cause::Diverged => {
+                self.has_pair_diverged || self.erased.contains(broker)
+            }
+            Cause::DiskErased => self.erased.contains(broker),
+            Cause::InMemory => self
+                .system
+                .brokers()
+                .any(|(_, host, own)| host.name == *broker && !own.settings.persistence),
+            Cause::NodeRemoved => {
+                self.system.brokers().any(|(.., own)| own.settings.cluster.is_some())
+            }
+            _ => !cause.is_of_broker(),
         }
     }
 
@@ -427,7 +513,23 @@ impl Truth {
     }
 
     pub(super) fn may_still_arrive(&self, item: &Item) -> bool {
-        self.holds(item) || self.in_cables.iter().any(|packet| packet.ends_with(&item.1))
+        let bridge = self.bridges().find(|bridge| bridge.local_clientid == item.0);
+        let client = bridge.map_or(&item.0, |bridge| &bridge.remote_clientid);
+        self.holds(item)
+            || self.in_cables.iter().any(|(connection, packet)| {
+                packet.ends_with(&item.1) && self.client_ids.get(connection) == Some(client)
+            })
+    }
+
+    /// Whether the receiver is a client, and its program has not got the message.
+    pub(super) fn is_missed_by_program(&self, item: &Item) -> bool {
+        let mut ids =
+            self.bridges().flat_map(|bridge| [&bridge.local_clientid, &bridge.remote_clientid]);
+        !self.clients.got.contains_key(item) && ids.all(|id| *id != item.0)
+    }
+
+    fn bridges(&self) -> impl Iterator<Item = &BridgeSettings> {
+        self.system.brokers().flat_map(|(.., broker)| &broker.settings.bridges)
     }
 
     /// The promised messages that have not arrived.
