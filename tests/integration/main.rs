@@ -46,6 +46,7 @@ mod mosquitto_partner;
 mod own_programs;
 mod power;
 mod redundant_tree;
+mod refusals;
 mod refused_steps;
 mod released;
 mod replay;
