@@ -68,7 +68,7 @@ impl Ledger {
                 Arc::make_mut(&mut self.totals).crashes.insert(board, why);
             }
             Fact::ConnectionLimit { board } => {
-                self.refusals.limit_reached(&board, entry.at, &mut self.causes)
+                self.refusals.limit_reached(&board, entry.at, &mut self.causes);
             }
             Fact::DiskErased { board } => self.erase_state(&board),
             Fact::LinesDropped { board, count } => {
