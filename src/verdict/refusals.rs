@@ -66,6 +66,10 @@ impl Refusals {
             }
             Event::ConnectionEnded { connection, .. } => {
                 self.end(entry.at, connection, protocol, causes);
+                // A broker outside the lab gives no reason, and may only have restarted.
+                if clients.lab.is_remote(&connection.target) {
+                    self.explained(connection);
+                }
             }
             Event::Broker { board, event: broker::Event::Refused { reason, .. } }
                 if Refusal::parse(reason) == Some(Refusal::MaxConnections) =>
