@@ -30,8 +30,8 @@ pub(super) struct Brokers {
     /// before their senders lost their state. The broker takes the next PUBLISH with such an id for
     /// a repeat, and ignores it.
     used_ids: BTreeSet<(SessionKey, PacketId)>,
-    /// The new sessions of bridges that have sent nothing since their CONNECT. A broker may discard
-    /// those.
+    /// The new sessions of bridges in which the broker has answered nothing but CONNECT. It may
+    /// discard those.
     unused_sessions: BTreeSet<SessionKey>,
     /// The last two wills of each client, the newer one first. A takeover publishes the older one.
     wills: BTreeMap<SessionKey, Vec<Content>>,

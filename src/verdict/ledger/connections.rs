@@ -82,10 +82,7 @@ impl Ledger {
         if let Some(end) = &receiver {
             self.session(&end.session).queue.packet_received(packet);
         }
-        if event.direction == Direction::Out
-            && event.outcome.arrived()
-            && !matches!(packet, Packet::Connect(_))
-        {
+        if event.direction == Direction::In && !matches!(packet, Packet::ConnAck(_)) {
             self.brokers.take_unused_session(&key);
         }
         match (packet, transition) {
