@@ -25,6 +25,13 @@ pub struct Connection {
     pub balancer: Option<(NodeName, CableName)>,
 }
 
+impl Connection {
+    /// Whether the broker of this board has dialled it, or is its target.
+    pub(crate) fn has_end_at(&self, board: &HostName) -> bool {
+        [&self.dialer, &self.target].iter().any(|end| end.as_board() == Some(board))
+    }
+}
+
 /// A sender or receiver of packets. It is a column of a sequence diagram.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

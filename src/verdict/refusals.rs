@@ -1,5 +1,6 @@
-//! Finds the built-in programs and the bridges that a broker disconnects for what they send. They
-//! connect again and send the same, so they never work. `clients` does this for the user's clients.
+//! Finds the built-in programs and the bridges that a broker disconnects for what they send, or
+//! for `max_connections`. They connect again and do the same, so they never work. `clients` does this
+//! for the user's clients.
 //!
 //! Before MQTT 5, no packet says why a connection ends. The reason comes from the events of a native
 //! broker, or from the log of another one. Both may follow the end of the connection in the trace,
@@ -80,7 +81,7 @@ impl Refusals {
             Event::EngineSays { board, line } => {
                 // The address of a connection would make each line different.
                 let words = || line.split(' ').filter(|word| !word.starts_with('['));
-                for last in self.last.values_mut().filter(|last| last.has_end_at(board)) {
+                for last in self.last.values_mut().filter(|last| last.ends.has_end_at(board)) {
                     if line.contains(last.session.client.as_str()) {
                         let line = words().collect::<Vec<_>>().join(" ");
                         last.logged =
@@ -204,7 +205,10 @@ impl Refusals {
         let (last, reason) = match event {
             broker::Event::Disconnected { client, reason } => {
                 let mut all = self.last.values_mut();
-                (all.find(|last| last.session.client == *client && last.has_end_at(board)), reason)
+                (
+                    all.find(|last| last.session.client == *client && last.ends.has_end_at(board)),
+                    reason,
+                )
             }
             broker::Event::BridgeDown { bridge, reason } => {
                 (self.last.get_mut(&CableName::new(bridge)), reason)
@@ -221,10 +225,6 @@ impl Refusals {
 }
 
 impl LastConnection {
-    fn has_end_at(&self, board: &HostName) -> bool {
-        [&self.ends.dialer, &self.ends.target].iter().any(|end| end.as_board() == Some(board))
-    }
-
     fn subject(&self) -> String {
         match &self.ends.dialer {
             Endpoint::Board(_) => format!("the bridge `{}`", self.ends.cable),

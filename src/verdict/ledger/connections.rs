@@ -449,9 +449,7 @@ impl Ledger {
         let connection = self
             .find_session(key)
             .and_then(|session| self.tracker().connection(session.connection?));
-        if connection.is_some_and(|open| {
-            [&open.ends.dialer, &open.ends.target].iter().any(|end| end.as_board() == Some(board))
-        }) {
+        if connection.is_some_and(|open| open.ends.has_end_at(board)) {
             let now = self.now;
             let session = self.session(key);
             session.away_since.get_or_insert(now);

@@ -63,9 +63,7 @@ impl RemainingDelays {
                 connection.cable == *name
                     || connection.balancer.as_ref().is_some_and(|(_, cable)| cable == name)
             }
-            Part::Disk(board) => [&connection.dialer, &connection.target]
-                .iter()
-                .any(|end| end.as_board() == Some(board)),
+            Part::Disk(board) => connection.has_end_at(board),
         };
         self.until.iter().filter(|(part, _)| is_on_its_way(part)).map(|(_, until)| *until).max()
     }

@@ -165,7 +165,8 @@ impl Sim {
                     retain: *retain,
                 });
             }
-            // This makes a client of `subscribe_from_outside` subscribe on each connection.
+            // This makes a client of `subscribe_from_outside` subscribe on each connection. The programs
+            // of the system send their SUBSCRIBE themselves, and do not look at `granted`.
             program::Input::Disconnected { .. } if session.is_program => session.granted.clear(),
             _ => {}
         }

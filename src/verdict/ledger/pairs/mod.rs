@@ -56,11 +56,7 @@ impl Ledger {
         let session = self.find_session(key).filter(|session| session.is_online());
         let connection = session.and_then(|session| self.tracker().connection(session.connection?));
         self.is_diverged(&key.broker)
-            && connection.is_some_and(|open| {
-                [&open.ends.dialer, &open.ends.target]
-                    .iter()
-                    .all(|end| end.as_board() != Some(machine))
-            })
+            && connection.is_some_and(|open| !open.ends.has_end_at(machine))
     }
 
     /// A machine that steps down still publishes the wills of its clients, but does not save them.
