@@ -79,6 +79,8 @@ pub(crate) enum Cause {
     CleanSession,
     /// A publisher has not finished a QoS 2 handshake.
     NoPubrel,
+    /// A publisher has repeated a PUBLISH where it had to repeat the PUBREL.
+    PublishAfterPubrel,
     /// A client has received a message twice, because its filters overlap.
     Overlap,
     /// A client has received a command again, because that is retained.
@@ -485,6 +487,10 @@ impl Cause {
             Self::NoPubrel => {
                 "keep the library's network loop running until each message is complete (in paho: \
                  `wait_for_publish`)"
+            }
+            Self::PublishAfterPubrel => {
+                "give each message an id by which its subscribers recognize a repeat; paho for \
+                 Python repeats in this way after a failed attempt to reconnect"
             }
             Self::Overlap => "use filters that do not overlap, or keep only the wider one",
             Self::RetainedCommand => {

@@ -147,6 +147,16 @@ impl Clients {
         self.wills.restart(broker);
     }
 
+    /// The session of this connection is new, although CONNACK calls it present: the broker has lost
+    /// the old one, and an earlier CONNECT has begun this one.
+    pub(super) fn lose_subscriptions(&mut self, connection: u64) {
+        if let Some(followed) = self.accepted.get(&connection).and_then(|key| self.all.get_mut(key))
+        {
+            let lost = std::mem::take(&mut followed.client.subscriptions);
+            followed.subscribing.lose_unnoticed(lost.keys().cloned().collect());
+        }
+    }
+
     /// Where a connection comes from, if that was noted.
     pub(crate) fn address(&self, connection: u64) -> Option<SocketAddr> {
         self.addresses.get(&connection).copied()

@@ -64,6 +64,8 @@ struct ForgottenSubscriptions {
     /// Whether it has subscribed to something since. Then only a missed message shows that it wants
     /// these, too.
     is_partial: bool,
+    /// Whether CONNACK has called the new session present.
+    is_called_present: bool,
     missed: u64,
 }
 
@@ -93,6 +95,7 @@ impl Subscribing {
                 has_published,
                 was_cut: !old.has_left,
                 is_partial: false,
+                is_called_present: false,
                 missed: 0,
             });
         }
@@ -105,6 +108,21 @@ impl Subscribing {
         }
         self.last = None;
         self.has_only_read_state = None;
+    }
+
+    /// The client has lost these subscriptions, although its CONNACK has Session Present.
+    pub(super) fn lose_unnoticed(&mut self, filters: Vec<Filter>) {
+        if !filters.is_empty() {
+            self.forgotten = Some(ForgottenSubscriptions {
+                filters,
+                // It is the same client, whether or not it publishes.
+                has_published: true,
+                was_cut: true,
+                is_partial: false,
+                is_called_present: true,
+                missed: 0,
+            });
+        }
     }
 
     /// Its connection has ended, so the counts of missed messages begin anew.
@@ -240,7 +258,9 @@ impl Subscribing {
     /// Reports forgotten filters if the client has subscribed to nothing for [`LOST_AFTER`], or has
     /// missed a message for lack of them.
     fn report_forgotten(&self, client: &Client, connected_for: Duration, causes: &mut Causes) {
-        if let Some(ForgottenSubscriptions { filters, missed, is_partial, .. }) = &self.forgotten
+        if let Some(ForgottenSubscriptions {
+            filters, missed, is_partial, is_called_present, ..
+        }) = &self.forgotten
             && (connected_for >= LOST_AFTER && !is_partial
                 || *missed > 0 && connected_for >= 2 * SUBSCRIBE_TIME)
         {
@@ -251,9 +271,14 @@ impl Subscribing {
                     0 => "it receives nothing there".to_owned(),
                     missed => format!("it missed {}", counted(missed, "message")),
                 };
+                let why = if *is_called_present {
+                    "; CONNACK called the session present, because an earlier CONNECT had begun it"
+                } else {
+                    ""
+                };
                 format!(
                     "reconnected with {session} session and did not subscribe to {filters} again, \
-                     so {effect}"
+                     so {effect}{why}"
                 )
             });
         }

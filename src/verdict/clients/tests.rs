@@ -10,12 +10,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::broker;
 use crate::cable::CableCommand;
 use crate::mqtt::packet::{
     Connect, FilterAck, Notice, ProtocolLevel, Publish, Subscribe, Unsubscribe,
 };
-use crate::mqtt::{Filter, Message, Packet, QoS, Reason, Topic};
-use crate::system::{Action, CableName, NodeName};
+use crate::mqtt::{ClientId, Filter, Message, Packet, QoS, Reason, Topic};
+use crate::system::{Action, CableName, HostName, NodeName};
 use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Event};
 use crate::verdict::causes::Cause;
@@ -165,6 +166,65 @@ fn a_client_that_sleeps_misses_qos_0() {
             trace.deliver_qos1(sleeper, "t", "on", NOT_RETAINED);
         }
         trace.assert_mistake(mistake);
+    }
+}
+
+/// The broker that has not read the PUBREL takes the second PUBLISH for a repeat. [MQTT-4.3.3-2]
+#[test]
+fn a_publish_after_its_pubrel_is_new_only_if_the_broker_has_read_that() {
+    let accepted = |number| Event::Broker {
+        board: HostName::new("one"),
+        event: broker::Event::Published {
+            message: broker::MessageId(number),
+            packet: Some(Box::new(broker::event::IncomingPacket {
+                conn: broker::ConnId(1),
+                packet_id: Some(id(1)),
+                rule: None,
+            })),
+            client: Some(ClientId::new("pub")),
+            topic: Topic::parse("t").expect("a topic"),
+            qos: QoS::ExactlyOnce,
+            retain: false,
+            size_bytes: 1,
+        },
+    };
+    let mistake = Some((Cause::PublishAfterPubrel, "`pub` repeated a PUBLISH on t"));
+    for (is_read, second, mistake) in [(false, "a", None), (true, "a", mistake), (true, "b", None)]
+    {
+        let (mut trace, subscriber, publisher) = TestTrace::new().with_clients();
+        trace.client_sends(publisher, &qos2_publish(1, "a"));
+        trace.add_event(accepted(1));
+        trace.broker_sends(publisher, &Packet::PubRec(id(1).into()));
+        trace.deliver(subscriber, 1, "a");
+        trace.client_sends(publisher, &Packet::PubRel(id(1).into()));
+        trace.cut(publisher);
+        let publisher = trace.resumed_client("pub");
+        trace.client_sends(publisher, &qos2_publish(1, second));
+        if is_read {
+            trace.add_event(accepted(2));
+        }
+        trace.finish_publish(publisher, 1);
+        assert_eq!(trace.verdict().counts.lost, u64::from(is_read), "the second is not delivered");
+        trace.assert_mistake(mistake);
+    }
+}
+
+#[test]
+fn a_session_that_is_present_but_empty_needs_a_new_subscription() {
+    for subscribes_again in [false, true] {
+        let mut trace = TestTrace::new();
+        let first = trace.persistent_subscriber("lamp", "lamp/#");
+        trace.cut(first);
+        trace.add_event(Fact::DiskErased { board: HostName::new("one") }.into());
+        let second = trace.resumed_client("lamp");
+        if subscribes_again {
+            trace.subscribe(second, "lamp/#");
+        }
+        trace.wait(10);
+        let is_named = trace.ledger.diagnoses().iter().any(|found| {
+            found.cause == Cause::NoSubscribe && found.what.contains("called the session present")
+        });
+        assert_eq!(is_named, !subscribes_again);
     }
 }
 

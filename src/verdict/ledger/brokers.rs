@@ -171,8 +171,8 @@ impl Brokers {
         self.unused_sessions.remove(session)
     }
 
-    /// Notes that the broker takes the next QoS 2 message of this session with this packet id for a
-    /// repeat.
+    /// Notes that the broker may take the next QoS 2 message of this session with this packet id
+    /// for a repeat.
     pub(super) fn add_used_id(&mut self, session: &SessionKey, id: PacketId) {
         self.used_ids.insert((session.clone(), id));
     }

@@ -274,6 +274,9 @@ impl Ledger {
             let owed = lost_messages
                 .unwrap_or(self.session(key).pending.len() + self.session(key).outgoing.len());
             self.anomalies.forgotten_sessions.add(owed, key, entry);
+            if answer.session_present {
+                self.clients.lose_subscriptions(number);
+            }
         }
         if !connect.clean_start {
             self.reopen_unfinished(key, &ends, forgotten);

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use super::Ledger;
 use super::connections::ConnectionEnd;
-use super::message::DeliveryProgress;
+use super::message::{DeliveryProgress, MessageKey};
 use super::outgoing::PublishPacket;
 use crate::mqtt::QoS;
 use crate::mqtt::{Packet, PacketId};
@@ -64,6 +64,12 @@ impl Ledger {
                     if let Some(incoming) = session.incoming.remove(&ack.id) {
                         session.released.insert(ack.id, incoming.message);
                         self.add_packet(incoming.message, entry);
+                        // A broker may end before it reads the PUBREL. If it reports the messages that
+                        // it accepts, the next PUBLISH shows whether the id is free.
+                        let message = self.messages.get(incoming.message);
+                        if message.is_some_and(|message| message.number.is_some()) {
+                            self.brokers.add_used_id(&end.session, ack.id);
+                        }
                     }
                 }
             }
@@ -71,6 +77,7 @@ impl Ledger {
                 if let Some(end) = sender {
                     let released = self.session(&end.session).released.remove(&ack.id);
                     if let Some(message) = released {
+                        self.brokers.take_used_id((*end.session).clone(), ack.id);
                         self.add_packet(message, entry);
                         self.mark_due(message);
                     }
@@ -80,6 +87,28 @@ impl Ledger {
                 }
             }
             _ => {}
+        }
+    }
+
+    /// Adds a cause if a user's client has published a message again, where it had to repeat only
+    /// the PUBREL. [MQTT-4.3.3-1] The message has just been acknowledged.
+    pub(super) fn note_publish_after_pubrel(&mut self, key: MessageKey) {
+        let Some(message) = self.messages.get(key) else { return };
+        let publisher = message.publisher_key();
+        let released = message
+            .packet_id
+            .and_then(|id| self.messages.get(*self.find_session(&publisher)?.released.get(&id)?));
+        if released.is_some_and(|released| released.content() == message.content())
+            && message.passed_on > 0
+            && self.clients.iter().any(|client| client.session == publisher)
+        {
+            self.causes.add(Cause::PublishAfterPubrel, &publisher, || {
+                format!(
+                    "`{}` repeated a PUBLISH on {} after its PUBREL, so subscribers can get it \
+                     twice in spite of QoS 2",
+                    publisher.client, message.topic
+                )
+            });
         }
     }
 
@@ -159,7 +188,7 @@ impl Ledger {
         let promised: Vec<_> = incoming
             .filter(|message| self.messages.get(*message).is_some_and(|message| message.promised))
             .collect();
-        let has_arrived = |(message, index): &(super::MessageKey, usize)| {
+        let has_arrived = |(message, index): &(MessageKey, usize)| {
             self.messages.get(*message).is_some_and(|message| {
                 let delivery = &message.deliveries[*index];
                 delivery.qos == QoS::ExactlyOnce && delivery.progress.arrived()

@@ -431,6 +431,7 @@ impl Ledger {
         if accepted {
             message.promised = true;
             self.reject_if_received_before(key, entry);
+            self.note_publish_after_pubrel(key);
             self.lose_if_unsaved(key);
             self.note_unsubscribed_bridges(key);
         } else {
