@@ -595,14 +595,17 @@ impl Outgoing {
         self.in_flight.iter().chain(&self.queued)
     }
 
-    /// Payload and retain flag of the newest message for each topic.
+    /// Payload and retain flag of the newest message for each topic. A message without that flag does
+    /// not replace one with it.
     pub(crate) fn newest_by_topic(&self) -> HashMap<Topic, (Bytes, bool)> {
-        let items = self.in_flight.iter().chain(&self.queued);
-        let entry = |item: &PendingDelivery| {
+        let mut newest = HashMap::new();
+        for item in self.in_flight.iter().chain(&self.queued) {
             let message = &item.numbered.message;
-            (message.topic.clone(), (message.payload.clone(), item.retain))
-        };
-        items.map(entry).collect()
+            if item.retain || !matches!(newest.get(&message.topic), Some((_, true))) {
+                newest.insert(message.topic.clone(), (message.payload.clone(), item.retain));
+            }
+        }
+        newest
     }
 
     /// Starts a connection: messages in flight are sent again, before all others. [MQTT-4.4.0-1,
