@@ -86,8 +86,13 @@ impl Subscribing {
         // A program has used one client to read something, and goes on with another one.
         let is_other = old.has_left && (old.is_anonymous() || old.session != new.session);
         let has_published = std::mem::take(&mut self.has_published);
-        if is_resumed || is_other {
+        if is_other {
             self.forgotten = None;
+        } else if is_resumed {
+            // It may never have read the CONNACK that called this session new.
+            let unrenewed = self.forgotten.take().filter(|lost| lost.was_cut && !lost.is_partial);
+            self.forgotten =
+                unrenewed.map(|lost| ForgottenSubscriptions { is_called_present: true, ..lost });
         } else if !old.subscriptions.is_empty() {
             let filters = old.subscriptions.keys().cloned().collect();
             self.forgotten = Some(ForgottenSubscriptions {

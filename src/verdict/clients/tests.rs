@@ -211,11 +211,17 @@ fn a_publish_after_its_pubrel_is_new_only_if_the_broker_has_read_that() {
 
 #[test]
 fn a_session_that_is_present_but_empty_needs_a_new_subscription() {
-    for subscribes_again in [false, true] {
+    for (is_connack_seen, subscribes_again) in
+        [(false, false), (false, true), (true, false), (true, true)]
+    {
         let mut trace = TestTrace::new();
         let first = trace.persistent_subscriber("lamp", "lamp/#");
         trace.cut(first);
         trace.add_event(Fact::DiskErased { board: HostName::new("one") }.into());
+        if is_connack_seen {
+            let abandoned = trace.persistent_client("lamp");
+            trace.cut(abandoned);
+        }
         let second = trace.resumed_client("lamp");
         if subscribes_again {
             trace.subscribe(second, "lamp/#");
