@@ -11,6 +11,7 @@
 //! use it: names of boards, programs and bridges are plain strings here. A [`Folder`] has all files
 //! of one system.
 
+pub(crate) mod advice;
 pub mod builtin;
 pub(crate) mod characters;
 pub(crate) mod cluster_toml;

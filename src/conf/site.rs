@@ -10,7 +10,8 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-use super::error::Mistake;
+use super::advice::allow::AllowedLine;
+use super::error::{Mistake, MistakeKind};
 use super::mosquitto::{Line, options::may_be_in_version_1};
 use super::paths::clean;
 use crate::broker::Address;
@@ -66,6 +67,14 @@ pub(crate) struct Site {
     pub is_part: bool,
     /// The lines that name a file which only the container's image can have.
     pub image_files: Vec<usize>,
+    /// The lines that name a certificate, a key or a file with logins which is not here, with its path.
+    pub absent_files: Vec<(usize, String)>,
+    /// The lines that name such a file by a relative path, with that path.
+    pub relative_files: Vec<(usize, String)>,
+    /// The names of its password files and ACLs, as mistakes have them.
+    pub login_files: BTreeSet<String>,
+    /// Whether the files show that it runs as a system service or in a container.
+    pub is_deployed: bool,
     pub store_rival: Option<StoreRival>,
     /// The folder of its config file; empty if that is on no disk.
     pub folder: PathBuf,
@@ -80,11 +89,15 @@ pub(crate) struct Unfollowed {
     pub effect: Option<Effect>,
 }
 
-/// What an [`Unfollowed`] command may do to the container's files, from less to more.
+/// What an [`Unfollowed`] part may do to the container's files, from less to more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Effect {
+    /// It may give the store another folder, or other permissions.
+    MovesStore,
     AddsFiles,
     ChangesConfig,
+    /// It is not understood, so it may do all of that.
+    Unknown,
 }
 
 impl Site {
@@ -111,15 +124,42 @@ impl Site {
             && container.source(path) == Some(Mount::Volume)
         {
             Some("the Docker volume has the file".to_owned())
+        } else if let Some((container, path)) = self.missing_in_container(mistake)
+            && container.mounts.contains_key(Path::new(path))
+            && line.as_ref().is_some_and(|line| line.name() == "include_dir")
+        {
+            Some("the folder may be empty, because Docker creates it".to_owned())
+        } else if let Some(script) = self.script_for_logins(mistake) {
+            Some(script)
         } else if is_version_1
             && !is_missing
             && mistake.stops_mosquitto()
             && line.is_none_or(|line| may_be_in_version_1(line.option))
         {
             Some("mosquitto 1 accepts the line, which 2.1 does not".to_owned())
+        } else if self.depends_on_version(mistake) {
+            Some("the image has an older mosquitto".to_owned())
         } else {
             self.script(if is_missing { Effect::AddsFiles } else { Effect::ChangesConfig })
         }
+    }
+
+    /// The doubt about a mistake in the logins, if a command such as `mosquitto_passwd` may change them.
+    pub(crate) fn script_for_logins(&self, mistake: &Mistake) -> Option<String> {
+        let is_about_logins = self.login_files.contains(&mistake.file)
+            || mistake.kind == MistakeKind::RefusesAll && !self.login_files.is_empty();
+        if is_about_logins { self.script(Effect::AddsFiles) } else { None }
+    }
+
+    /// Whether the only doubt about a mistake is the unknown version in the container's image.
+    pub(crate) fn depends_on_version(&self, mistake: &Mistake) -> bool {
+        let is_version_in_doubt = self.container.as_ref().is_some_and(|container| {
+            container.has_unknown_version && !container.may_change_config()
+        });
+        is_version_in_doubt
+            && self.source != Source::VerneMq
+            && !is_about_unreadable(&mistake.message)
+            && Line::parse(0, &mistake.text).is_none_or(|line| may_be_in_version_1(line.option))
     }
 
     /// Whether a mistake is about an unreadable file that probably exists only on the broker's
@@ -154,11 +194,19 @@ impl Site {
         Some((self.container.as_ref()?, Line::parse(0, &mistake.text)?.words().last()?))
     }
 
-    /// A clause for "unless" that names a script of the container with at least this effect.
+    /// A clause for "unless" that names an [`Unfollowed`] part with at least this effect.
     pub(crate) fn script(&self, effect: Effect) -> Option<String> {
         let scripts = &self.container.as_ref()?.unfollowed;
-        let (file, line) = &scripts.iter().find(|script| script.effect >= Some(effect))?.place;
-        Some(format!("the commands in {file}:{line} correct this"))
+        let script = scripts.iter().find(|script| script.effect >= Some(effect))?;
+        let (file, line) = &script.place;
+        Some(match script.effect? {
+            Effect::AddsFiles | Effect::ChangesConfig => {
+                format!("the commands in {file}:{line} correct this")
+            }
+            Effect::MovesStore | Effect::Unknown => {
+                format!("what is not checked in {file}:{line} changes this")
+            }
+        })
     }
 
     /// Whether a path is absolute, and does not share its first two folders with the config file.
@@ -299,8 +347,14 @@ pub(crate) struct Container {
     pub place: (String, usize),
     /// The names and addresses by which other containers reach it.
     pub hosts: Vec<String>,
+    /// Without it, each new container gets another host name.
+    pub hostname: Option<String>,
     /// None if the image is not mosquitto's.
     pub image: Option<Image>,
+    /// Whether the name of the image does not tell the version, so that 2.1 is only assumed.
+    pub has_unknown_version: bool,
+    /// What the comments in its compose files allow.
+    pub allowed: Vec<AllowedLine>,
     /// The image's name as it is written, without expanding variables.
     pub image_name: String,
     /// Whether the image is `eclipse-mosquitto`, or is built on it. Only the files of that one are
@@ -409,14 +463,18 @@ impl Container {
         self.writers.get(target)
     }
 
-    /// Whether its build or its command may write a config file.
+    /// Whether something [`Unfollowed`] may write a config file.
     pub(crate) fn may_change_config(&self) -> bool {
-        self.unfollowed.iter().any(|step| step.effect == Some(Effect::ChangesConfig))
+        self.unfollowed.iter().any(|step| step.effect >= Some(Effect::ChangesConfig))
+    }
+
+    pub(crate) fn may_add_files(&self) -> bool {
+        self.unfollowed.iter().any(|step| step.effect >= Some(Effect::AddsFiles))
     }
 
     /// Where a path of the container comes from.
     pub(crate) fn source(&self, path: &str) -> Option<Mount> {
-        let path = clean(&Path::new("/").join(path));
+        let path = clean(&Path::new("/").join(&self.working_dir).join(path));
         let (target, mount) =
             path.ancestors().find_map(|above| self.mounts.get_key_value(above))?;
         Some(match mount {

@@ -11,9 +11,9 @@ use super::system::{Link, Node, System};
 use crate::broker::settings::StartType;
 use crate::compat::markers::is_about_unreadable;
 use crate::conf::Mistake;
+use crate::conf::advice::bugs::{NO_OFFLINE_QUEUES, STALLED_BRIDGE};
 use crate::conf::mosquitto::Config;
-use crate::conf::site::{Image, Location, Source, StoreRival};
-use crate::mqtt::QoS;
+use crate::conf::site::{Effect, Image, Location, Source, StoreRival};
 use crate::mqtt::packet::ProtocolLevel;
 use crate::text::{counted, listed};
 
@@ -117,7 +117,7 @@ pub(crate) fn limits(system: &System) -> Limits {
     let hint = refused_defaults(system, &links);
     for link in &links {
         assume_remote(system, link, &hint, &mut assumed);
-        unfollowed.add_gaps(gaps_of_bridge(link));
+        unfollowed.add_gaps(gaps_of_bridge(system, link));
     }
     let all: Vec<_> = system.nodes.iter().map(|node| format!("broker `{}`", node.name)).collect();
     Limits { assumed: assumed.clauses(&all), not_checked: unfollowed.clauses(&all) }
@@ -133,7 +133,9 @@ fn add_unseen(conf: &Config, unseen: &mut Facts) {
     }
     let Some(container) = &site.container else { return };
     if site.source == Source::Unseen {
-        let origin = if container.may_change_config() || !container.writers.is_empty() {
+        let origin = if site.script(Effect::Unknown).is_some() {
+            "is not among these files"
+        } else if container.may_change_config() || !container.writers.is_empty() {
             "may be made by its build or at its start"
         } else {
             "is in its image"
@@ -142,6 +144,12 @@ fn add_unseen(conf: &Config, unseen: &mut Facts) {
             "the config file of this service {origin}, so its listeners, logins, bridges and persistence are unknown"
         );
         unseen.add_gaps(vec![Gap::at(conf.at(1), fact)]);
+    }
+    if container.has_unknown_version && conf.origins.other_broker.is_none() {
+        let (file, line) = &container.place;
+        let fact =
+            format!("the version of mosquitto in the image `{}` is unknown", container.image_name);
+        unseen.add_gaps(vec![Gap::at((file, *line), fact)]);
     }
     let gaps = site.image_files.iter().map(|line| Gap::at(conf.at(*line), OF_IMAGE));
     unseen.add_gaps(gaps.collect());
@@ -193,7 +201,7 @@ fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
         return;
     }
     let mut add = |fact: &str| assumed.add(format!("broker `{name}`"), fact);
-    match site.container.as_ref().map(|container| (container.image, &container.image_name)) {
+    match site.container.as_ref().map(|container| (conf.image(), &container.image_name)) {
         Some((Some(Image::V1), image)) => add(&format!(
             "the image `{image}` has mosquitto 1; the simulation is that of 2.0.{SIMULATED_PATCH}"
         )),
@@ -300,7 +308,9 @@ pub(super) fn gaps_of_broker(Node { conf, .. }: &Node) -> Vec<Gap> {
         Gap::at(conf.at(plugin.line), fact)
     });
     let mut gaps: Vec<_> = of_container.into_iter().chain(includes).chain(plugins).collect();
-    if let (Some(line), Some(Image::V2_0(12..))) = (conf.origins.per_listener, conf.image()) {
+    if let Some(line) = conf.origins.per_listener
+        && conf.image().is_some_and(|image| NO_OFFLINE_QUEUES.is_in(image))
+    {
         let fact = "the table does not show the queued messages that this version drops with `per_listener_settings true`";
         gaps.push(Gap::at(conf.at(line), fact));
     }
@@ -315,7 +325,7 @@ pub(super) fn gaps_of_broker(Node { conf, .. }: &Node) -> Vec<Gap> {
     gaps
 }
 
-pub(super) fn gaps_of_bridge(link: &Link<'_>) -> Vec<Gap> {
+pub(super) fn gaps_of_bridge(system: &System, link: &Link<'_>) -> Vec<Gap> {
     let mut gaps = Vec::new();
     if link.settings.start == StartType::Lazy {
         let fact = format!(
@@ -325,12 +335,12 @@ pub(super) fn gaps_of_bridge(link: &Link<'_>) -> Vec<Gap> {
         );
         gaps.push(Gap::at(link.at(link.lines.line_or_start("start_type")), fact));
     }
-    if link.conf.image() == Some(Image::V2_0(11))
-        && let Some((_, line)) = link.rules().find(|(rule, _)| rule.qos() == QoS::ExactlyOnce)
+    if link.conf.image().is_some_and(|image| STALLED_BRIDGE.is_in(image))
+        && let Some(line) = system.stalling_rule(link)
     {
         let fact =
             "the table does not show that this version's bridge stalls after 20 QoS 2 messages";
-        gaps.push(Gap::at(link.at(line.line), fact));
+        gaps.push(Gap::at(link.at(line), fact));
     }
     gaps
 }

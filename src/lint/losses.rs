@@ -9,21 +9,21 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::Proof;
-use super::fix::{Advised, Change, Fix, proposals};
+use super::fix::trial::Trials;
+use super::fix::{Advised, Change, Fix, proposals, side_effects};
 use super::system::{Link, Node, System};
 use crate::conf::mosquitto::Config;
 use crate::conf::scenario::StepTarget;
-use crate::conf::site::{Image, Location, Store, StoreFault};
+use crate::conf::site::{Effect, Image, Location, Store, StoreFault};
 use crate::experiment::{Cause, Ending, Failure, Outcome, Retained, Way, of_bridge, of_broker};
 use crate::text::counted;
 
 /// The outcomes for a whole system: its brokers, then its bridges. Brokers that cannot be simulated
 /// are left out, and so are their bridges. Of a broker whose main config file is unseen, only the
 /// bridges count.
-#[derive(Debug)]
 pub(crate) struct Losses<'a> {
     pub system: &'a System,
-    links: Vec<Link<'a>>,
+    trials: Trials<'a>,
     pub rows: Vec<Row>,
 }
 
@@ -113,9 +113,6 @@ pub(crate) struct Advice {
     pub cause: String,
     /// What to do, if anything helps.
     pub remedy: Option<String>,
-    /// The changed lines, if the experiment has verified them.
-    #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "it is for `check --fix`"))]
-    pub fix: Option<Fix>,
 }
 
 impl fmt::Display for Advice {
@@ -130,7 +127,7 @@ impl fmt::Display for Advice {
 
 impl<'a> Losses<'a> {
     pub(crate) fn of(system: &'a System) -> Self {
-        let links: Vec<_> = system.links().collect();
+        let trials = Trials::new(system);
         let mut rows = Vec::new();
         let is_simulated = |node: usize| system.nodes[node].conf.origins.other_broker.is_none();
         for (index, node) in system.nodes.iter().enumerate() {
@@ -138,10 +135,10 @@ impl<'a> Losses<'a> {
                 rows.extend(Row::of_broker(system, index));
             }
         }
-        for link in links.iter().filter(|link| is_simulated(link.local_node)) {
+        for link in trials.links.iter().filter(|link| is_simulated(link.local_node)) {
             rows.extend(Row::of_bridge(system, link));
         }
-        Self { system, links, rows }
+        Self { system, trials, rows }
     }
 
     /// The rows in which something is lost that need not be. A kill that loses the same as a
@@ -204,6 +201,11 @@ impl<'a> Losses<'a> {
         if let Some(stale) = self.advice_for_stale_message(row) {
             advice.push(stale);
         }
+        if let Some(doubt) = self.doubt(row) {
+            for advice in &mut advice {
+                advice.cause += &format!(", unless {doubt}");
+            }
+        }
         advice
     }
 
@@ -214,25 +216,56 @@ impl<'a> Losses<'a> {
         advised: &Advised,
         prove: impl Fn(&Fix) -> Proof,
     ) -> Advice {
-        if let Some(advice) = self.missing_volume(row, cause) {
+        if let Some(advice) = self.advice_without_fix(row, cause) {
             return advice;
         }
-        if let Some(loss) = self.crash_loss(row) {
-            return Advice { cause: format!("a crash loses {loss}"), remedy: None, fix: None };
-        }
-        if let Some(cause) = self.plugin_cause(row, cause) {
-            return Advice { cause, remedy: None, fix: None };
-        }
         let Some(fix) = self.verified_fix(row, cause) else {
-            return Advice { cause: cause.to_string(), remedy: None, fix: None };
+            return Advice { cause: cause.to_string(), remedy: None };
         };
         let second_cause = if cause == Cause::CleanSession && fix.lowers_qos() {
             ", and with one it would still lose some QoS 2 messages after a cut"
         } else {
             ""
         };
-        let remedy = advised.instead_of(&fix).unwrap_or_else(|| fix.words_with("", &prove(&fix)));
-        Advice { cause: format!("{cause}{second_cause}"), remedy: Some(remedy), fix: Some(fix) }
+        let remedy = advised.instead_of(&fix).unwrap_or_else(|| {
+            let proof = prove(&fix);
+            self.trials.examine(fix).words_with("", &proof)
+        });
+        Advice { cause: format!("{cause}{second_cause}"), remedy: Some(remedy) }
+    }
+
+    /// The advice for a loss that no line of a config file prevents.
+    fn advice_without_fix(&self, row: &Row, cause: Cause) -> Option<Advice> {
+        if let Some(advice) = self.missing_volume(row, cause) {
+            return Some(advice);
+        }
+        let crash = self.crash_loss(row).map(|loss| format!("a crash loses {loss}"));
+        Some(Advice { cause: crash.or_else(|| self.plugin_cause(row, cause))?, remedy: None })
+    }
+
+    /// The changed lines that [`Self::advice`] puts into words.
+    #[cfg(feature = "live")]
+    pub(crate) fn fix(&self, row: &Row) -> Option<Fix> {
+        let cause = row.outcome?.cause?;
+        if self.advice_without_fix(row, cause).is_some() {
+            None
+        } else {
+            self.verified_fix(row, cause)
+        }
+    }
+
+    /// What may make a row wrong, as a clause that follows "unless".
+    fn doubt(&self, row: &Row) -> Option<String> {
+        let of = |node: usize, effect| self.system.nodes[node].conf.site()?.script(effect);
+        match row.subject {
+            Subject::Broker { node, .. } => {
+                let depends_on_folder = row.outcome?.cause == Some(Cause::EmptyStore);
+                of(node, if depends_on_folder { Effect::MovesStore } else { Effect::ChangesConfig })
+            }
+            Subject::Bridge { link, .. } => {
+                of(self.trials.links[link].local_node, Effect::ChangesConfig)
+            }
+        }
     }
 
     fn advice_for_stale_message(&self, row: &Row) -> Option<Advice> {
@@ -240,7 +273,7 @@ impl<'a> Losses<'a> {
         if row.outcome?.retained? != Retained::Stale {
             return None;
         }
-        let link = &self.links[*link];
+        let link = &self.trials.links[*link];
         let mut rules = ways.iter().flat_map(|way| &way.rules).copied();
         let both = rules
             .clone()
@@ -249,7 +282,6 @@ impl<'a> Losses<'a> {
         Some(Advice {
             cause: "an old retained message overwrites a newer one".to_owned(),
             remedy: Some(format!("forward each topic in one direction only ({file}:{number})")),
-            fix: None,
         })
     }
 
@@ -272,11 +304,16 @@ impl<'a> Losses<'a> {
         let site = conf.site()?;
         let container = site.container.as_ref()?;
         let (file, line) = &container.place;
-        let remedy = match (&site.store_fault, &conf.persistence_location) {
+        let mut remedy = match (&site.store_fault, &conf.persistence_location) {
             (Some(StoreFault::NoLocation(_)), _) => None,
             (Some(fault), _) => {
-                let first =
-                    if site.store == Store::Lost { "" } else { "write `persistence true`, and " };
+                let mut first = String::new();
+                if site.store != Store::Lost {
+                    first += "write `persistence true`, and ";
+                }
+                if let Location::Missing(folder) = site.location {
+                    first += &format!("add `persistence_location {folder}`, and ");
+                }
                 Some(format!("{first}{}", fault.advice(Some(container))))
             }
             (None, _) if cause != Cause::EmptyStore => None,
@@ -298,11 +335,14 @@ impl<'a> Losses<'a> {
                 "add `persistence_location /mosquitto/data/`, and mount a volume there in {file}:{line}"
             )),
         }?;
+        if let Some(risk) = side_effects::of_stale_retained(self.system, &self.trials.links, node) {
+            remedy += &format!("; but {risk}");
+        }
         let cause = match &site.store_fault {
             Some(fault) => fault.to_string(),
             None => cause.to_string(),
         };
-        Some(Advice { cause, remedy: Some(remedy), fix: None })
+        Some(Advice { cause, remedy: Some(remedy) })
     }
 
     /// The best of the changes after which the experiment loses no queued message.
@@ -310,14 +350,14 @@ impl<'a> Losses<'a> {
         let proposals = match &row.subject {
             Subject::Broker { node, .. } => proposals::for_broker(self.system, *node, cause),
             Subject::Bridge { link, ways } => {
-                proposals::for_bridge(&self.links[*link], ways, cause)
+                proposals::for_bridge(&self.trials.links[*link], ways, cause)
             }
         };
         let readable = proposals
             .iter()
-            .filter(|changes| Change::are_readable(changes, self.system, &self.links));
+            .filter(|changes| Change::are_readable(changes, self.system, &self.trials.links));
         let verified = readable.filter_map(|changes| {
-            let (fix, changed) = Fix::new(self.system, &self.links, changes);
+            let (fix, changed) = Fix::new(self.system, &self.trials.links, changes);
             let conf = |node| changed.get(&node).unwrap_or(&self.system.nodes[node].conf);
             self.loses_nothing(row, conf).then_some(fix)
         });
@@ -331,11 +371,12 @@ impl<'a> Losses<'a> {
                 !of_broker(&conf(*node).settings, Ending::Stop).is_loss()
             }
             Subject::Bridge { link, ways: before } => {
-                let link = &self.links[*link];
+                let link = &self.trials.links[*link];
                 let local = &conf(link.local_node).settings;
                 let remote =
                     link.remote_node.map(|node| (&conf(node).settings, link.remote_port()));
-                let after = of_bridge(local, &local.bridges[link.index(&self.links)], remote);
+                let after =
+                    of_bridge(local, &local.bridges[link.index(&self.trials.links)], remote);
                 before.iter().all(|old| {
                     let mut same = after.iter().filter(|new| {
                         new.direction == old.direction && new.rules.contains(&old.rules[0])

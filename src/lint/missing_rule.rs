@@ -1,15 +1,16 @@
-//! Proposes the `topic` line that a bridge lacks.
-//!
-//! `routes.rs` asks for it when a message ends at a bridge without a matching rule. That rule is
-//! simulated before it is offered, because it could close a loop. The check `service` asks for a
-//! rule that renames topics to those that a public service, such as Azure IoT Hub, accepts.
+//! Offers the rules that `check --topic` finds missing. `conf/advice/new_rule.rs` proposes each rule.
+//! Here it becomes a change, which is simulated alone and together with the earlier offers.
 
-use super::routing::{Walk, Walker};
+use std::collections::BTreeSet;
+
+use super::fix::trial::{NewFindings, Trials};
+use super::fix::verify::with_confs;
+use super::fix::{BridgeOption, Change, Fix, Proof, proposals};
+use super::routing::Walker;
 use super::system::{Link, System};
-use crate::broker::service::Service;
-use crate::conf::mosquitto::line_numbers::RuleLine;
-use crate::conf::mosquitto::rule_line;
-use crate::mqtt::{BridgeRule, BridgeRules, Direction, QoS, Topic};
+use crate::conf::advice::new_rule::BridgeEnds;
+use crate::experiment::Retained;
+use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
 
 /// A bridge that has no rule for a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,98 +30,138 @@ pub(super) fn opposite(link: &Link<'_>, direction: Direction, topic: &Topic) -> 
         .position(|rule| !rule.goes(direction) && rule.filter(direction).matches(topic))
 }
 
-/// What to write so that the bridge forwards the message; none if the simulation finds no such
-/// rule.
-pub(super) fn advice(system: &System, links: &[Link<'_>], missing: &Missing) -> Option<String> {
-    let Missing { direction, ref topic, .. } = *missing;
-    let link = &links[missing.link];
-    let mut rules = link.settings.rules.to_vec();
-    let words = if let Some(at) = opposite(link, direction, topic) {
-        let (file, number) = link.rule_at(at);
-        let old = &rules[at];
-        rules[at] = BridgeRule::new(
-            old.pattern(),
-            Direction::Both,
-            old.qos(),
-            old.local_prefix(),
-            old.remote_prefix(),
-        )
-        .ok()?;
-        format!(
-            "write `{}` in {file}:{number}, or `{direction}` in place of `both` if the rule has the wrong direction",
-            rule_line(&rules[at])
-        )
-    } else {
-        let (file, number) = link.at(link.lines.connection);
-        rules.push(new_rule(link, direction, topic)?);
-        format!("add `{}` to the bridge in {file}:{number}", rule_line(rules.last()?))
-    };
-    let walk = walk_with_rules(system, links, missing, rules);
-    let crossings = walk.arrivals().filter(|hop| hop.link == missing.link).count();
-    if !walk.loops.is_empty() || crossings > 1 {
-        let warning = "a rule for it would make a loop, or send the message back: give one \
-                       direction another topic";
-        return Some(warning.to_owned());
-    }
-    if crossings == 1 { Some(words) } else { None }
+/// The rules that one answer offers.
+pub(super) struct Offers<'a> {
+    trials: Trials<'a>,
+    /// The changes so far that can all be made together, and their bridges.
+    compatible: Vec<Change>,
+    changed_links: BTreeSet<usize>,
+    named: NewFindings,
 }
 
-/// A rule for just this topic, within the limits of the public service to which the bridge may
-/// lead.
-fn new_rule(link: &Link<'_>, direction: Direction, topic: &Topic) -> Option<BridgeRule> {
-    let service = link.service().map(|(service, _)| service);
-    let usual = if link.settings.peer { QoS::ExactlyOnce } else { QoS::AtLeastOnce };
-    let qos = service.map_or(usual, |service| service.max_qos().min(usual));
-    let plain = BridgeRule::new(topic.as_str(), direction, qos, "", "").ok()?;
-    if let Some(service) = service
-        && direction == Direction::Out
-        && service.reaction_to(topic, link.client_id()).is_some()
-    {
-        return for_service(link, service, &plain, direction);
+impl<'a> Offers<'a> {
+    pub(super) fn new(system: &'a System) -> Self {
+        Self {
+            trials: Trials::new(system),
+            compatible: Vec::new(),
+            changed_links: BTreeSet::new(),
+            named: NewFindings::default(),
+        }
     }
-    Some(plain)
+
+    /// What to write so that the bridge forwards the message; none if the simulation finds no such
+    /// rule. `published` is the QoS of a known publisher.
+    pub(super) fn advice(&mut self, missing: &Missing, published: Option<QoS>) -> Option<String> {
+        let Trials { system, links, .. } = &self.trials;
+        let changes = changes(system, links, missing, published)?;
+        let (fix, confs) = Fix::new(system, links, &changes);
+        let fixed = with_confs(system, confs);
+        let walk =
+            Walker::new(&fixed).walk(missing.site, None, missing.topic.clone(), QoS::AtLeastOnce);
+        let crossings = walk.arrivals().filter(|hop| hop.link == missing.link).count();
+        if !walk.loops.is_empty() || crossings > 1 {
+            let warning = "a rule for it would make a loop, or send the message back: give one \
+                           direction another topic";
+            return Some(warning.to_owned());
+        }
+        if crossings == 0 {
+            return None;
+        }
+        let mut words = fix.words_with("", &Proof::NotTried);
+        if overwrites(&fixed, missing.link) && !overwrites(system, missing.link) {
+            words +=
+                "; but with both directions, an old retained message can overwrite a newer one";
+        }
+        if matches!(changes[0], Change::Rule { .. }) {
+            let direction = missing.direction;
+            words += &format!(
+                "; write `{direction}` in place of `both` if the rule has the wrong direction"
+            );
+        }
+        let new_findings = self.trials.new_findings(&changes).unwrap_or_default();
+        words += &new_findings.words("then");
+        if !self.add_if_compatible(missing.link, changes, new_findings) {
+            words += "; do not combine this with the other fixes";
+        }
+        Some(words)
+    }
+
+    /// Returns whether these changes, together with the earlier ones, bring no further finding.
+    fn add_if_compatible(&mut self, link: usize, changes: Vec<Change>, new: NewFindings) -> bool {
+        if self.compatible.contains(&changes[0]) {
+            return true;
+        }
+        if self.changed_links.contains(&link) {
+            return false;
+        }
+        let named = self.named.clone().with(new);
+        let all = [self.compatible.clone(), changes].concat();
+        if !self.compatible.is_empty()
+            && self.trials.new_findings(&all).is_some_and(|found| !found.without(&named).is_empty())
+        {
+            return false;
+        }
+        self.compatible = all;
+        self.changed_links.insert(link);
+        self.named = named;
+        true
+    }
 }
 
-/// Simulates the message in a copy of the system in which its bridge has these rules.
-fn walk_with_rules(
+/// The change of the rules, followed by the lines that it needs.
+fn changes(
     system: &System,
     links: &[Link<'_>],
-    missing: &Missing,
-    rules: Vec<BridgeRule>,
-) -> Walk {
-    let link = &links[missing.link];
-    let index = link.index(links);
-    let mut changed = system.clone();
-    let conf = &mut changed.nodes[link.local_node].conf;
-    conf.lines.bridges[index]
-        .rules
-        .resize(rules.len(), RuleLine { line: link.lines.connection, has_qos: true });
-    conf.settings.bridges[index].rules = BridgeRules::new(rules, link.settings.attempt_unsubscribe);
-    Walker::new(&changed).walk(missing.site, None, missing.topic.clone(), QoS::AtLeastOnce)
+    Missing { link, direction, topic, .. }: &Missing,
+    published: Option<QoS>,
+) -> Option<Vec<Change>> {
+    let link = &links[*link];
+    let ends = BridgeEnds {
+        bridge: link.settings,
+        local: &link.conf.settings,
+        is_mosquitto: link.conf.settings.limits.like_mosquitto,
+        remote: system.remote_node(link).map(|node| &node.conf.settings),
+        service: link.service().map(|(service, _)| (service, link.client_id())),
+    };
+    let new = ends.new_rule(*direction, topic, published)?;
+    let (change, needs) = match opposite(link, *direction, topic) {
+        // That rule shows which topics and prefixes the user means.
+        Some(at) if ends.service.is_none() => {
+            let old = &link.settings.rules[at];
+            let qos = old.qos().max(new.rule.qos());
+            let both = BridgeRule::new(
+                old.pattern(),
+                Direction::Both,
+                qos,
+                old.local_prefix(),
+                old.remote_prefix(),
+            )
+            .ok()?;
+            let needs = ends.needs(&both);
+            (Change::Rule { link: link.number, rule: at, new: Some(both) }, needs)
+        }
+        _ => (Change::AddRule(link.number, new.rule), new.needs),
+    };
+    let cures = needs.into_iter().flat_map(|cure| proposals::for_cure(system, link, cure));
+    let mut changes: Vec<_> = [change].into_iter().chain(cures).collect();
+    let brings_in = *direction == Direction::In || matches!(changes[0], Change::Rule { .. });
+    if brings_in
+        && proposals::lacks_expiry(link)
+        && !link.settings.cleansession
+        && !link.settings.peer
+    {
+        // Otherwise the remote broker would queue nothing for the rule.
+        let options = [BridgeOption::SessionExpiry, BridgeOption::Mqtt311];
+        let mut ways = options.into_iter().map(|option| [Change::Bridge(link.number, option)]);
+        changes.extend(
+            ways.find(|way| Change::are_readable(way, system, links)).into_iter().flatten(),
+        );
+    }
+    Some(changes)
 }
 
-/// Rewrites one direction of `rule` so that it has a topic of the service on the remote side.
-/// If the service has only fixed topics, the new rule is for one example of a local topic.
-pub(super) fn for_service(
-    link: &Link<'_>,
-    service: &Service,
-    rule: &BridgeRule,
-    direction: Direction,
-) -> Option<BridgeRule> {
-    let remote = service.usual_topic(direction, link.client_id())?;
-    let local = rule.local_filter().as_str();
-    let qos = rule.qos().min(service.max_qos());
-    let new = match remote.strip_suffix(['#', '+']) {
-        Some(prefix) if direction == Direction::Out => {
-            BridgeRule::new(rule.pattern(), direction, qos, rule.local_prefix(), prefix)
-        }
-        // The service accepts only this one subscription.
-        Some(prefix) => {
-            let fixed = local.split('/').take_while(|level| !matches!(*level, "#" | "+"));
-            let local: String = fixed.map(|level| format!("{level}/")).collect();
-            BridgeRule::new(&remote[prefix.len()..], direction, qos, &local, prefix)
-        }
-        None => BridgeRule::new("", direction, qos, &local.replace(['#', '+'], "x"), &remote),
-    };
-    new.ok()
+/// Whether a cut of this bridge lets an old retained message replace a newer one.
+fn overwrites(system: &System, link: usize) -> bool {
+    let mut ways = system.links().nth(link).into_iter().flat_map(|link| system.ways(&link));
+    ways.any(|way| way.outcome.retained == Some(Retained::Stale))
 }

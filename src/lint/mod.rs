@@ -10,14 +10,16 @@
 //! from `routing`, which sends test messages through simulated brokers. A check may propose
 //! changes, and `fix` verifies them by running all checks on the changed system.
 //!
-//! The linter is behind `twinboard check`. It reads no files: its callers build the [`System`].
+//! All callers get their findings from `examination`. The linter is behind `twinboard check`. It
+//! reads no files: its callers build the [`System`].
 
-pub(crate) mod allow;
 mod checks;
+mod doubts;
+mod examination;
 mod fix;
 #[cfg(test)]
 pub(crate) mod fixtures;
-#[cfg(feature = "live")]
+#[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only commands print them"))]
 mod limits;
 pub(crate) mod losses;
 mod missing_rule;
@@ -33,21 +35,22 @@ mod tests;
 
 pub use crate::finding::{Finding, Severity};
 pub use checks::CHECKS;
+pub(crate) use examination::{Depth, examine};
 pub(crate) use fix::{Advised, Edit, Fix, Proof};
 pub use routes::{Arrival, Route, routes, routes_of};
-pub(crate) use scenario::check_scenario_quickly;
+pub(crate) use scenario::check_for_lab;
 pub use scenario::{check_partial, check_scenario, partial_system};
 pub use system::{Client, Node, System};
 #[cfg(feature = "live")]
 pub(crate) use {checks::Harm, fix::safety, limits::limits, standstill::stands_still};
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use self::doubts::Doubts;
 use self::fix::Change;
 use self::routing::Walks;
 use crate::conf::mosquitto::Config;
-use crate::conf::site::Effect;
 
 #[derive(Debug)]
 pub struct Check {
@@ -66,6 +69,8 @@ pub struct Findings {
     /// Each finding with the sets of changes that may fix it, the best first.
     all: Vec<(Finding, Vec<Vec<Change>>)>,
     walks: Arc<Walks>,
+    /// The indexes of the findings that already say when they do not hold.
+    conditional: BTreeSet<usize>,
 }
 
 impl Findings {
@@ -90,14 +95,15 @@ impl Findings {
         self.all.push((finding, Vec::new()));
     }
 
-    /// If this broker's container runs commands that may change its config, says so in the last
-    /// finding, and makes that finding at most a warning.
-    fn depends_on_scripts_of(&mut self, conf: &Config) {
-        let doubt = conf.site().and_then(|site| site.script(Effect::ChangesConfig));
-        if let Some(doubt) = doubt
-            && let Some((finding, _)) = self.all.last_mut()
-        {
-            finding.severity = finding.severity.min(Severity::Warning);
+    /// Says that the last finding does not hold if `doubt` is true, and limits its severity.
+    fn holds_unless(&mut self, at_most: Severity, doubt: &str) {
+        self.add_condition(self.all.len() - 1, at_most, doubt);
+    }
+
+    fn add_condition(&mut self, index: usize, at_most: Severity, doubt: &str) {
+        if self.conditional.insert(index) {
+            let (finding, _) = &mut self.all[index];
+            finding.severity = finding.severity.min(at_most);
             finding.message += &format!("; you can ignore this if {doubt}");
         }
     }
@@ -106,6 +112,15 @@ impl Findings {
     fn propose(&mut self, changes: impl IntoIterator<Item = Change>) {
         if let Some((_, proposals)) = self.all.last_mut() {
             proposals.push(changes.into_iter().collect());
+        }
+    }
+
+    /// Does the same for the findings about this line.
+    fn propose_at(&mut self, (file, line): (&str, usize), changes: &[Change]) {
+        for (finding, proposals) in &mut self.all {
+            if finding.file == file && finding.line == Some(line) {
+                proposals.push(changes.to_vec());
+            }
         }
     }
 
@@ -124,65 +139,29 @@ impl Check {
     }
 
     fn run(&'static self, system: &System, walks: &Arc<Walks>) -> Vec<(Finding, Vec<Vec<Change>>)> {
-        let mut found = Findings { check: self, all: Vec::new(), walks: Arc::clone(walks) };
+        let mut found = Findings {
+            check: self,
+            all: Vec::new(),
+            walks: Arc::clone(walks),
+            conditional: BTreeSet::new(),
+        };
         (self.find)(system, &mut found);
+        if !found.all.is_empty() {
+            let doubts = Doubts::of(system);
+            for index in 0..found.all.len() {
+                if let Some(doubt) = doubts.about(&found.all[index].0) {
+                    found.add_condition(index, Severity::Warning, &doubt);
+                }
+            }
+        }
         found.all
     }
 }
 
-/// The findings of all checks, the most serious first, then by file and line.
+/// The findings of all checks, the most serious first, then by file and line. Those that a comment
+/// allows are left out.
 pub fn check(system: &System) -> Vec<Finding> {
-    check_with_fixes(system).into_iter().map(|(finding, _)| finding).collect()
-}
-
-/// The findings of [`check`], each with its fix, if simulation has verified one.
-pub(crate) fn check_with_fixes(system: &System) -> Vec<(Finding, Option<Fix>)> {
-    let walks = Arc::new(Walks::of(system, None));
-    let mut found = find_all(system, &walks);
-    found.sort_by_cached_key(|(finding, _)| worst_first(finding));
-    fix::verify::try_all(system, &walks, found)
-}
-
-/// The findings of [`check`] with only their general advice. No fix is simulated.
-fn check_without_fixes(system: &System) -> Vec<Finding> {
-    let found = find_all(system, &Arc::new(Walks::of(system, None)));
-    let mut findings: Vec<_> = found.into_iter().map(|(finding, _)| finding).collect();
-    findings.sort_by_cached_key(worst_first);
-    findings
-}
-
-fn worst_first(finding: &Finding) -> impl Ord + use<> {
-    (std::cmp::Reverse(finding.severity), finding.file.clone(), finding.line)
-}
-
-/// The errors and warnings that are not about losses, counted by their ids.
-#[cfg(feature = "live")]
-pub(crate) fn count_mistakes(system: &System) -> BTreeMap<&'static str, usize> {
-    let mut found = find_all(system, &Arc::new(Walks::of(system, None)));
-    found.retain(|(finding, _)| finding.severity > Severity::Note && !finding.is_loss());
-    fix::verify::counts(&found)
-}
-
-/// The findings about single lines and about who can connect. They need no routing.
-pub(crate) fn check_lines_and_ports(system: &System) -> Vec<Finding> {
-    without_routing(system, checks::ABOUT_A_LINE.into_iter().chain(checks::ABOUT_A_PORT))
-}
-
-/// What can stop a message in the real system, and is not in its [`routes`](routes()).
-#[cfg(feature = "live")]
-pub(crate) fn obstacles(system: &System) -> Vec<Finding> {
-    let mut found = without_routing(system, checks::OBSTACLES.into_iter());
-    found.retain(|finding| finding.severity > Severity::Note);
-    found
-}
-
-fn without_routing(system: &System, checks: impl Iterator<Item = &'static Check>) -> Vec<Finding> {
-    let mut found: Vec<_> = checks
-        .flat_map(|check| check.run(system, &Arc::default()))
-        .map(|(finding, _)| finding)
-        .collect();
-    found.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
-    found
+    examine(system, Depth::Fixes, |_| true).findings()
 }
 
 fn find_all(system: &System, walks: &Arc<Walks>) -> Vec<(Finding, Vec<Vec<Change>>)> {

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::missing_rule::{self, Missing};
+use super::missing_rule::{self, Missing, Offers};
 use super::rights;
 use super::routing::{Delivery, Denial, Hop, Walk, Walker};
 use super::scenario::system;
@@ -159,21 +159,25 @@ fn at_each_broker(system: &System, walker: &mut Walker<'_>, topic: &Topic) -> Ve
             routes.push(route);
         }
     }
-    offer_missing_rules(system, &walker.links, &mut routes);
+    offer_missing_rules(system, topic, &mut routes);
     routes
 }
 
-/// Says which rule would forward the message, first for the bridges that have a similar rule.
-fn offer_missing_rules(system: &System, links: &[Link<'_>], routes: &mut [Route]) {
-    let mut ends: Vec<_> = routes
-        .iter_mut()
-        .flat_map(|route| &mut route.ends)
-        .filter(|end| end.missing.is_some())
-        .collect();
-    ends.sort_by_key(|end| end.is_for_other_topics);
-    for end in ends.into_iter().take(MAX_OFFERS) {
-        end.fix =
-            end.missing.as_ref().and_then(|missing| missing_rule::advice(system, links, missing));
+/// Says which rule would forward the message: first from the brokers of its known publishers, and
+/// first for the bridges that have a similar rule. `routes` begins with one for each broker.
+fn offer_missing_rules(system: &System, topic: &Topic, routes: &mut [Route]) {
+    let mut ends = Vec::new();
+    for (site, route) in routes.iter_mut().enumerate() {
+        let clients = system.nodes.get(site).into_iter().flat_map(|node| &node.clients);
+        let messages = clients.flat_map(|client| &client.publishes);
+        let published = messages.filter(|(name, _)| name == topic).map(|(_, qos)| *qos).max();
+        let without_rule = route.ends.iter_mut().filter(|end| end.missing.is_some());
+        ends.extend(without_rule.map(|end| (end, published)));
+    }
+    ends.sort_by_key(|(end, published)| (published.is_none(), end.is_for_other_topics));
+    let mut offers = Offers::new(system);
+    for (end, published) in ends.into_iter().take(MAX_OFFERS) {
+        end.fix = end.missing.as_ref().and_then(|missing| offers.advice(missing, published));
     }
 }
 

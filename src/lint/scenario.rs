@@ -4,11 +4,11 @@
 //! publish and subscribe to. The constructors of the runnable `system::System` are here as well,
 //! because that system carries the linter's findings, and its module may not import the linter.
 
-use super::allow::allowed_checks;
+use super::examination::{Depth, Examined, examine};
 use super::{Client, Finding, Node, System, check};
 use crate::conf::mosquitto::Config;
 use crate::conf::scenario::{Board, Program, Scenario, StepAction};
-use crate::conf::{ConfText, Engine, Mistake};
+use crate::conf::{Engine, Mistake};
 use crate::files::folder::{CheckedScenario, Folder, PartialScenario};
 
 impl crate::system::System {
@@ -44,54 +44,25 @@ impl crate::system::System {
 
 /// The findings for a scenario without mistakes.
 pub fn check_scenario(opened: &CheckedScenario) -> Vec<Finding> {
-    let findings = without_allowed(check(&checked_system(opened)), &opened.texts);
-    applicable(findings, &remote_files(&opened.scenario, &opened.texts))
-}
-
-/// The findings of [`check_scenario`], without the simulations that verify their fixes.
-pub(crate) fn check_scenario_quickly(opened: &CheckedScenario) -> Vec<Finding> {
-    let findings = super::check_without_fixes(&checked_system(opened));
-    let findings = without_allowed(findings, &opened.texts);
-    applicable(findings, &remote_files(&opened.scenario, &opened.texts))
-}
-
-/// Removes the findings that a comment in their config file allows.
-fn without_allowed(mut findings: Vec<Finding>, texts: &[ConfText]) -> Vec<Finding> {
-    for conf in texts {
-        for (line, id) in allowed_checks(&conf.text) {
-            findings.retain(|finding| {
-                finding.id != id || finding.file != conf.file || finding.line != Some(line)
-            });
-        }
-    }
-    findings
-}
-
-fn checked_system(opened: &CheckedScenario) -> System {
-    let confs = opened.confs.iter().map(|conf| Some(conf.clone())).collect();
-    system(&opened.scenario, confs, Vec::new())
-}
-
-/// The names of the config files of remote brokers. A broker without a file has an empty name.
-fn remote_files(scenario: &Scenario, texts: &[ConfText]) -> Vec<String> {
-    let boards = scenario.boards.iter().zip(texts);
-    let remote = boards.filter(|(board, _)| matches!(board.engine, Engine::Remote(_)));
-    remote.map(|(_, text)| text.file.clone()).collect()
-}
-
-/// Removes the findings that do not apply to a scenario. The lab runs no old version of
-/// mosquitto, and a remote broker has other settings than the file that describes it here.
-fn applicable(mut findings: Vec<Finding>, remote_files: &[String]) -> Vec<Finding> {
-    findings.retain(|finding| {
-        !finding.is_about_old_mosquitto() && !remote_files.contains(&finding.file)
-    });
-    findings
+    check_for_lab(&System::of_scenario(opened), Depth::Fixes).findings()
 }
 
 /// The findings for a scenario that may have mistakes.
 pub fn check_partial(partial: PartialScenario) -> Vec<Finding> {
-    let remote_files = remote_files(&partial.scenario, &partial.texts);
-    applicable(check(&partial_system(partial)), &remote_files)
+    check_for_lab(&partial_system(partial), Depth::Fixes).findings()
+}
+
+/// The findings for a scenario that is to run. The bugs of old versions of mosquitto are left to
+/// `check --losses`, and to the dialog that saves files for real machines.
+pub(crate) fn check_for_lab(system: &System, depth: Depth) -> Examined {
+    examine(system, depth, |finding| !finding.is_about_old_mosquitto())
+}
+
+impl System {
+    pub(crate) fn of_scenario(opened: &CheckedScenario) -> Self {
+        let confs = opened.confs.iter().map(|conf| Some(conf.clone())).collect();
+        system(&opened.scenario, confs, Vec::new())
+    }
 }
 
 /// The linter's view of a scenario that may have mistakes.
@@ -124,6 +95,7 @@ pub(super) fn system(
         } else if board.engine != Engine::Native {
             conf.origins.other_broker = Some(board.engine.name());
         }
+        conf.origins.is_remote = matches!(board.engine, Engine::Remote(_));
         let ports = conf.ports();
         let is_behind_balancer = |port| {
             balancers

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use crate::broker::acl::Acl;
 use crate::broker::service::Service;
 use crate::broker::{Address, BridgeSettings, Limits, service};
+use crate::conf::advice::bugs;
 use crate::conf::mosquitto::Config;
 use crate::conf::mosquitto::line_numbers::{BridgeLineNumbers, RuleLine};
 use crate::conf::remote::Reachable;
@@ -190,6 +191,14 @@ impl System {
         of_bridge(&link.conf.settings, link.settings, remote)
     }
 
+    /// The line of a rule for which a bridge lacks the cure of [`bugs::STALLED_BRIDGE`], or may lack it.
+    pub(super) fn stalling_rule(&self, link: &Link<'_>) -> Option<usize> {
+        let (_, rule) = link.rules().find(|(rule, _)| rule.qos() == QoS::ExactlyOnce)?;
+        let can_stall = bugs::can_stall(&link.conf.settings)
+            || self.remote_node(link).is_none_or(|remote| bugs::can_stall(&remote.conf.settings));
+        can_stall.then_some(rule.line)
+    }
+
     /// The limits of the listener to which a bridge connects.
     pub(super) fn remote_limits(&self, link: &Link<'_>) -> Option<&Limits> {
         let settings = &self.remote_node(link)?.conf.settings;
@@ -237,6 +246,11 @@ impl<'a> Link<'a> {
     /// The bridge's index among those of its broker. `links` are all bridges of the system.
     pub(super) fn index(&self, links: &[Self]) -> usize {
         self.number - links.partition_point(|other| other.local_node < self.local_node)
+    }
+
+    /// Those of its two brokers that are in the system.
+    pub(super) fn brokers(&self) -> impl Iterator<Item = usize> + use<> {
+        [self.local_node].into_iter().chain(self.remote_node)
     }
 
     /// The broker that queues the messages of one direction, if it is in the system.

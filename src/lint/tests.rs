@@ -77,31 +77,31 @@ fn a_fix_is_the_changed_lines_and_works_in_the_file() {
             "loop",
             "topic # both 1",
             back("topic # both 1"),
-            "remove the bridge that begins in line 5 (verified by simulation)",
+            "remove the bridge that begins in line 5",
         ),
         (
             "loop",
             "topic t out 1",
             back("topic t out 1\ntopic u out 1"),
-            "remove line 7 (verified by simulation); then messages on topics such as `t` no longer get from `b` to `a`",
+            "remove line 7; then messages on topics such as `t` no longer get from `b` to `a`",
         ),
         (
             "loop",
             "topic # both 1",
             back("topic # both 1\nconnection more\naddress localhost:1\ntopic # both 1"),
-            "remove the bridges that begin in line 5 and line 8 (verified by simulation)",
+            "remove the bridges that begin in line 5 and line 8",
         ),
         (
             "two-ways",
             "topic t out 1",
             back("topic # in 1"),
-            "remove the bridge that begins in a.conf:5 (verified by simulation)",
+            "remove the bridge that begins in a.conf:5",
         ),
         (
             "burst",
             "topic t out 2",
             String::new(),
-            "write `topic t out 1` in line 7 (verified by simulation); with QoS 1 instead of 2, a message can be \
+            "write `topic t out 1` in line 7; with QoS 1 instead of 2, a message can be \
              delivered twice",
         ),
         // QoS 2 would lose each 21st message.
@@ -109,53 +109,58 @@ fn a_fix_is_the_changed_lines_and_works_in_the_file() {
             "default-qos",
             "topic t out",
             String::new(),
-            "write `topic t out 1` in line 7 (verified by simulation); then a burst can fill the queue",
+            "write `topic t out 1` in line 7; then a burst can fill the queue",
         ),
         (
             "echo",
             "topic t both 1\ntry_private false",
             String::new(),
-            "write `try_private true` in line 8 (verified by simulation)",
+            "write `try_private true` in line 8",
         ),
         (
             "no-session",
             "topic t in 1\nbridge_protocol_version mqttv50",
             String::new(),
-            "add `bridge_session_expiry_interval 86400` below line 5 (verified by simulation); this needs \
+            "add `bridge_session_expiry_interval 86400` below line 5; this needs \
              mosquitto 2.1: with 2.0, use `bridge_protocol_version mqttv311` for a persistent session",
         ),
         (
             "shadowed",
             "topic # out 0\ntopic t out 1",
             String::new(),
-            "write `topic # out 1` in line 7, and remove line 8 (verified by simulation); then a burst can fill the queue",
+            "write `topic # out 1` in line 7, and remove line 8; then a burst can fill the queue",
         ),
         (
             "overlap",
             "topic a/+ out 1\ntopic +/b out 1",
             String::new(),
-            "add `allow_duplicate_messages false` to a.conf (verified by simulation)",
+            "add `allow_duplicate_messages false` to a.conf",
         ),
         (
             "dead-rule",
             "topic t out 2",
             "max_qos 1".to_owned(),
-            "write `topic t out 1` in line 7 (verified by simulation); with QoS 1 instead of 2, a message can be \
+            "write `topic t out 1` in line 7; with QoS 1 instead of 2, a message can be \
              delivered twice",
         ),
         (
             "odd-name",
             "topic home/# out 1 home/ far/",
             String::new(),
-            "write `topic # out 1 home/ far/` in line 7 (verified by simulation)",
+            "write `topic # out 1 home/ far/` in line 7",
         ),
     ] {
         let mut files = two_brokers(rules, &lines_of_b);
-        let (finding, fix) = super::check_with_fixes(&read(&files))
+        let (finding, fix) = super::examine(&read(&files), super::Depth::Fixes, |_| true)
+            .found
             .into_iter()
             .find(|(finding, _)| finding.id == id)
             .expect(id);
-        assert_eq!(finding.fix, advice, "{finding}");
+        // Of these changes, `--fix` makes only the one that replaces nothing that the user has written.
+        let (steps, rest) = finding.fix.split_once(" (").expect("a judgement");
+        let (judgement, cost) = rest.split_once(')').expect("its end");
+        assert_eq!(format!("{steps}{cost}"), advice, "{finding}");
+        assert_eq!(judgement == "verified by simulation", id == "default-qos", "{judgement}");
         apply(&fix.expect("a fix"), &mut files);
         let left = check(&read(&files));
         assert!(

@@ -231,7 +231,9 @@ fn a_finding_is_a_note_if_something_that_was_not_followed_could_make_it_false() 
             ("Dockerfile", dockerfile),
         ]);
         let (said, _) = answer_in(folder.path(), &["check"]);
-        let (is, is_not) = if is_certain {
+        let (is, is_not) = if is_certain && line.starts_with("password_file") {
+            ("warning[mistake]", "note[mistake]")
+        } else if is_certain {
             ("error[mistake]", "note[mistake]")
         } else {
             ("note[mistake]", "error[")
@@ -243,11 +245,12 @@ fn a_finding_is_a_note_if_something_that_was_not_followed_could_make_it_false() 
             "{more}{line}"
         );
     }
-    for (path, finding) in
-        [("/etc/elsewhere/users", "warning[mistake]"), ("users", "error[mistake]")]
-    {
+    for (path, finding) in [("/etc/elsewhere/users", "\"warning\""), ("users", "\"error\"")] {
         assert_says(
-            &answer(&[("a.conf", &format!("{LOCAL}password_file {path}\n"))], &["check"]),
+            &answer(
+                &[("a.conf", &format!("{LOCAL}password_file {path}\n"))],
+                &["check", "--format", "json"],
+            ),
             &[finding],
             &[],
         );
@@ -311,7 +314,7 @@ fn a_broker_that_refuses_everybody_is_one_finding_with_or_without_a_bridge() {
     let said = answer(&[("hub.conf", &hub), ("edge.conf", edge)], &["check"]);
     assert_says(
         &said,
-        &["`bridge_outgoing_retain false` below line 3 (verified by simulation)"],
+        &["`bridge_outgoing_retain false` below line 3", "also reports `burst`"],
         &[],
     );
 }
@@ -429,7 +432,7 @@ fn missing_certificates_are_one_finding_and_so_are_open_listeners() {
         [1, 1],
         "{said}"
     );
-    assert_says(&said, &["3 TLS files", "3 listeners"], &[]);
+    assert_says(&said, &["3 files for TLS", "3 listeners"], &[]);
 }
 
 #[test]

@@ -53,7 +53,7 @@ fn a_bridge_that_only_doubles_another_one_is_removed_as_a_whole() {
     assert_eq!(said.matches("[two-ways]").count(), 1, "{said}");
     assert_says(
         &said,
-        &["remove the bridge that begins in line 3 (verified by simulation)"],
+        &["remove the bridge that begins in line 3 (not done by `--fix`"],
         &["remove line"],
     );
     assert_says(&answer(&files, &["check", "--topic", "a/x"]), &["So a gets `a/x` 2 times"], &[]);
@@ -90,7 +90,7 @@ fn all_commands_know_the_limits_of_a_service() {
     let three = format!("{rabbit}\ntopic b out 2\ntopic c out 2");
     assert_says(
         &of_bridge(&three, &["check"]),
-        &["it lowers the QoS (3 times: also in lines 7 and 8)"],
+        &["it lowers the QoS", "(3 times: also in lines 7 and 8)"],
         &[],
     );
 }
@@ -123,11 +123,11 @@ fn losses_and_lines_get_the_cure_that_fits() {
     for (lines, cure) in [
         (
             "address one two\ntopic a out 1",
-            "add `round_robin true` below line 3 (verified by simulation)",
+            "add `round_robin true` below line 3 (not done by `--fix`",
         ),
         (
             "address far\ncleansession true\ntopic a out 0",
-            "`cleansession false` in line 5, and write `topic a out 1` in line 6 (verified by simulation)",
+            "`cleansession false` in line 5, and write `topic a out 1` in line 6 (not done by `--fix`",
         ),
         (
             "address far\ntopic a out 1\npersistence true\nautosave_on_changes true",

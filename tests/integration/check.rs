@@ -66,9 +66,9 @@ fn a_topic_is_followed_over_bridges() {
          east.conf:5 (`topic house/# out 1 \"\" far/`)\n  cloud.example.org:8883 gets `far/house/door` with QoS 0 \
          by west.conf:5 (`topic far/# out 0`)\n`house/door`, published at west with QoS 2:\n  no other broker \
          receives it, and no client that `check` knows\n  bridge `up` does not forward it from west: no `in` rule \
-         matches `house/door`\n      fix: add `topic house/door in 1` to the bridge in east.conf:3\n  bridge `cloud` \
-         does not forward it from west: no `out` rule matches `house/door`\n      fix: add `topic house/door out 1` to \
-         the bridge in west.conf:3\n";
+         matches `house/door`\n      fix: add `topic house/door in 1` below east.conf:5\n  bridge `cloud` \
+         does not forward it from west: no `out` rule matches `house/door`\n      fix: add `topic house/door out 1` below \
+         west.conf:6\n";
     assert_eq!((text.as_str(), status), (expected, Some(0)));
     let (json, _) = run(&["check", &path, "--topic", "house/door", "--format", "json"]);
     let routes: Value = serde_json::from_str(&json).expect("JSON");

@@ -39,7 +39,7 @@ const FILES: &[(&str, &str, &str, &str)] = &[
     ("L\nplugin ./no.so", "", "error", "`./no.so` cannot be read"),
     ("L\nplugin_opt_name a", "", "error", "no `plugin` above it"),
     ("L\ninclude_dir empty ", "", "error", "spaces and comments"),
-    ("L\ncertfile crt\nkeyfile key", "", "no mistake", "found"),
+    ("L\ncertfile crt\nkeyfile key", "", "note", "relative path"),
     ("L\ncertfile crt\nkeyfile other", "", "error", "does not belong to the certificate"),
     ("L\ncertfile key\nkeyfile crt", "", "error", "has no certificate"),
     ("L\ncertfile crt", "", "error", "needs a certificate and its key"),
@@ -119,11 +119,20 @@ fn serves(port: u16) -> bool {
 fn check_names_the_cause() {
     let wrong = FILES.iter().filter_map(|(conf, other, severity, words)| {
         let folder = folder(conf, other, 1999);
-        let output = Command::new(env!("CARGO_BIN_EXE_twinboard"))
-            .args(["check", "m.conf"])
-            .current_dir(folder.path())
-            .output();
-        let said = String::from_utf8(output.expect("it runs").stdout).expect("a text");
+        let check = |format| {
+            let output = Command::new(env!("CARGO_BIN_EXE_twinboard"))
+                .args(["check", "m.conf", "--format", format])
+                .current_dir(folder.path())
+                .output();
+            String::from_utf8(output.expect("it runs").stdout).expect("a text")
+        };
+        let mut said = check("text");
+        // The text has one warning for all absent certificates, and the JSON has what mosquitto does.
+        if conf.ends_with("cafile no") {
+            let found: serde_json::Value = serde_json::from_str(&check("json")).expect("JSON");
+            said =
+                format!(" {}[{}", found[0]["severity"].as_str().expect("a word"), found[0]["what"]);
+        }
         let is_said = said.lines().any(|line| line.contains(severity) && line.contains(words));
         (!is_said || said.contains(" error[") != (*severity == "error"))
             .then(|| format!("{conf:?} {other:?}: {said}"))

@@ -238,11 +238,7 @@ fn a_topic_is_followed_through_a_cluster_and_between_peers() {
         ],
         &["no `out` rule"],
     );
-    assert_says(
-        &about("b/x"),
-        &["fix: add `topic b/x in 2` to the bridge in ./b.conf:3"],
-        &["no `out` rule"],
-    );
+    assert_says(&about("b/x"), &["fix: add `topic b/x in 2` below ./b.conf:6"], &["no `out` rule"]);
 }
 
 #[test]
@@ -254,14 +250,10 @@ fn the_missing_rule_is_offered_unless_it_makes_a_loop() {
     };
     assert_says(
         &about("topic N/# in 0\ntopic R/# in 0", ""),
-        &["write `topic R/# both 0` in ./edge.conf:6"],
+        &["write `topic R/# both 1` in ./edge.conf:6", "can overwrite a newer one"],
         &[],
     );
-    assert_says(
-        &about("topic N/# in 0", ""),
-        &["add `topic R/x out 1` to the bridge in ./edge.conf:3"],
-        &[],
-    );
+    assert_says(&about("topic N/# in 0", ""), &["add `topic R/x out 1` below ./edge.conf:5"], &[]);
     let back = "connection down\naddress 127.0.0.1:1883\ntopic R/# out 1";
     assert_says(&about("topic N/# out 1", back), &["would make a loop"], &["`topic R/x out 1`"]);
 }
@@ -309,7 +301,7 @@ fn a_finding_names_the_line_that_the_user_must_change() {
         let said = answer(&[("hub.conf", &hub), ("edge.conf", &edge), certificate], &["check"]);
         assert_says(
             &said,
-            &["hub.conf:3: error", "hub.conf:1,3", "1 error in"],
+            &["hub.conf:3: error", "hub.conf:1,3", "\n1 error"],
             &["refuses", "never connects"],
         );
     }

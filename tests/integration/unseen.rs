@@ -33,7 +33,11 @@ fn a_file_that_an_image_may_have_is_no_finding() {
             let conf = format!("{OPEN}{line}\n");
             let said = answer(&[("compose.yml", &compose), ("mosquitto.conf", &conf)], &["check"]);
             assert_eq!(said.contains("[mistake]"), is_known, "{image} {line}\n{said}");
-            assert_eq!(not_checked(&said, "image"), usize::from(!is_known), "{line}\n{said}");
+            assert_eq!(
+                not_checked(&said, "look into an image"),
+                usize::from(!is_known),
+                "{line}\n{said}"
+            );
             assert!(said.matches("[unsupported]").count() <= 1, "{said}");
         }
     }
@@ -44,7 +48,7 @@ fn a_file_in_a_volume_or_far_from_the_folder_may_be_there() {
     for (source, finding, condition) in [
         ("keys", "note[mistake]", "if the Docker volume has the file"),
         ("/etc/elsewhere", "warning[mistake]", "if the broker's machine has the file"),
-        ("./keys", "error[mistake]", "it is not in the folder"),
+        ("./keys", "warning[mistake]", "cannot be read here"),
     ] {
         let compose = format!(
             "services:\n  hub:\n    image: eclipse-mosquitto\n    volumes: ['./a.conf:{CONF}', '{source}:/keys']\n"
@@ -77,7 +81,7 @@ fn another_service_may_make_the_files_of_a_volume_that_it_can_write_to() {
         let conf = "listener 1883\npassword_file /keys/users\n";
         let said = answer(&[("compose.yml", &of_users), ("a.conf", conf)], &["check"]);
         assert_eq!(said.contains("if the service `setup` makes"), may_be_made, "{said}");
-        assert_eq!(said.contains("error["), !may_be_made, "{said}");
+        assert_says(&said, &["cannot be read here"], &["error["]);
     }
 }
 

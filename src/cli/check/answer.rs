@@ -4,7 +4,7 @@
 //! 2. The table of ports (who can connect where), if a setting shuts out ordinary clients.
 //! 3. The table of losses: which messages each simulated failure loses. It is left out while the
 //!    system does not work even without a failure.
-//! 4. Notes and open ports, and the table of ports if it was not printed before.
+//! 4. Notes, open ports and absent files, and the table of ports if it was not printed before.
 //! 5. What was found, assumed and not checked, and the summary.
 //!
 //! *Trade-offs* are the lines about what a crash loses, which is not counted as a problem. A single
@@ -15,6 +15,7 @@ use std::collections::BTreeSet;
 
 use annotate_snippets::{AnnotationKind, Level, Origin, Renderer, Snippet};
 
+use super::absent_files::AbsentFiles;
 use super::read::Checked;
 use super::review::Review;
 use crate::cli::process::{output, terminal};
@@ -37,8 +38,7 @@ const OPEN_LISTENERS: Family = Family {
 const TLS_FILES: Family =
     Family { noun: "TLS files", fix: "correct the paths, or put the files there" };
 
-const NO_TABLE: &str =
-    "The table of losses is left out until the problems above are solved; `--losses` shows it.\n";
+const NO_TABLE: &str = "The table of losses is left out until the reported problems are solved; `--losses` shows it.\n";
 
 /// A finding with its fix, if simulation has verified one.
 type Found = (Finding, Option<Fix>);
@@ -47,15 +47,17 @@ type Found = (Finding, Option<Fix>);
 pub(super) fn print(mut found: Vec<Found>, advised: &Advised, allowed: usize, review: &Review<'_>) {
     let checked = review.checked;
     found.sort_by_key(|(finding, _)| finding.harm());
-    let findings: Vec<_> = found.iter().map(|(finding, _)| finding.clone()).collect();
+    let absent = AbsentFiles::take(&mut found, checked);
+    let mut findings: Vec<_> = found.iter().map(|(finding, _)| finding.clone()).collect();
+    findings.extend(absent.iter().map(|absent| absent.finding.clone()));
     let losses: Vec<_> = checked.systems.iter().map(Losses::of).collect();
     let loss_texts = texts_of_losses(&losses, &findings, advised, review);
     let nodes: Vec<_> = checked.systems.iter().flat_map(|system| &system.nodes).collect();
     match nodes[..] {
-        [broker] if found.is_empty() && loss_texts.table.is_empty() => {
+        [broker] if findings.is_empty() && loss_texts.table.is_empty() => {
             output::out_wrapped(&short_facts(broker, &loss_texts.trade_offs, checked));
         }
-        _ => print_sections(&found, &nodes, &loss_texts, checked),
+        _ => print_sections(&found, absent.as_ref(), &nodes, &loss_texts, checked),
     }
 
     let lossy: usize = losses.iter().map(Losses::count).sum();
@@ -63,19 +65,25 @@ pub(super) fn print(mut found: Vec<Found>, advised: &Advised, allowed: usize, re
     if allowed > 0 {
         more += &format!(", apart from {}", counted(allowed, "allowed finding"));
     }
-    if lossy > 0 && found.is_empty() {
+    if lossy > 0 && findings.is_empty() {
         more += &format!(", but messages are lost in {}", counted(lossy, "simulated failure"));
     }
     let sites = nodes.iter().filter_map(|node| node.conf.site());
     let unseen = sites.filter(|site| site.source == Source::Unseen).count();
-    if unseen > 0 && found.is_empty() {
+    if unseen > 0 && findings.is_empty() {
         more += &format!("; the config of {} was not seen", counted(unseen, "broker"));
     }
     output::out_wrapped(&findings::summary(&findings, checked.file_count, &more));
 }
 
 /// Prints everything above the summary. `found` is sorted by harm.
-fn print_sections(found: &[Found], nodes: &[&Node], loss_texts: &LossTexts, checked: &Checked) {
+fn print_sections(
+    found: &[Found],
+    absent: Option<&AbsentFiles>,
+    nodes: &[&Node],
+    loss_texts: &LossTexts,
+    checked: &Checked,
+) {
     let LossTexts { table, trade_offs } = loss_texts;
     // A scenario on the loopback needs no table of ports, unless a trade-off would then be the
     // first line.
@@ -94,6 +102,7 @@ fn print_sections(found: &[Found], nodes: &[&Node], loss_texts: &LossTexts, chec
     print_findings(serious, checked);
     output::out_wrapped(&format!("{early_ports}{table}"));
     print_findings(minor, checked);
+    print_entries((absent.map(AbsentFiles::entry).into_iter().collect(), String::new()), checked);
     output::out_wrapped(&format!("{late_ports}{trade_offs}{}", as_lines(checked.facts())));
 }
 
@@ -127,7 +136,7 @@ fn texts_of_losses(
         });
     let may_not_work = findings.iter().any(|finding| finding.harm() <= Harm::NeverConnectsOrLoops);
     if !table.is_empty() && (may_not_work || lacks_folder) {
-        table += "  The table assumes that the problems above are solved.\n";
+        table += "  The table assumes that the reported problems are solved.\n";
     }
     if review.check.losses {
         // The table has rows for the crashes.
@@ -200,7 +209,10 @@ fn print_findings(found: &[Found], checked: &Checked) {
         };
         (finding, likeness)
     });
-    let (entries, rest) = findings::entries(alike);
+    print_entries(findings::entries(alike), checked);
+}
+
+fn print_entries((entries, rest): (Vec<Entry<'_>>, String), checked: &Checked) {
     let Some(width) = terminal::width() else {
         return output::out_lines(findings::list((entries, rest)));
     };

@@ -14,7 +14,7 @@ use crate::conf::paths::parent;
 use crate::files::folder::transaction::{self, Contents, Protection, Transaction, real};
 use crate::lint::losses::Losses;
 use crate::lint::safety::{self, Decision, Risk};
-use crate::lint::{Advised, Edit, Fix, Proof, System};
+use crate::lint::{Edit, Fix, System};
 use crate::text::{brief, counted, listed, visible};
 
 /// How often the files are checked and changed at most.
@@ -186,7 +186,7 @@ fn renumber(unsafe_fixes: &mut [(Fix, Risk)], old_numbers: &BTreeMap<String, Vec
 }
 
 /// Why the file with this name must not be changed: it is protected, or is read more than once.
-fn file_risk(checked: &Checked, file: &str) -> Option<Risk> {
+pub(super) fn file_risk(checked: &Checked, file: &str) -> Option<Risk> {
     let Some(Text { place: Some(Place { path, folder }), .. }) = checked.texts.get(file) else {
         return Some(Risk::Protected(file.to_owned(), Protection::Outside));
     };
@@ -210,13 +210,8 @@ fn loss_fixes(check: &Check, checked: &Checked, system: &System) -> Vec<Fix> {
         if check.allows(id) {
             continue;
         }
-        let fixes = losses
-            .advice(row, &Advised::default(), |_| Proof::NotTried)
-            .into_iter()
-            .filter_map(|advice| advice.fix);
-        all.extend(
-            fixes.filter(|fix| fix.edits.iter().all(|edit| !comments.contains(&(&edit.file, id)))),
-        );
+        let is_allowed = |edit: &Edit| comments.contains(&(edit.file.clone(), id.to_owned()));
+        all.extend(losses.fix(row).filter(|fix| !fix.edits.iter().any(is_allowed)));
     }
     all
 }

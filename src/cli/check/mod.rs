@@ -6,9 +6,10 @@
 //!
 //! - `read` turns the arguments into systems.
 //! - `review` tries a fix on the user's files, in memory.
-//! - `answer` prints the findings for people.
+//! - `answer` prints the findings for people, with one entry for all `absent_files`.
 //! - `fix` and `patch` implement `--fix` and `--diff`.
 
+mod absent_files;
 mod answer;
 mod fix;
 mod patch;
@@ -19,12 +20,13 @@ use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
 
-use self::read::{AllowedLine, Checked};
+use self::read::Checked;
 use self::review::Review;
 use super::open;
 use super::process::output::{self, errln, outln};
+use crate::conf::advice::allow::AllowedLine;
 use crate::files::folder::transaction::Contents;
-use crate::lint::{self, Advised, CHECKS, Finding, Fix, Severity, System};
+use crate::lint::{self, Advised, CHECKS, Depth, Finding, Fix, Severity, System};
 use crate::mqtt::Topic;
 use crate::report;
 
@@ -44,7 +46,8 @@ pub(crate) struct Check {
     /// List the ids of all checks
     #[arg(long)]
     list: bool,
-    /// Also report losses as findings: those in a failure, and those that a low QoS allows
+    /// Also report losses as findings: those in a failure, and those that a low QoS allows. `run`, `sim` and the Lab
+    /// always report them
     #[arg(long)]
     losses: bool,
     /// Do not report the findings with this id. May be repeated. For one line, write the comment
@@ -150,23 +153,35 @@ impl Check {
 
     /// Runs all checks, and leaves out the findings that the user does not want to see.
     fn findings(&self, checked: &mut Checked) -> Findings {
-        let mut shown: Vec<_> = checked.systems.iter().map(lint::check_with_fixes).collect();
-        for of_system in &mut shown {
-            of_system.retain(|(finding, _)| self.losses || !finding.is_loss());
+        // The linter knows the comments in the files of its brokers, but a file with a mistake may have no broker.
+        let mistakes = checked.systems.iter().flat_map(|system| &system.mistakes);
+        let files: Vec<_> = mistakes
+            .filter(|mistake| mistake.line.is_some())
+            .map(|mistake| mistake.file.clone())
+            .collect();
+        checked.read_named(&files);
+        let comments = checked.allowed_lines();
+        let mut all = Findings { shown: Vec::new(), allowed: 0 };
+        for system in &checked.systems {
+            let examined = lint::examine(system, Depth::Fixes, |finding| {
+                if finding.is_loss() && !self.losses {
+                    return false;
+                }
+                let is_allowed = self.allows(finding.id)
+                    || finding.is_about_a_line()
+                        && comments.iter().any(|AllowedLine { file, line, check_id }| {
+                            (file, Some(*line), check_id.as_str())
+                                == (&finding.file, finding.line, finding.id)
+                        });
+                all.allowed += usize::from(is_allowed);
+                !is_allowed
+            });
+            all.allowed += examined.allowed;
+            all.shown.push(examined.found);
         }
-        checked.read_named(shown.iter().flatten().map(|(finding, _)| finding));
-        let total = shown.iter().flatten().count();
-        let allowed_lines = checked.allowed_lines();
-        let is_allowed = |Finding { id, file, line, .. }: &Finding| {
-            self.allows(id)
-                || line.is_some_and(|line| {
-                    allowed_lines.contains(&AllowedLine { file, line, check_id: id })
-                })
-        };
-        for of_system in &mut shown {
-            of_system.retain(|(finding, _)| !is_allowed(finding));
-        }
-        Findings { allowed: total - shown.iter().flatten().count(), shown }
+        let with_lines = all.shown.iter().flatten().filter(|(finding, _)| finding.line.is_some());
+        checked.read_named(with_lines.map(|(finding, _)| &finding.file));
+        all
     }
 
     /// Whether `--allow` names this check.
@@ -184,7 +199,9 @@ fn print_routes(systems: &[System], topic: &Topic, format: Format) -> ExitCode {
             let obstacles: Vec<_> = systems
                 .iter()
                 .filter(|system| system.mistakes.is_empty())
-                .flat_map(lint::obstacles)
+                .flat_map(|system| {
+                    lint::examine(system, Depth::LinesAndPorts, Finding::is_obstacle).findings()
+                })
                 .collect();
             for finding in &obstacles {
                 errln!("{finding}");

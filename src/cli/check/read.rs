@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use crate::broker::transport::Certificate;
 use crate::cli::open;
+use crate::conf::advice::allow::{AllowedLine, allowed_lines};
 use crate::conf::builtin;
 use crate::conf::mosquitto::{Config, without_passwords};
 use crate::conf::nearest::nearest;
@@ -55,14 +56,6 @@ pub(super) struct Place {
     pub path: PathBuf,
     /// The folder that the user has named, or that of the named file.
     pub folder: PathBuf,
-}
-
-/// A line that a comment above it exempts from one check.
-#[derive(PartialEq)]
-pub(super) struct AllowedLine<'a> {
-    pub file: &'a str,
-    pub line: usize,
-    pub check_id: &'a str,
 }
 
 impl Checked {
@@ -157,9 +150,9 @@ impl Checked {
         folder
     }
 
-    /// Reads the other files that these findings name, such as compose files and ACLs.
-    pub(super) fn read_named<'a>(&mut self, findings: impl Iterator<Item = &'a Finding>) {
-        for Finding { file, .. } in findings.filter(|finding| finding.line.is_some()) {
+    /// Reads further files that findings name, such as compose files and ACLs.
+    pub(super) fn read_named<'a>(&mut self, files: impl IntoIterator<Item = &'a String>) {
+        for file in files {
             self.texts.entry(file.clone()).or_insert_with(|| {
                 let path = Path::new(file);
                 let text = if path.is_file() { text_file::read(path).ok() } else { None };
@@ -188,14 +181,8 @@ impl Checked {
     }
 
     /// The lines for which comments hide findings.
-    pub(super) fn allowed_lines(&self) -> Vec<AllowedLine<'_>> {
-        let mut allowed = Vec::new();
-        for (file, Text { text, .. }) in &self.texts {
-            for (line, check_id) in lint::allow::allowed_checks(text) {
-                allowed.push(AllowedLine { file, line, check_id });
-            }
-        }
-        allowed
+    pub(super) fn allowed_lines(&self) -> Vec<AllowedLine> {
+        self.texts.iter().flat_map(|(file, Text { text, .. })| allowed_lines(file, text)).collect()
     }
 }
 

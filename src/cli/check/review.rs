@@ -8,9 +8,10 @@ use std::cell::{Cell, OnceCell};
 use std::collections::BTreeMap;
 
 use super::Check;
+use super::fix::file_risk;
 use super::read::Checked;
 use crate::files::folder::transaction::Contents;
-use crate::lint::{self, Edit, Fix, Proof};
+use crate::lint::{self, Depth, Edit, Finding, Fix, Proof, Severity, System};
 
 /// The budget for all tries together, in lines of config files.
 const MAX_WORK: usize = 10_000;
@@ -41,18 +42,19 @@ impl<'a> Review<'a> {
         }
         self.tries_left.update(|tries| tries - 1);
         let after = self.check.read(&files);
-        let before = self
-            .mistakes
-            .get_or_init(|| self.checked.systems.iter().map(lint::count_mistakes).collect());
+        let before =
+            self.mistakes.get_or_init(|| self.checked.systems.iter().map(count_mistakes).collect());
         let new_mistake = after.systems.iter().zip(before).find_map(|(system, before)| {
-            lint::count_mistakes(system)
-                .into_iter()
-                .find(|(id, count)| Some(count) > before.get(id))
+            count_mistakes(system).into_iter().find(|(id, count)| Some(count) > before.get(id))
         });
         match new_mistake {
             Some((id, _)) => Proof::NewFinding(id),
             None if access(self.checked).ne(access(&after)) => Proof::ChangesAccess,
-            None => Proof::Verified,
+            None => fix
+                .edits
+                .iter()
+                .find_map(|edit| file_risk(self.checked, &edit.file))
+                .map_or(Proof::Verified, Proof::FileRisk),
         }
     }
 
@@ -68,6 +70,16 @@ impl<'a> Review<'a> {
         }
         Some(files)
     }
+}
+
+/// The errors and warnings that are not about losses, counted by their ids.
+fn count_mistakes(system: &System) -> BTreeMap<&'static str, usize> {
+    let is_mistake = |finding: &Finding| finding.severity > Severity::Note && !finding.is_loss();
+    let mut counts = BTreeMap::new();
+    for finding in lint::examine(system, Depth::Messages, is_mistake).findings() {
+        *counts.entry(finding.id).or_default() += 1;
+    }
+    counts
 }
 
 /// For each broker, who can reach its ports, and with which rights.

@@ -22,6 +22,7 @@ use crate::broker::acl::Acl;
 use crate::broker::password::Users;
 use crate::broker::{Access, AccessRules};
 use crate::compat::markers::unreadable;
+use crate::conf::advice::allow::allowed_lines;
 use crate::conf::characters::first_odd;
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::site::Image;
@@ -111,9 +112,16 @@ fn read_file<T>(
     };
     let (parsed, found) = parse(&text);
     let file = reader.others.shown(path);
+    reader.config.origins.login_files.insert(file.clone());
+    // Older versions skip a wrong line of a password file, and start.
+    let skips_wrong_lines = line.name() == "password_file" && reader.config.is_before_2_1();
+    reader.config.origins.allowed.extend(allowed_lines(&file, &text));
     for mistake in found.into_iter().map(|mistake| Mistake { file: file.clone(), ..mistake }) {
         if mistake.kind == MistakeKind::Invalid {
             reader.reject_unless_for_mosquitto(mistake);
+        } else if mistake.kind == MistakeKind::Refused && skips_wrong_lines {
+            let message = mistake.cause().to_owned();
+            reader.config.notes.push(Mistake { message, kind: MistakeKind::Misleading, ..mistake });
         } else {
             reader.config.notes.push(mistake);
         }
@@ -417,7 +425,7 @@ impl AccessSection<'_> {
             "add a user to the password file: `mosquitto_passwd FILE USER`"
         } else {
             "add a `password_file` below this line, or write `allow_anonymous true`, which lets \
-             everybody in"
+             everybody in; without that, each client and bridge needs a login"
         };
         Mistake::new(what).with_help(help).with_kind(MistakeKind::RefusesAll)
     }

@@ -16,6 +16,7 @@ use super::line::Line;
 use super::plugin::Plugin;
 use super::value::{Kind, surplus_text_remark};
 use crate::compat::markers::unreadable;
+use crate::conf::advice::allow::{AllowedLine, allowed_lines};
 use crate::conf::characters::{MARK, first_odd};
 use crate::conf::error::Mistake;
 use crate::conf::reach::Reach;
@@ -188,6 +189,12 @@ pub struct Origins {
     parts: Vec<Part>,
     /// If the text is not a file of its own, the line at which all its mistakes are reported.
     only_line: Option<usize>,
+    /// What the comments in all files of the broker allow, also in its ACL and its compose file.
+    pub(crate) allowed: Vec<AllowedLine>,
+    /// The names of its password files and ACLs, as mistakes have them.
+    pub(crate) login_files: BTreeSet<String>,
+    /// Whether the file only describes a broker that runs elsewhere.
+    pub(crate) is_remote: bool,
     /// The line that decides how clients log in, by the line of their listener.
     pub(crate) logins: BTreeMap<usize, usize>,
     /// The line with `per_listener_settings true`.
@@ -264,8 +271,11 @@ impl Origins {
         self.parts = parts.collect();
     }
 
-    /// Makes messages about any line of the main file point to `line`.
-    pub(crate) fn place_all(&mut self, line: usize) {
+    /// Makes messages about any line of the file `main` point to `line`.
+    pub(crate) fn place_all(&mut self, main: &str, line: usize) {
+        for allowed in self.allowed.iter_mut().filter(|allowed| allowed.file == main) {
+            allowed.line = line;
+        }
         self.only_line = Some(line);
     }
 
@@ -303,9 +313,12 @@ impl Joined {
 /// Puts the included files in the places of the `include_dir` lines, which become comments.
 pub(crate) fn join(file: &str, text: &str, others: &dyn OtherFiles) -> Joined {
     if let Some(lines) = vernemq::as_conf(text) {
-        return Joined::of_lines(file, &lines);
+        let mut joined = Joined::of_lines(file, &lines);
+        joined.origins.allowed = allowed_lines(file, text);
+        return joined;
     }
     let mut joined = Joined { text: text.to_owned(), ..Joined::default() };
+    joined.origins.allowed = allowed_lines(file, text);
     if !super::parse_lines(text).any(|line| line.option == "include_dir") {
         return joined;
     }
@@ -332,6 +345,7 @@ pub(crate) fn join(file: &str, text: &str, others: &dyn OtherFiles) -> Joined {
                 for (name, text) in files {
                     begin_part(lines.len() + 1, 1, &others.shown(&name));
                     lines.extend(text.split('\n').map(str::to_owned));
+                    joined.origins.allowed.extend(allowed_lines(&others.shown(&name), &text));
                     joined.included.push((name, text));
                 }
             }
@@ -354,7 +368,7 @@ fn read_included(
     let folder = Kind::Words("a folder").read(line, line.text, &mut Vec::new())?;
     let mut names = others.names_in(folder).map_err(|why| {
         Mistake::new(unreadable(format_args!("the folder `{folder}`"), why))
-            .with_help("create the folder, or remove this line")
+            .with_help("create the folder, or remove this line if it brings no logins and no ACL")
     })?;
     names.retain(|name| Path::new(name).extension().is_some_and(|end| end == "conf"));
     names.sort_by_cached_key(|name| sort_key(name));
@@ -445,7 +459,12 @@ mod tests {
         for (place, expected) in places.iter().zip(expected) {
             assert!(place.starts_with(expected), "{error}");
         }
-        assert!(error.contains("help: create the folder, or remove this line"), "{error}");
+        assert!(
+            error.contains(
+                "help: create the folder, or remove this line if it brings no logins and no ACL"
+            ),
+            "{error}"
+        );
     }
 
     #[test]

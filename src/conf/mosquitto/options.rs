@@ -425,19 +425,6 @@ pub fn is_new_in_2_1(option: &str) -> bool {
     find(option).is_some_and(|option| option.in_2_0 == Some(UNKNOWN))
 }
 
-/// What to do with a line whose option is new in 2.1, so that mosquitto 2.0 starts.
-pub(crate) fn advice_for_2_0(option: &str) -> &'static str {
-    match option {
-        // Without a replacement, the bridge would no longer use TLS.
-        "bridge_tls_use_os_certs" => "write `bridge_capath /etc/ssl/certs` in place of this line",
-        "listener_allow_anonymous" => {
-            "make `per_listener_settings true` the first line, and give each listener its own \
-             `allow_anonymous` and `password_file` in place of this line"
-        }
-        _ => "remove this line",
-    }
-}
-
 /// Whether mosquitto 1 may know the option.
 pub(crate) fn may_be_in_version_1(option: &str) -> bool {
     const REMOVED: [&str; 6] = [

@@ -12,12 +12,15 @@ use super::Config;
 use super::line::Line;
 use super::options::{ConfOption, Section, Twice};
 use super::value::{Kind, Remarks};
+use crate::conf::advice::bugs::NO_OFFLINE_QUEUES;
+use crate::conf::advice::version_2_0::separate_listeners;
 use crate::conf::error::Mistake;
 use crate::conf::site::Image;
 
-const PER_LISTENER: &str = "for ports that differ, make `per_listener_settings true` the first \
-                            line, and repeat `allow_anonymous`, `password_file` and `acl_file` \
-                            below each `listener`";
+fn per_listener(config: &Config) -> String {
+    let has_bug = config.image().is_some_and(|image| NO_OFFLINE_QUEUES.is_in(image));
+    format!("for ports that differ, {}", separate_listeners(has_bug))
+}
 
 /// The sections to which the next lines belong, each by the number of its first line.
 #[derive(Debug, Default)]
@@ -162,7 +165,7 @@ impl<'a> Order<'a> {
         match option.twice {
             _ if is_2_0 && option.is_once_in_2_0() && is_same_place => {
                 let help = if differs && is_for_all_listeners {
-                    format!("keep one of the two lines; {PER_LISTENER}")
+                    format!("keep one of the two lines; {}", per_listener(config))
                 } else {
                     "keep one of the two lines".to_owned()
                 };
@@ -173,7 +176,11 @@ impl<'a> Order<'a> {
             Twice::Replaces if differs && is_for_all_listeners => {
                 remarks.push(Mistake::misleading(
                     format!("this line replaces {}, for all listeners", old_place()),
-                    format!("remove {}, which has no effect; {PER_LISTENER}", old_place()),
+                    format!(
+                        "remove {}, which has no effect; {}",
+                        old_place(),
+                        per_listener(config)
+                    ),
                 ));
             }
             Twice::Replaces if differs && is_in_same_file => {

@@ -334,7 +334,8 @@ fn anonymous_clients_need_permission() {
         note("# board\nlistener 1884 # open"),
         "b.conf:2: the broker refuses every client: with a listener, only clients with a password \
          are accepted, and there are no passwords\n    listener 1884 # open\n    \
-         help: add a `password_file` below this line, or write `allow_anonymous true`, which lets everybody in"
+         help: add a `password_file` below this line, or write `allow_anonymous true`, which lets everybody in; \
+         without that, each client and bridge needs a login"
     );
     assert!(note("port 1884").contains("b.conf:1: the broker refuses every client"));
     assert!(note("listener 1\nallow_anonymous false").starts_with("b.conf:2: the broker refuses"));

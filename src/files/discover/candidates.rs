@@ -4,6 +4,7 @@
 //! A project may also have an `nginx.conf`, an ACL, a template or a `mosquitto.conf.example`. The
 //! search asks [`objection`] about each file, which judges by its path and its first lines.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::tree::Objection;
@@ -16,6 +17,8 @@ const EXAMPLES: [&str; 12] = [
     "doc", "docs",
 ];
 const TEMPLATES: [&str; 7] = ["template", "templates", "tmpl", "tpl", "j2", "jinja", "erb"];
+/// Brokers whose config files look like those of mosquitto.
+const OTHER_BROKERS: [&str; 4] = ["rsmb", "moquette", "flashmq", "nanomq"];
 /// Words that mark a *variant*: one of several config files for the same broker.
 const VARIANTS: [&str; 22] = [
     "dev",
@@ -124,6 +127,10 @@ pub(super) fn objection(path: &str, text: &str) -> Option<Objection> {
             || (lines.is_empty() && !path.contains('/') && !file.contains("acl")));
     if !is_of_broker {
         Some(Objection::OtherProgram)
+    } else if is_of_other_broker(path, text)
+        || !file.contains("mosquitto") && has_foreign_options(text)
+    {
+        Some(Objection::OtherBroker)
     } else if lines.is_empty() && !file.contains("mosquitto") {
         Some(Objection::OnlyComments)
     } else if lines.iter().any(has_placeholder) || has_word(path, &TEMPLATES) {
@@ -133,6 +140,41 @@ pub(super) fn objection(path: &str, text: &str) -> Option<Objection> {
     } else {
         None
     }
+}
+
+/// The distinct options in the first lines that mosquitto does not have, and that are no misspellings.
+fn foreign_options(text: &str) -> BTreeSet<&str> {
+    let names = parse_lines(text).take(200).filter_map(|line| line.text.split_whitespace().next());
+    let is_name = |name: &&str| {
+        name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
+    };
+    names
+        .filter(is_name)
+        .filter(|name| options::find(name).is_none() && options::similar(name).is_none())
+        .collect()
+}
+
+/// Whether a file has blocks in braces, a listener of RSMB, or foreign options and the name of another broker.
+pub(super) fn is_of_other_broker(path: &str, text: &str) -> bool {
+    if name(Path::new(path)) == "mosquitto.conf" {
+        return false;
+    }
+    let is_of_rsmb = |line: Line<'_>| {
+        line.name() == "listener" && line.words().any(|word| matches!(word, "INADDR_ANY" | "mqtts"))
+    };
+    let has_blocks = has_main_option(text) && parse_lines(text).any(|line| line.text.trim() == "}");
+    has_blocks
+        || parse_lines(text).any(is_of_rsmb)
+        || has_word(path, &OTHER_BROKERS) && !foreign_options(text).is_empty()
+}
+
+/// Whether a file has so many foreign options that they are hardly mistakes.
+fn has_foreign_options(text: &str) -> bool {
+    if vernemq::as_conf(text).is_some() {
+        return false;
+    }
+    let foreign = foreign_options(text).len();
+    foreign >= 3 && 4 * foreign >= parse_lines(text).take(200).count()
 }
 
 /// Whether none of several lines begins with an option of mosquitto. The files that tell Upstart,

@@ -12,23 +12,21 @@ use std::rc::Rc;
 use super::dockerfile::Build;
 use super::startup::{IMAGE_ENTRYPOINT, Startup};
 use super::tree::Tree;
+use super::understood::{self, Knowledge};
 use super::variables::Variables;
 use super::yaml::{self, YamlValue};
 use crate::broker::is_loopback;
 use crate::compat::markers::unreadable;
+use crate::conf::advice::allow::{AllowedLine, allowed_lines};
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::mosquitto::{Line, options};
 use crate::conf::paths::{clean, name, parent};
 use crate::conf::site::{Container, Effect, Image, Mount, Published, Unfollowed};
 
-/// The image `2.0` is 2.0.22.
-const LAST_OF_2_0: u8 = 22;
 /// The conf file with which mosquitto's image starts.
 pub(crate) const CONF: &str = "/mosquitto/config/mosquitto.conf";
 /// Mosquitto's image declares this folder as a volume.
 pub(super) const DATA: &str = "/mosquitto/data";
-/// Keys that can change what a broker reads, writes or reaches, and are not read.
-const UNREAD_KEYS: [&str; 5] = ["volumes_from", "working_dir", "read_only", "post_start", "dns"];
 /// How many services may extend each other in a row, and how many files may include each other.
 const MAX_EXTENDS: usize = 16;
 
@@ -158,8 +156,9 @@ pub(super) fn startup(container: &Container) -> Startup {
 /// The words that complete "commands that may …".
 pub(super) fn effect_text(effect: Effect) -> &'static str {
     match effect {
+        Effect::MovesStore => "move the store",
         Effect::AddsFiles => "add files",
-        Effect::ChangesConfig => "change the config",
+        Effect::ChangesConfig | Effect::Unknown => "change the config",
     }
 }
 
@@ -170,6 +169,7 @@ struct ComposeFile<'a> {
     folder: PathBuf,
     top: Rc<YamlValue>,
     variables: Variables,
+    allowed: Vec<AllowedLine>,
 }
 
 impl<'a> ComposeFile<'a> {
@@ -192,13 +192,15 @@ impl<'a> ComposeFile<'a> {
         let has_env = tree.exists(&env) && !(tree.is_on_disk() && env.is_dir());
         let env_text = if has_env { text(&env)? } else { String::new() };
         let variables = Variables::parse(&env_text);
-        let top = yaml::parse(&text(path)?)
-            .map_err(|mistake| Mistake { file: tree.shown(path), ..mistake })?;
+        let text = text(path)?;
+        let top =
+            yaml::parse(&text).map_err(|mistake| Mistake { file: tree.shown(path), ..mistake })?;
         Ok(Self {
             tree,
             path: path.to_owned(),
             folder: folder.to_owned(),
             top,
+            allowed: allowed_lines(&tree.shown(path), &text),
             variables: variables.overridden_by(outer),
         })
     }
@@ -304,6 +306,7 @@ impl<'a> ComposeFile<'a> {
         self.add_tmpfs(container, service);
         self.add_configs_and_secrets(container, service);
         self.add_unread(container, service);
+        container.allowed.extend(self.allowed.iter().cloned());
     }
 
     /// Adds the service that `extends` names, which is in this file or in another one.
@@ -324,7 +327,7 @@ impl<'a> ComposeFile<'a> {
             Err(_) => container.unfollowed.push(Unfollowed {
                 place: self.place(extends),
                 what: "the file of `extends` cannot be read".to_owned(),
-                effect: Some(Effect::AddsFiles),
+                effect: Some(Effect::Unknown),
             }),
         }
         // A file with the usual name is a project of its own, too.
@@ -335,12 +338,14 @@ impl<'a> ComposeFile<'a> {
 
     /// Notes the keys that are not read, and the variables that only the user's shell can have.
     fn add_unread(&self, container: &mut Container, service: &YamlValue) {
+        let mut unread = Vec::new();
         let mut add = |value: &YamlValue, what, effect| {
-            container.unfollowed.push(Unfollowed { place: self.place(value), what, effect });
+            unread.push(Unfollowed { place: self.place(value), what, effect });
         };
         for (key, value) in &service.entries {
-            if UNREAD_KEYS.contains(&key.as_str()) {
-                let effect = if key == "volumes_from" { Some(Effect::AddsFiles) } else { None };
+            if let Knowledge::Lacking(effect) =
+                understood::compose_key(key, value, &self.text(value), container)
+            {
                 add(value, format!("the compose key `{key}` is not read"), effect);
             } else if key == "networks" && self.top.get("networks").entries.len() > 1 {
                 add(value, "all containers count as one network".to_owned(), None);
@@ -358,6 +363,7 @@ impl<'a> ComposeFile<'a> {
                 }
             }
         }
+        container.unfollowed.extend(unread);
     }
 
     fn add_network(&self, container: &mut Container, service: &YamlValue) {
@@ -369,6 +375,11 @@ impl<'a> ComposeFile<'a> {
         container.hosts.extend(
             hosts.map(|host| self.text(&host).to_lowercase()).filter(|host| !host.is_empty()),
         );
+        if let Some(name) = service.entries.get("hostname") {
+            // A variable without a value stands for some name.
+            let filled = self.text(name);
+            container.hostname = Some(if filled.is_empty() { name.text.clone() } else { filled });
+        }
         let mode = self.text(&service.get("network_mode"));
         container.has_host_network |= mode == "host";
         if let Some(other) = mode.strip_prefix("service:") {
@@ -594,19 +605,11 @@ pub(super) fn set_command(
 pub(super) fn set_image(container: &mut Container, reference: &str, written: &str) {
     let last = reference.split('@').next().and_then(|name| name.rsplit('/').next());
     let last = last.unwrap_or_default();
-    let (name, tag) = last.split_once(':').unwrap_or((last, ""));
-    container.image = if name.ends_with("mosquitto") { Some(version(tag)) } else { None };
+    let (name, tag) = last.split_once(':').unwrap_or((last, "latest"));
     container.is_official_image = name == "eclipse-mosquitto";
+    let version =
+        understood::version(tag, reference.contains('@')).filter(|_| container.is_official_image);
+    container.has_unknown_version = version.is_none();
+    container.image = name.ends_with("mosquitto").then_some(version.unwrap_or(Image::V2_1));
     written.clone_into(&mut container.image_name);
-}
-
-fn version(tag: &str) -> Image {
-    match tag.as_bytes() {
-        [b'1', ..] => Image::V1,
-        [b'2', b'.', b'0', ..] => {
-            let number = tag.split(['.', '-']).nth(2).and_then(|number| number.parse().ok());
-            Image::V2_0(number.unwrap_or(LAST_OF_2_0))
-        }
-        _ => Image::V2_1,
-    }
 }

@@ -7,9 +7,10 @@
 
 use std::path::{Path, PathBuf};
 
-use super::compose::{CONF, DATA, effect_text, note_commands, set_command, set_image};
+use super::compose::{CONF, DATA, effect_text, note_commands, set_command, set_image, startup};
 use super::startup::{Startup, words};
 use super::tree::Tree;
+use super::understood::{self, Knowledge};
 use super::variables::Variables;
 use super::wildcards;
 use crate::conf::paths::{clean, name, parent};
@@ -26,7 +27,7 @@ pub(super) fn is_dockerfile(file: &str) -> bool {
         .any(|word| matches!(word, "dockerfile" | "containerfile"))
 }
 
-/// The container of a Dockerfile without a compose file, if it has mosquitto's image. `docker run`
+/// The container of a Dockerfile without a compose file, if it runs mosquitto. `docker run`
 /// is assumed to publish all its ports, and to give it a volume for its data.
 pub(super) fn container(tree: &Tree, path: &Path) -> Option<Container> {
     let place = (tree.shown(path), 1);
@@ -47,7 +48,11 @@ pub(super) fn container(tree: &Tree, path: &Path) -> Option<Container> {
     let build = Build { tree, dockerfile: path, context: parent(path), target: "" };
     build.follow(&tree.text(path).ok()?, &mut container);
     note_commands(&mut container);
-    if container.image.is_some() { Some(container) } else { None }
+    if container.image.is_some() || startup(&container).starts_mosquitto {
+        Some(container)
+    } else {
+        None
+    }
 }
 
 /// What `docker build` is started with.
@@ -89,6 +94,11 @@ impl Build<'_> {
             let (key, rest) = line.split_once(' ').unwrap_or((&line, ""));
             let filled = || fill(rest, &Variables::parse(&assignments));
             match (key, stages.split_last_mut()) {
+                ("ENV", Some((stage, _))) => {
+                    let new = as_assignments(key, rest);
+                    stage.note(understood::variables(new.lines(), &stage.container), place);
+                    assignments += &new;
+                }
                 ("ARG" | "ENV", _) => assignments += &as_assignments(key, rest),
                 ("FROM", Some((last, _))) if last.name.eq_ignore_ascii_case(self.target) => break,
                 ("FROM", _) => stages.push(Stage::begin(rest, &filled(), &stages, container)),
@@ -107,7 +117,8 @@ impl Build<'_> {
                     let copy = CopyInstruction { sources, target, from, is_add: key == "ADD" };
                     self.copy(&copy, stage, earlier, &place);
                 }
-                _ => {}
+                (_, Some((stage, _))) => stage.note(understood::dockerfile_step(key, rest), place),
+                (_, None) => {}
             }
         }
         if let Some(last) = stages.pop() {
@@ -158,7 +169,7 @@ impl Build<'_> {
         // The commands of a stage may have changed what it has copied.
         if let Some(stage) = earlier.iter().find(|stage| stage.name.eq_ignore_ascii_case(from))
             && stage.container.unfollowed.is_empty()
-            && let Some(Mount::Path(path)) = stage.container.source(source)
+            && let Some(Mount::Path(path)) = stage.container.source(&format!("/{source}"))
             && self.tree.exists(&path)
         {
             return vec![path];
@@ -192,6 +203,14 @@ impl Stage {
         let made = self.folders.iter().map(PathBuf::as_path).chain(FOLDERS.map(Path::new));
         let with_files = self.container.mounts.keys().map(|target| parent(target));
         path.ends_with("config") || made.chain(with_files).any(|folder| folder.starts_with(path))
+    }
+
+    /// Notes a step that is not understood. It is not quoted, because it may be a line of a secret file.
+    fn note(&mut self, knowledge: Knowledge, place: (String, usize)) {
+        if let Knowledge::Lacking(effect) = knowledge {
+            let what = "this step of the Dockerfile is not read".to_owned();
+            self.container.unfollowed.push(Unfollowed { place, what, effect });
+        }
     }
 
     /// Notes the folders that a `RUN` makes, and whether it may change other files.

@@ -17,6 +17,7 @@ mod candidates;
 pub(crate) mod compose;
 mod dockerfile;
 mod hosts;
+mod input_files;
 pub(crate) mod names;
 mod paths;
 mod search;
@@ -25,6 +26,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 pub(crate) mod tree;
+mod understood;
 mod variables;
 mod variants;
 mod wildcards;
@@ -38,14 +40,15 @@ pub use self::hosts::{KnownAddress, UnclearAddress};
 use self::names::{plain, unique};
 use self::paths::Paths;
 use self::search::Search;
-use self::tree::Tree;
+use self::tree::{Objection, Tree};
 use crate::broker::Address;
+use crate::conf::advice::version_2_0::{self, IMAGE_OF_2_1};
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::mosquitto::include::Joined;
-use crate::conf::mosquitto::value::{Content, Kind};
+use crate::conf::mosquitto::value::Kind;
 use crate::conf::mosquitto::{
     Config, DEFAULT_PORT, Document, Listener, OtherFiles, include, is_new_in_2_1, is_own_option,
-    options, read_for,
+    read_for,
 };
 use crate::conf::paths::{name as file_name, parent};
 use crate::conf::scenario::SCENARIO_FILE;
@@ -64,6 +67,8 @@ pub(crate) struct Project {
     pub variants: Vec<Vec<String>>,
     /// The files that were passed over, each with the reason.
     left_out: Vec<String>,
+    /// The config files of other brokers, which only look like those of mosquitto.
+    foreign: Vec<String>,
     /// The mistakes that belong to no broker.
     pub mistakes: Vec<Mistake>,
     /// What the user has said about addresses that no bridge has.
@@ -138,18 +143,29 @@ impl Project {
             let mut search = search.map_err(|what| {
                 Mistake::of_file(&folder, what, "name the folder of the brokers, or a config file")
             })?;
+            let foreign = search.left_out.extract_if(.., |(_, why)| *why == Objection::OtherBroker);
+            let foreign: Vec<_> = foreign.map(|(file, _)| tree.shown(&file)).collect();
             project.left_out.extend(
                 search
                     .left_out
                     .iter()
                     .map(|(file, why)| format!("{} ({why})", tree.relative(file))),
             );
-            if search.found.is_empty() && search.mistakes.is_empty() {
+            if search.found.is_empty() && search.mistakes.is_empty() && foreign.is_empty() {
                 search.mistakes.push(no_broker_in(&folder, std::mem::take(&mut project.left_out)));
             }
+            project.foreign.extend(foreign);
             project.mistakes.extend(search.mistakes);
             other_hosts.extend(search.other_hosts);
             project.add(search.found, choices, &other_hosts);
+        }
+        if project.brokers.is_empty()
+            && let Some(file) = project.foreign.first()
+        {
+            let what = "this file seems to be for another broker, and no file is for mosquitto";
+            let mistake =
+                Mistake::of_file(file, what, "if it is for mosquitto, name it mosquitto.conf");
+            project.mistakes.push(mistake.with_kind(MistakeKind::Unsupported));
         }
         let mut seen = BTreeSet::new();
         project.brokers.retain(|broker| {
@@ -260,6 +276,10 @@ impl Project {
     pub(crate) fn remarks(&self) -> Vec<String> {
         let left_out = listed(self.left_out.iter().cloned());
         let mut lines = Vec::new();
+        if !self.foreign.is_empty() {
+            let files = listed(self.foreign.iter().cloned());
+            lines.push(format!("Not checked: {files}: this seems to be the config of another broker than mosquitto."));
+        }
         if !left_out.is_empty() {
             lines.push(format!("Left out: {left_out}."));
         }
@@ -377,11 +397,15 @@ impl Found {
         let file = paths.tree.shown(path);
         let mut joined = include::join(&file, &text, &paths);
         if source == Source::Toml || source.is_in_compose_file() {
-            joined
-                .origins
-                .place_all(paths.container.as_ref().map_or(1, |container| container.place.1));
+            joined.origins.place_all(
+                &file,
+                paths.container.as_ref().map_or(1, |container| container.place.1),
+            );
         }
-        joined.origins.image = paths.container.as_ref().and_then(|container| container.image);
+        if let Some(container) = &paths.container {
+            joined.origins.image = container.image.filter(|_| !container.has_unknown_version);
+            joined.origins.allowed.extend(container.allowed.iter().cloned());
+        }
         let (mut conf, mut mistakes) = read_for(&Engine::Native, &file, &joined, host, &paths);
         conf.find_certificates(|path| paths.shown(&path.to_string_lossy()).into());
         if source == Source::VerneMq {
@@ -425,6 +449,10 @@ impl Found {
             may_be_included: self.may_be_included(),
             is_part: self.is_part(),
             image_files: self.image_files(),
+            absent_files: self.absent_files(),
+            relative_files: self.relative_files(),
+            login_files: self.conf.origins.login_files.clone(),
+            is_deployed: self.is_deployed(),
             store_rival,
             folder: self.paths.folder.clone(),
         }));
@@ -462,7 +490,7 @@ impl Found {
                     "remove this line, or run the file with `twinboard broker`".to_owned()
                 }
                 new if is_new_in_2_1(new) && image != Image::V2_1 => {
-                    format!("{}, or use `eclipse-mosquitto:2.1`", options::advice_for_2_0(new))
+                    format!("{}, or use `{IMAGE_OF_2_1}`", version_2_0::advice(new, conf))
                 }
                 _ => continue,
             };
@@ -546,31 +574,6 @@ impl Found {
                 }
                 _ => false,
             }
-    }
-
-    /// The lines that name a file to read, which is not here and which the container's image may
-    /// have.
-    fn image_files(&self) -> Vec<usize> {
-        let document = Document::new(&self.joined.text);
-        let named = document.entries().filter_map(|entry| {
-            let option = entry.option?;
-            let path = match option.kind {
-                Kind::Path(Content::OutputFile | Content::OutputFolder) => return None,
-                Kind::Path(_) => entry.text(),
-                _ if option.loads_plugin() => entry.line.words().last()?,
-                _ => return None,
-            };
-            Some((entry.line.number, path))
-        });
-        // In the joined text, an `include_dir` line is a comment.
-        let includes = self.conf.origins.unread_includes.iter().filter_map(|number| {
-            let text = self.joined.text.lines().nth(number - 1)?;
-            Some((*number, text.split_whitespace().last()?))
-        });
-        let unseen = named
-            .chain(includes)
-            .filter(|(_, path)| self.paths.may_be_in_image(path) && self.paths.find(path).is_err());
-        unseen.map(|(line, _)| line).collect()
     }
 
     /// The addresses of its bridges, and that of its standby partner.

@@ -27,7 +27,12 @@ impl Paths {
         match self.mount(named) {
             Some(Mount::Path(path)) if self.tree.exists(&path) => return Ok(path),
             None if container.is_some_and(|container| !container.is_custom) => {
-                return Err("no volume mounts it into the container".to_owned());
+                let why = if named.starts_with('/') {
+                    ""
+                } else {
+                    ", where a relative path does not begin in the folder of the config file"
+                };
+                return Err(format!("no volume mounts it into the container{why}"));
             }
             Some(Mount::Path(_)) if container.is_some_and(|container| !container.is_custom) => {
                 return Err("it is not in the folder that the volume mounts".to_owned());

@@ -20,7 +20,8 @@ use crate::conf::cluster_toml;
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::paths::{name, parent};
 use crate::conf::scenario::SCENARIO_FILE;
-use crate::conf::site::{Container, Image, Mount, Published, Source};
+use crate::conf::site::{Container, Effect, Image, Mount, Published, Source, Unfollowed};
+use crate::text::with_slashes;
 
 /// In so many folders above the opened one, compose files are looked for.
 const LEVELS_UP: usize = 3;
@@ -144,13 +145,18 @@ impl<'a> Search<'a> {
     /// Takes files that were left out after all, if nothing else was found. A project may have only
     /// examples, and a single file with many mistakes looks like that of another program.
     fn fall_back_on_left_out(&mut self, has_single_file: bool) {
-        for reason in [Objection::Example, Objection::OnlyComments, Objection::OtherProgram] {
+        for reason in [
+            Objection::Example,
+            Objection::OnlyComments,
+            Objection::OtherProgram,
+            Objection::OtherBroker,
+        ] {
             if !self.found.is_empty() {
                 return;
             }
             let is_taken = |(file, why): &mut (PathBuf, Objection)| {
                 *why == reason
-                    && (reason != Objection::OtherProgram
+                    && (!matches!(reason, Objection::OtherProgram | Objection::OtherBroker)
                         || (has_single_file && parent(file) == self.tree.root))
             };
             for (file, _) in self.left_out.extract_if(.., is_taken).collect::<Vec<_>>() {
@@ -303,20 +309,49 @@ impl<'a> Search<'a> {
         if let Some(Mount::Namesake(name)) = container.source(conf) {
             mistakes.push(volume_in_place_of_folder(container, &name));
         }
-        match self.read_container_conf(container, conf, folder, confs) {
+        let mut container = container.clone();
+        container.unfollowed.extend(self.unseen_mount(&container, conf, folder));
+        match self.read_container_conf(&container, conf, folder, confs) {
             Ok(found) => Some(found),
             Err(why) => {
-                mistakes.push(unreadable_config(container, &why));
+                mistakes.push(unreadable_config(&container, &why));
                 None
             }
         }
     }
 
-    /// The path of the config file in a container whose image is not mosquitto's. The service
-    /// must be named like a broker, and mount a file at one of the usual places.
+    /// The volume over a container's config file, if the files in `folder` do not show what is in it.
+    fn unseen_mount(&self, container: &Container, conf: &str, folder: &Path) -> Option<Unfollowed> {
+        // A volume gets what the build has copied only while it is new.
+        let mut above =
+            Path::new(conf).ancestors().filter(|path| !container.copies.contains(*path));
+        let (target, mount) = above.find_map(|path| container.mounts.get_key_value(path))?;
+        let is_unseen = match mount {
+            Mount::Volume | Mount::Memory => true,
+            Mount::Path(source) => {
+                let is_elsewhere = source.starts_with(folder.join("~"))
+                    || !(source.starts_with(folder) || source.starts_with(&self.tree.root));
+                is_elsewhere && !self.tree.exists(source)
+            }
+            Mount::Text(_) | Mount::Nameless | Mount::Namesake(_) | Mount::Unseen => false,
+        };
+        is_unseen.then(|| Unfollowed {
+            place: container.place.clone(),
+            what: format!(
+                "the volume at `{}` has the config file, and `check` cannot look into it",
+                with_slashes(target)
+            ),
+            effect: Some(Effect::Unknown),
+        })
+    }
+
+    /// The path of the config file in a container whose image is not mosquitto's. The service or
+    /// its image must be named like a broker, and it must mount a file at one of the usual places.
     fn conf_of_other_image(&self, container: &Container) -> Option<&'static str> {
         let broker_words = ["mosquitto", "mqtt", "broker", "verne"];
-        if !broker_words.iter().any(|word| container.service.contains(word)) {
+        if !container.image_name.contains("mosquitto")
+            && !broker_words.iter().any(|word| container.service.contains(word))
+        {
             return None;
         }
         let usual = [
@@ -376,11 +411,18 @@ impl<'a> Search<'a> {
         };
         if let Some(path) = path {
             let text = self.tree.text(&path)?;
-            return Ok(self.read(&path, text, Source::File, Some(container.clone())));
+            let mut container = container.clone();
+            if !may_be_made && container.image_may_have(conf) {
+                container.unfollowed.push(Unfollowed { place: container.place.clone(), what: format!("`{conf}` comes with the image; your file of that name is checked in its place"), effect: Some(Effect::Unknown) });
+            }
+            return Ok(self.read(&path, text, Source::File, Some(container)));
         }
         match conf {
             "/mosquitto-no-auth.conf" => with_text(NO_AUTH, Source::Image),
-            _ if may_be_made || container.image_may_have(conf) => {
+            _ if may_be_made
+                || container.image_may_have(conf)
+                || conf == CONF && container.has_unknown_version =>
+            {
                 with_text(NO_AUTH, Source::Unseen)
             }
             CONF if container.image == Some(Image::V2_1) => {
@@ -412,6 +454,9 @@ impl<'a> Search<'a> {
                 }
                 Err(mistake) => self.mistakes.push(mistake),
             },
+            Ok(text) if is_meant && candidates::is_of_other_broker(name(file), &text) => {
+                self.left_out.push((file.to_owned(), Objection::OtherBroker));
+            }
             Ok(text) if is_meant => self.found.push(self.read(file, text, Source::File, None)),
             Ok(text) => match candidates::objection(&self.tree.relative(file), &text) {
                 Some(why) => self.left_out.push((file.to_owned(), why)),
@@ -462,7 +507,7 @@ impl<'a> Search<'a> {
 /// no script moves it.
 fn is_misplaced(container: &Container, file: &Path) -> bool {
     container.image.is_some()
-        && container.unfollowed.iter().all(|step| step.effect.is_none())
+        && !container.may_add_files()
         && container.mounts.iter().any(|(target, mount)| {
             matches!(mount, Mount::Path(source) if source == file)
                 && ["/etc", "/mosquitto"].iter().any(|folder| target.starts_with(folder))
@@ -503,7 +548,7 @@ fn unreadable_config(container: &Container, why: &str) -> Mistake {
         "put it there, or correct `volumes`: without it on its machine, the container stops at once"
     };
     // If a script may make the file, it is not certain that the container stops.
-    let may_be_made = container.unfollowed.iter().any(|step| step.effect.is_some());
+    let may_be_made = container.may_add_files();
     let kind = if may_be_made { MistakeKind::Misleading } else { MistakeKind::Invalid };
     let (file, line) = &container.place;
     Mistake { line: Some(*line), kind, ..Mistake::of_file(file, what, help) }

@@ -38,7 +38,35 @@ const INSTALLATIONS: [(&str, Option<&str>); 9] = [
     ("c:/program files", None),
 ];
 
+fn installation(path: &str) -> Option<&'static (&'static str, Option<&'static str>)> {
+    INSTALLATIONS.iter().find(|(start, _)| path.starts_with(start))
+}
+
+/// Whether a path is in a folder of an installed mosquitto.
+pub(super) fn is_in_installation(path: &str) -> bool {
+    installation(path).is_some() || Path::new(path).starts_with(PACKAGE_LOCATION)
+}
+
 impl Found {
+    /// Whether the files show that the broker runs as a system service or in a container.
+    pub(super) fn is_deployed(&self) -> bool {
+        self.paths.container.is_some()
+            || self.source == Source::Package
+            || self.written_paths().iter().any(|path| is_in_installation(path))
+    }
+
+    /// The path of the main file and the paths in it, in lower case and with slashes.
+    fn written_paths(&self) -> Vec<String> {
+        let document = Document::new(&self.text);
+        let named =
+            document.entries().filter_map(|entry| match (entry.name(), entry.option?.kind) {
+                ("log_dest", _) => Some(entry.text().strip_prefix("file")?.trim_start()),
+                ("include_dir", _) | (_, Kind::Path(_)) => Some(entry.text()),
+                _ => None,
+            });
+        named.chain(self.path.to_str()).map(|path| path.to_lowercase().replace('\\', "/")).collect()
+    }
+
     /// Whether the store is kept, lost with the container, or lost at every restart.
     pub(crate) fn store(&self) -> Store {
         if !self.conf.settings.persistence {
@@ -83,6 +111,8 @@ impl Found {
         let folder = parent(&file).to_owned();
         let is_plain_image = container.image.is_some_and(|image| image != Image::V1)
             && !container.is_custom
+            && !container.has_unknown_version
+            && container.unfollowed.iter().all(|step| step.effect.is_none())
             && !runs_as_root;
         match file.ancestors().find_map(|above| container.mounts.get_key_value(above)) {
             _ if self.lacks_location_folder() => Some(StoreFault::NoFolder(folder)),
@@ -126,18 +156,12 @@ impl Found {
     /// The location for a config file that names none. The paths in the file show whether it is
     /// that of a system service, which has no working folder to save in.
     fn location_of_service(&self) -> Location {
-        let document = Document::new(&self.text);
-        let named =
-            document.entries().filter_map(|entry| match (entry.name(), entry.option?.kind) {
-                ("log_dest", _) => Some(entry.text().strip_prefix("file")?.trim_start()),
-                ("include_dir", _) | (_, Kind::Path(_)) => Some(entry.text()),
-                _ => None,
-            });
-        let paths =
-            named.chain(self.path.to_str()).map(|path| path.to_lowercase().replace('\\', "/"));
-        let folders = paths
-            .filter_map(|path| INSTALLATIONS.iter().find(|(start, _)| path.starts_with(start)));
-        let folders: BTreeSet<_> = folders.map(|(_, folder)| *folder).collect();
+        let folders: BTreeSet<_> = self
+            .written_paths()
+            .iter()
+            .filter_map(|path| installation(path))
+            .map(|(_, folder)| *folder)
+            .collect();
         // Any other file may be meant for `conf.d`, and mosquitto does not start with two
         // locations.
         let is_main = name(&self.path) == "mosquitto.conf" || self.has_options_of_service();
@@ -212,6 +236,15 @@ impl Found {
             Mount::Volume | Mount::Namesake(_) if !self.conf.settings.persistence => Some(file),
             _ => None,
         }
+    }
+
+    /// The name of the Docker volume that gets the store.
+    fn store_volume(&self) -> Option<&String> {
+        let container = self.paths.container.as_ref()?;
+        let file = self.planned_store_file();
+        let (target, mount) =
+            file.ancestors().find_map(|above| container.mounts.get_key_value(above))?;
+        container.volume_sources.get(target).filter(|_| *mount == Mount::Volume)
     }
 
     /// Whether the folder has a store with this name, where the broker would look for it.
@@ -289,13 +322,22 @@ pub(super) fn rivals(brokers: &[Found], named: &BTreeSet<&PathBuf>) -> Vec<Optio
         let is_taken = |name: &str| taken.contains(name) || broker.has_store(name);
         // A file that may be a part of this broker's configuration gets no persistence of its own.
         let has_other = others.any(|other| {
-            other.conf.settings.persistence || !other.may_be_included() || broker.may_be_included()
+            let volumes = broker.store_volume().zip(other.store_volume());
+            volumes.is_none_or(|(own, others)| own == others)
+                && (other.conf.settings.persistence
+                    || !other.may_be_included()
+                    || broker.may_be_included())
         });
         let may_have_other = named.contains(&broker.path) && broker.has_neighbour();
         if !has_other && !may_have_other && !broker.has_store(name(&file)) {
             return None;
         }
-        let stem = unique(broker.name.clone(), |stem| is_taken(&format!("{stem}.db")));
+        // Brokers that share a config file get one piece of advice.
+        let first = by_file[&file]
+            .iter()
+            .find(|other| other.path == broker.path && other.source == Source::File)
+            .unwrap_or(&broker);
+        let stem = unique(first.name.clone(), |stem| is_taken(&format!("{stem}.db")));
         let free_file = Path::new(&broker.persistence_file()).with_file_name(stem + ".db");
         Some(StoreRival::NeedsOwnFile(with_slashes(&free_file)))
     };

@@ -88,11 +88,14 @@ impl Source {
     pub(crate) fn system(&self) -> Result<System, String> {
         let Self { folder, engines, host, .. } = self;
         let opened = folder.open_with(host, engines).map_err(|error| error.to_string())?;
-        let findings = lint::check_scenario_quickly(&opened).into();
+        let examined =
+            lint::check_for_lab(&lint::System::of_scenario(&opened), lint::Depth::Messages);
+        let findings = examined.findings().into();
         let mut system = System { findings, ..System::build(&folder.name, opened)? };
         if let Some(project) = &folder.project {
             // The copies have none of the real ports, logins and wrong lines.
-            let real = lint::check_lines_and_ports(&lint::System::of_project(project));
+            let real = lint::System::of_project(project);
+            let real = lint::examine(&real, lint::Depth::LinesAndPorts, |_| true).findings();
             system.findings = real.into_iter().chain(system.findings.iter().cloned()).collect();
         }
         Ok(system)

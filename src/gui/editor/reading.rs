@@ -142,9 +142,8 @@ impl Reading {
         self.routes = lint::routes(&partial, topic);
         let system = lint::partial_system(partial);
         end_slice().await;
-        let found = lint::check_with_fixes(&system);
+        let found = lint::check_for_lab(&system, lint::Depth::Fixes).found;
         self.findings = found.iter().map(|(finding, _)| finding.clone()).collect();
-        self.findings.retain(|finding| !finding.is_about_old_mosquitto());
         let advised = lint::Advised::of(&found);
         // A fix is offered only if the editor has all the files that it changes.
         let is_here =

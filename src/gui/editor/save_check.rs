@@ -37,9 +37,10 @@ struct MachineFile<'a> {
 pub(super) fn check(folder: &Folder) -> Vec<Checked> {
     let texts = folder.all_machine_files();
     let machine_files = machine_files_of(folder, &texts);
-    let mut found = lint::check_with_fixes(&lint::System::of_project(&folder.machine_project()));
+    let system = lint::System::of_project(&folder.machine_project());
     // A file that cannot be read here, such as the user's certificate, may exist on the machine.
-    found.retain(|(finding, _)| !is_about_unreadable(&finding.message));
+    let is_wanted = |finding: &Finding| !is_about_unreadable(&finding.message);
+    let found = lint::examine(&system, lint::Depth::Fixes, is_wanted).found;
     let all = found.into_iter().map(|(mut finding, fix)| {
         if finding.stops_old_mosquitto() {
             finding.severity = Severity::Warning;

@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 
 use crate::compat::markers::is_about_unreadable;
 use crate::conf::mosquitto::Config;
+use crate::conf::site::Effect;
 use crate::conf::{Mistake, MistakeKind};
+use crate::lint::fix::{BridgeOption, Change, proposals};
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(super) static CHECK: Check = Check {
@@ -68,8 +70,45 @@ pub(super) static MISLEADING: Check = Check {
             MistakeKind::Misleading,
             Severity::Warning,
         );
+        for link in system
+            .links()
+            .filter(|link| proposals::lacks_expiry(link) && !link.settings.cleansession)
+        {
+            let place = link.at(link.lines.line_or_start("bridge_protocol_version"));
+            found.propose_at(place, &[Change::Bridge(link.number, BridgeOption::Mqtt311)]);
+        }
+        for node in &system.nodes {
+            report_relative_paths(&node.conf, found);
+        }
     },
 };
+
+/// Reports the files that mosquitto finds only if it is started in the right folder.
+fn report_relative_paths(conf: &Config, found: &mut Findings) {
+    let Some(site) = conf.site() else { return };
+    for (line, path) in &site.relative_files {
+        let (severity, effect) = if site.is_deployed {
+            (
+                Severity::Warning,
+                "; as a service or in a container, that is not the folder of this file",
+            )
+        } else {
+            (Severity::Note, ", and not beside this file; a service starts in `/`")
+        };
+        let what = format!(
+            "mosquitto looks for the relative path `{path}` in the folder where it is started{effect}"
+        );
+        found.add(
+            severity,
+            conf.at(*line),
+            what,
+            "write the file's absolute path, as the broker sees it",
+        );
+        if let Some(doubt) = site.script(Effect::AddsFiles) {
+            found.holds_unless(Severity::Note, &doubt);
+        }
+    }
+}
 
 /// Hints about files that a broker accepts.
 fn notes(system: &System) -> impl Iterator<Item = &Mistake> {
@@ -85,6 +124,9 @@ fn doubt(conf: &Config, mistake: &Mistake) -> Option<(Severity, String)> {
     if refuses_all && !conf.origins.unread_includes.is_empty() {
         return Some((Severity::Note, "an included file has the logins".to_owned()));
     }
+    if let Some(script) = site.script_for_logins(mistake) {
+        return Some((Severity::Note, script));
+    }
     // A line that mosquitto misreads is there, whatever a script adds to the file.
     if !(mistake.stops_mosquitto() || refuses_all || is_about_unreadable(&mistake.message)) {
         return None;
@@ -92,7 +134,8 @@ fn doubt(conf: &Config, mistake: &Mistake) -> Option<(Severity, String)> {
     // If the files are checked on their own machine, a missing file stops the broker. Nothing in
     // them says whether they are, or whether another service really makes the file.
     let is_likely = site.is_about_file_of_other_machine(mistake)
-        || site.writer_of_missing_file(mistake).is_some();
+        || site.writer_of_missing_file(mistake).is_some()
+        || site.depends_on_version(mistake);
     Some((if is_likely { Severity::Warning } else { Severity::Note }, site.doubt(mistake)?))
 }
 
@@ -106,7 +149,11 @@ fn report_kind<'a>(
 ) {
     let confs = LazyCell::new(|| {
         let confs = system.nodes.iter().map(|node| &node.conf);
-        let files = confs.flat_map(|conf| conf.files().map(move |file| (file, conf)));
+        let files = confs.flat_map(|conf| {
+            conf.files()
+                .chain(conf.origins.login_files.iter().map(String::as_str))
+                .map(move |file| (file, conf))
+        });
         files.collect::<BTreeMap<_, _>>()
     });
     for mistake in mistakes.into_iter().filter(|mistake| mistake.kind == kind) {

@@ -94,10 +94,6 @@ pub(super) const ABOUT_A_LINE: [&Check; 4] =
 /// The checks about who can connect.
 pub(super) const ABOUT_A_PORT: [&Check; 3] =
     [&unreachable::CHECK, &open_listener::CHECK, &mistake::REFUSES_ALL];
-/// The checks for what stops a real message, but not a simulated one.
-#[cfg(feature = "live")]
-pub(super) const OBSTACLES: [&Check; 3] =
-    [&mistake::CHECK, &unreachable::CHECK, &mistake::REFUSES_ALL];
 
 /// What a finding means for the system, the worst first.
 #[cfg(feature = "live")]
@@ -151,6 +147,31 @@ impl Finding {
     /// Whether the finding comes from the parser of the config file.
     pub(crate) fn is_about_a_line(&self) -> bool {
         ABOUT_A_LINE.iter().any(|check| check.id == self.id)
+    }
+
+    pub(super) fn is_from_parser(&self) -> bool {
+        self.is_about_a_line() || self.id == mistake::REFUSES_ALL.id
+    }
+
+    /// Whether it may be wrong if another broker has other settings than its files show.
+    pub(super) fn depends_on_other_files(&self) -> bool {
+        let of_one_bridge = [
+            &default_qos::CHECK,
+            &no_session::CHECK,
+            &memory_only::CHECK,
+            &odd_name::CHECK,
+            &prefix_slash::CHECK,
+            &shadowed::CHECK,
+            &undone::CHECK,
+        ];
+        of_one_bridge.iter().all(|check| check.id != self.id)
+    }
+
+    /// Whether it can stop a real message, but not a simulated one.
+    #[cfg(feature = "live")]
+    pub(crate) fn is_obstacle(&self) -> bool {
+        let checks = [&mistake::CHECK, &unreachable::CHECK, &mistake::REFUSES_ALL];
+        self.severity > Severity::Note && checks.iter().any(|check| check.id == self.id)
     }
 
     /// Whether this says that mosquitto 2.0 refuses a line.

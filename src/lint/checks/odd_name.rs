@@ -55,13 +55,17 @@ fn find_own_topics(link: &Link<'_>, found: &mut Findings) {
             &local,
             rule.remote_prefix(),
         );
-        let example = better.map(|rule| format!(": `{}`", rule_line(&rule))).unwrap_or_default();
+        let example =
+            better.as_ref().map(|rule| format!(": `{}`", rule_line(rule))).unwrap_or_default();
         found.add(
             Severity::Warning,
             link.rule_at(at),
             what,
             format!("give the rule another local prefix{example}"),
         );
+        if let Ok(new) = better {
+            found.propose([Change::Rule { link: link.number, rule: at, new: Some(new) }]);
+        }
     }
 }
 

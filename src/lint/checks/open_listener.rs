@@ -46,7 +46,6 @@ fn find(system: &System, found: &mut Findings) {
                 what,
                 how_to_close(&node.conf, &reach, bridge_targets.contains(&index)),
             );
-            found.depends_on_scripts_of(&node.conf);
         }
     }
 }
@@ -60,6 +59,10 @@ fn how_to_close(conf: &Config, reach: &Reach, is_bridge_target: bool) -> String 
     let passwords = match conf.origins.logins.get(&reach.listener.line).map(|line| conf.at(*line)) {
         Some((file, line)) if has_users => {
             format!("change {file}:{line}, which allows anonymous clients, to `false`")
+        }
+        // That option overrides `allow_anonymous`.
+        Some((file, line)) if conf.lines.options.contains_key("listener_allow_anonymous") => {
+            format!("change {file}:{line} to `false`, and add a `password_file`")
         }
         // Another config file replaces that of the image, with its listener.
         _ if conf.site().is_some_and(|site| site.source == Source::Image) => format!(
@@ -87,7 +90,8 @@ fn how_to_close(conf: &Config, reach: &Reach, is_bridge_target: bool) -> String 
             ". For this machine only, without a container, write `listener {port} 127.0.0.1`"
         ),
     };
-    format!("{passwords}; then each client needs a login{rights}{more}")
+    let place = if is_in_container && !has_users { " that the container can read" } else { "" };
+    format!("{passwords}{place}; then each client needs a login{rights}{more}")
 }
 
 #[cfg(test)]

@@ -1,6 +1,8 @@
 //! Finds prefixes that are joined to the pattern without a slash, or with two.
 
+use crate::lint::fix::Change;
 use crate::lint::{Check, Findings, Severity, System};
+use crate::mqtt::BridgeRule;
 
 pub(super) static CHECK: Check = Check {
     id: "glued-prefix",
@@ -13,7 +15,9 @@ pub(super) static CHECK: Check = Check {
 
 fn find(system: &System, found: &mut Findings) {
     for link in system.links() {
-        for (rule, line) in link.rules().filter(|(rule, _)| !rule.pattern().is_empty()) {
+        for (at, (rule, line)) in
+            link.rules().enumerate().filter(|(_, (rule, _))| !rule.pattern().is_empty())
+        {
             let pattern = rule.pattern();
             let sides = [
                 (rule.local_prefix(), rule.local_filter()),
@@ -38,8 +42,21 @@ fn find(system: &System, found: &mut Findings) {
                 format!("write `{prefix}/` for the prefix")
             };
             found.add(Severity::Warning, link.at(line.line), what, fix);
+            if let Some(new) = with_one_slash(rule) {
+                found.propose([Change::Rule { link: link.number, rule: at, new: Some(new) }]);
+            }
         }
     }
+}
+
+/// The rule with one slash between each prefix and the pattern. A side without a prefix keeps its topics.
+fn with_one_slash(rule: &BridgeRule) -> Option<BridgeRule> {
+    let slash = if rule.pattern().starts_with('/') { "" } else { "/" };
+    let [local, remote] = [rule.local_prefix(), rule.remote_prefix()].map(|prefix| match prefix {
+        "" => String::new(),
+        _ => format!("{}{slash}", prefix.trim_end_matches('/')),
+    });
+    BridgeRule::new(rule.pattern(), rule.direction(), rule.qos(), &local, &remote).ok()
 }
 
 #[cfg(test)]

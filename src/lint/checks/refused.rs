@@ -3,8 +3,6 @@
 
 use crate::broker::reasons::{Ending, Refusal};
 use crate::conf::MistakeKind;
-use crate::conf::mosquitto::Config;
-use crate::conf::site::Container;
 use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::{Check, Findings, Node, Severity, System};
 
@@ -73,14 +71,14 @@ fn find(system: &System, found: &mut Findings) {
             format!("bridge {} never connects: {why}", link.settings.name),
             fix,
         );
-        let remote = system.remote_node(link).map(|node| &node.conf);
-        let has_script =
-            |conf: &&Config| conf.container().is_some_and(Container::may_change_config);
-        found.depends_on_scripts_of(remote.filter(has_script).unwrap_or(link.conf));
         if is_about_retain {
             // `notifications false` would not be enough: the bridge's first retained message would
             // end the connection.
             found.propose([Change::Bridge(link.number, BridgeOption::OutgoingRetain(false))]);
+        } else if ending == Some(Ending::StartTypeOnce) {
+            found.propose([Change::Bridge(link.number, BridgeOption::StartsAutomatically)]);
+        } else if option == "notifications" {
+            found.propose([Change::Bridge(link.number, BridgeOption::NoNotifications)]);
         }
     }
 }

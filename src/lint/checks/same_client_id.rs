@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::broker::is_loopback;
+use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(super) static CHECK: Check = Check {
@@ -12,7 +13,7 @@ pub(super) static CHECK: Check = Check {
          [MQTT-3.1.4-2]. Both clients connect again and disconnect each other forever, and messages for one are \
          sent to the other.\n\nA bridge without a `remote_clientid` builds its client id from the name of the \
          machine and its own name. So bridges with the same name in two files on one machine have the same client \
-         id.",
+         id. Each container has a name of its own.",
     find,
 };
 
@@ -28,21 +29,40 @@ struct IdOwner<'a> {
     name: String,
     /// The line that sets a bridge's id; none for a program.
     location: Option<(&'a str, usize)>,
-    /// The file, if the machine's name is part of the id.
-    host_file: Option<&'a str>,
+}
+
+/// The host whose name begins a bridge's default client id.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Host<'a> {
+    /// The id has no host name, or that of the broker's own machine.
+    Same,
+    /// Each config file may be for another machine.
+    OfFile(&'a str),
+    /// A container with this `hostname`.
+    Named(&'a str),
+    /// The container of this broker, whose name Docker chooses.
+    Container(usize),
+}
+
+fn host<'a>(link: &Link<'a>) -> Host<'a> {
+    let container = link.conf.site().and_then(|site| site.container.as_ref());
+    if link.lines.options.contains_key("remote_clientid") {
+        Host::Same
+    } else if let Some(name) = container.and_then(|container| container.hostname.as_ref()) {
+        Host::Named(name)
+    } else if link.conf.container().is_some() {
+        Host::Container(link.local_node)
+    } else if link.settings.addresses.first().is_some_and(|address| is_loopback(&address.host)) {
+        Host::Same
+    } else {
+        Host::OfFile(&link.conf.file)
+    }
 }
 
 fn find(system: &System, found: &mut Findings) {
-    for ((_, id), owners) in id_owners(system) {
+    for ((_, id, _), owners) in id_owners(system) {
         let Some(first) = owners.first() else { continue };
         for owner in &owners[1..] {
-            // The files may be for different machines, whose names differ.
-            let may_differ = owner.host_file.is_some()
-                && first.host_file.is_some()
-                && owner.host_file != first.host_file;
-            if may_differ {
-                continue;
-            }
             let Some(at) = owner.location else { continue };
             let place =
                 first.location.map(|(file, line)| format!(" ({file}:{line})")).unwrap_or_default();
@@ -51,20 +71,26 @@ fn find(system: &System, found: &mut Findings) {
                  the other",
                 owner.name, first.name
             );
-            let fix = "give each bridge its own `remote_clientid`";
+            let fix = if first.location == owner.location {
+                "give each broker its own copy of this file, with its own `remote_clientid`"
+            } else {
+                "give each bridge its own `remote_clientid`"
+            };
             found.add(Severity::Error, at, what, fix);
         }
     }
 }
 
 /// Who uses each client id at each broker. A bridge has an id at both of its brokers.
-fn id_owners(system: &System) -> BTreeMap<(BrokerRef, String), Vec<IdOwner<'_>>> {
+fn id_owners(system: &System) -> BTreeMap<(BrokerRef, String, Host<'_>), Vec<IdOwner<'_>>> {
     let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (index, node) in system.nodes.iter().enumerate() {
         for client in &node.clients {
             let name = format!("program {}", client.id);
-            let owner = IdOwner { name, location: None, host_file: None };
-            all.entry((BrokerRef::Node(index), client.id.clone())).or_default().push(owner);
+            let owner = IdOwner { name, location: None };
+            all.entry((BrokerRef::Node(index), client.id.clone(), Host::Same))
+                .or_default()
+                .push(owner);
         }
     }
     for link in system.links() {
@@ -72,22 +98,22 @@ fn id_owners(system: &System) -> BTreeMap<(BrokerRef, String), Vec<IdOwner<'_>>>
         let local = IdOwner {
             name: format!("{name} (local session)"),
             location: Some(link.at(link.lines.line_or_start("local_clientid"))),
-            host_file: None,
         };
         let id = link.settings.local_clientid.to_string();
-        all.entry((BrokerRef::Node(link.local_node), id)).or_default().push(local);
+        all.entry((BrokerRef::Node(link.local_node), id, Host::Same)).or_default().push(local);
         let address = link.settings.addresses.first();
         let broker = match (link.remote_node, address) {
             (Some(node), _) => BrokerRef::Node(node),
             (None, Some(address)) => BrokerRef::Address(address.to_string()),
             (None, None) => continue,
         };
-        let is_local = address.is_some_and(|address| is_loopback(&address.host));
-        let is_explicit = link.lines.options.contains_key("remote_clientid");
-        let host_file = if is_explicit || is_local { None } else { Some(link.conf.file.as_str()) };
         let at = Some(link.at(link.lines.line_or_start("remote_clientid")));
-        let id = link.settings.remote_clientid.to_string();
-        all.entry((broker, id)).or_default().push(IdOwner { name, location: at, host_file });
+        let host = host(&link);
+        let id = match host {
+            Host::Named(name) => format!("{name}.{}", link.settings.name),
+            _ => link.settings.remote_clientid.to_string(),
+        };
+        all.entry((broker, id, host)).or_default().push(IdOwner { name, location: at });
     }
     all
 }

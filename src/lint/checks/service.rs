@@ -4,11 +4,16 @@
 
 use crate::broker::BridgeSettings;
 use crate::broker::service::{Login, Reaction, Service, version_name};
+use crate::conf::advice::new_rule::for_service;
 use crate::conf::mosquitto::rule_line;
+use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::system::Link;
-use crate::lint::{Check, Findings, Severity, missing_rule};
+use crate::lint::{Check, Findings, Severity};
 use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{BridgeRule, Direction, TopicSet};
+use crate::mqtt::{BridgeRule, Direction, Filter, TopicSet};
+
+/// One fix rewrites at most this many rules.
+const MAX_CHANGES: usize = 10;
 
 pub(super) static CHECK: Check = Check {
     id: "service",
@@ -27,7 +32,7 @@ fn check(found: &mut Findings, link: &Link<'_>) {
 
 /// Reports the settings with which the bridge cannot connect, or cannot stay connected.
 fn check_connection(found: &mut Findings, link: &Link<'_>, service: &Service, port: u16) {
-    let mut add = |option: &str, what: String, fix: &str| {
+    let mut add = |option: &str, what: String, fix: &str, change: Option<BridgeOption>| {
         report(
             found,
             Severity::Error,
@@ -36,17 +41,24 @@ fn check_connection(found: &mut Findings, link: &Link<'_>, service: &Service, po
             &what,
             fix,
         );
-        found.depends_on_scripts_of(link.conf);
+        if let Some(option) = change {
+            found.propose([Change::Bridge(link.number, option)]);
+        }
     };
     let settings = link.settings;
     if let Some(problem) = service.port_problem(port, settings.tls.is_some()) {
         let fix = "the example in the manual's page on public services has the port and the lines for TLS";
-        add("address", format!("{problem}: {port}"), fix);
+        add("address", format!("{problem}: {port}"), fix, None);
     }
     if !service.accepts(settings.level) {
         let what = format!("it does not accept {}", version_name(settings.level));
         let fix = format!("write `bridge_protocol_version {}`", service.versions[0]);
-        add("bridge_protocol_version", what, &fix);
+        add(
+            "bridge_protocol_version",
+            what,
+            &fix,
+            service.accepts(ProtocolLevel::V311).then_some(BridgeOption::Mqtt311),
+        );
     }
     let sends_bit = settings.try_private && settings.level != ProtocolLevel::V5;
     if sends_bit && let Some(reaction) = service.bridge_bit {
@@ -54,7 +66,7 @@ fn check_connection(found: &mut Findings, link: &Link<'_>, service: &Service, po
             "{reaction} if `try_private` is true, which is the default{}",
             service.certainty("bridge_bit")
         );
-        add("try_private", what, "write `try_private false`");
+        add("try_private", what, "write `try_private false`", Some(BridgeOption::NoTryPrivate));
     }
     let publishes_state = settings.notifications && !settings.notifications_local_only;
     let state = settings.notification_topic();
@@ -64,7 +76,12 @@ fn check_connection(found: &mut Findings, link: &Link<'_>, service: &Service, po
             "it does not allow the topic `{state}`, on which the bridge publishes its state, so {reaction}{}",
             service.certainty(key)
         );
-        add("notifications", what, "write `notifications false`");
+        add(
+            "notifications",
+            what,
+            "write `notifications false`",
+            Some(BridgeOption::NoNotifications),
+        );
     }
     if let Some((alpn_port, name)) = &service.certificate_alpn
         && *alpn_port == port
@@ -76,19 +93,20 @@ fn check_connection(found: &mut Findings, link: &Link<'_>, service: &Service, po
             "address",
             format!("on port {port}, a client with a certificate needs ALPN"),
             &format!("write `bridge_alpn {name}`"),
+            None,
         );
     }
     if let Some(login) = service.login
         && !service.has_other_login(settings.tls.as_ref(), settings.remote_username.is_some())
         && let Some(MissingLogin { what, option, fix }) = missing_login(login, settings)
     {
-        add(option, what.to_owned(), fix);
+        add(option, what.to_owned(), fix, None);
     }
     if let Some(id) = &service.client_id
         && !link.lines.options.contains_key("remote_clientid")
     {
         let what = format!("the client id must be {id}");
-        add("remote_clientid", what, "add `remote_clientid`");
+        add("remote_clientid", what, "add `remote_clientid`", None);
     }
 }
 
@@ -130,16 +148,16 @@ fn report(
     what: &str,
     fix: &str,
 ) {
-    let what = format!("{}: {what}", service.name);
-    let fix = format!("{fix} (see {})", service.source);
+    let what = format!("{}: {what} (see {})", service.name, service.source);
     found.add(severity, at, what, fix);
 }
 
 /// Reports the rules with a QoS or a topic that the service does not accept.
 fn check_rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
     let max_qos = service.max_qos();
+    let changes = accepted_rules(link, service);
     for (rule, line) in link.rules() {
-        let mut add = |severity, what: String, fix: String| {
+        let add = |found: &mut Findings, severity, what: String, fix: String| {
             report(found, severity, service, link.at(line.line), &what, &fix);
         };
         if rule.qos() > max_qos
@@ -153,10 +171,12 @@ fn check_rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
                 "its highest QoS is {}. If a message has a higher QoS, {reaction}",
                 max_qos.level()
             );
-            add(severity, what, format!("give this rule the QoS {}", max_qos.level()));
+            add(found, severity, what, format!("give this rule the QoS {}", max_qos.level()));
+            found.propose(changes.clone());
         }
         if service.is_too_deep(rule.remote_filter().as_str()) {
             add(
+                found,
                 Severity::Error,
                 format!("`{}` has too many slashes", rule.remote_filter()),
                 "use fewer levels".to_owned(),
@@ -164,6 +184,7 @@ fn check_rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
         }
         if !service.shares && rule.goes(Direction::In) && rule.remote_filter().group().is_some() {
             add(
+                found,
                 Severity::Error,
                 "it does not support shared subscriptions".to_owned(),
                 "remove `$share/GROUP/` from the topic".to_owned(),
@@ -179,6 +200,7 @@ fn check_rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
                         each of the bridge's messages back"
                 .to_owned();
             add(
+                found,
                 Severity::Warning,
                 what,
                 "write one rule with `out` and one with `in`, for different topics".to_owned(),
@@ -189,9 +211,7 @@ fn check_rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
             (Direction::In, service.subscribe(link.client_id()), "lets a client subscribe"),
         ];
         for (direction, accepted, verb) in directions {
-            let topics = TopicSet::of(rule.remote_filter());
-            let is_inside = accepted.iter().any(|filter| TopicSet::of(filter).is_superset(&topics));
-            if rule.goes(direction) && !accepted.is_empty() && !is_inside {
+            if rule.goes(direction) && !is_accepted(rule, &accepted) {
                 let names: Vec<_> = accepted.iter().map(|filter| format!("`{filter}`")).collect();
                 let (severity, unless) = if service.has_topics_by_account {
                     (Severity::Note, ", unless your account has other topics")
@@ -199,10 +219,50 @@ fn check_rules(found: &mut Findings, link: &Link<'_>, service: &Service) {
                     (Severity::Error, "")
                 };
                 let what = format!("it {verb} only on {}{unless}", names.join(", "));
-                add(severity, what, better_topic(link, service, rule, direction));
+                add(found, severity, what, better_topic(link, service, rule, direction));
+                if with_accepted_topic(link, service, rule).is_some() {
+                    found.propose(changes.clone());
+                }
             }
         }
     }
+}
+
+/// The changes that give all rules a QoS and a topic that the service accepts; none if they are too many to list.
+fn accepted_rules(link: &Link<'_>, service: &Service) -> Vec<Change> {
+    let mut changes = Vec::new();
+    for (at, rule) in link.settings.rules.iter().enumerate() {
+        if let Some(new) = with_accepted_topic(link, service, rule) {
+            changes.push(Change::Rule { link: link.number, rule: at, new: Some(new) });
+        } else if rule.qos() > service.max_qos() {
+            changes.push(Change::qos(link, at, service.max_qos()));
+        }
+    }
+    if changes.len() > MAX_CHANGES { Vec::new() } else { changes }
+}
+
+/// The replacement of a rule whose topic the service refuses, unless the user must choose that.
+fn with_accepted_topic(
+    link: &Link<'_>,
+    service: &Service,
+    rule: &BridgeRule,
+) -> Option<BridgeRule> {
+    let accepted = match rule.direction() {
+        Direction::Out => service.publish(link.client_id()),
+        Direction::In => service.subscribe(link.client_id()),
+        Direction::Both => return None,
+    };
+    if service.has_topics_by_account || is_accepted(rule, &accepted) {
+        return None;
+    }
+    for_service(service, link.client_id(), rule, rule.direction())
+        .filter(|new| !new.pattern().is_empty())
+}
+
+/// A service without a list of filters accepts all topics.
+fn is_accepted(rule: &BridgeRule, accepted: &[Filter]) -> bool {
+    let topics = TopicSet::of(rule.remote_filter());
+    accepted.is_empty() || accepted.iter().any(|filter| TopicSet::of(filter).is_superset(&topics))
 }
 
 /// How one direction of a rule gets a topic that the service accepts.
@@ -213,7 +273,7 @@ fn better_topic(
     direction: Direction,
 ) -> String {
     let now = format!("at present, its topic at the service is `{}`", rule.remote_filter());
-    match missing_rule::for_service(link, service, rule, direction) {
+    match for_service(service, link.client_id(), rule, direction) {
         Some(new) if new.pattern().is_empty() => {
             format!(
                 "the service has fixed topics, so write a rule for each of yours, such as `{}`; {now}",
@@ -231,11 +291,14 @@ mod tests {
 
     use super::{CHECK, Severity};
     use crate::broker::service;
-    use crate::lint::fixtures::expect;
+    use crate::lint::fixtures::{expect, found, system};
 
     fn check(host: &str, lines: &str, expected: &[&str]) {
         let text = format!("connection a\naddress {host}:8883\n{lines}\n");
-        expect(&CHECK, &text, expected);
+        let found = found(&CHECK, &system(&[("a.conf", &text)]));
+        let without_sources: Vec<_> =
+            found.iter().map(|text| text.split_once(" (see ").expect("a source").0).collect();
+        assert_eq!(without_sources, expected, "{text}");
     }
 
     #[test]

@@ -45,7 +45,6 @@ fn find(system: &System, found: &mut Findings) {
         {
             let what = format!("bridge {} never connects: {what}", link.settings.name);
             found.add(Severity::Warning, link.at(link.lines.line_or_start("address")), what, fix);
-            found.depends_on_scripts_of(link.conf);
         }
     }
 }
@@ -126,14 +125,11 @@ fn check_container_loopback(
             "port {number} refuses all clients outside the container `{}`: {why}",
             container.service
         );
-        match site.script(Effect::ChangesConfig) {
-            Some(doubt) => found.add(
-                Severity::Note,
-                conf.at(line.max(1)),
-                format!("{what}; you can ignore this if {doubt}"),
-                fix,
-            ),
-            None => found.add(Severity::Warning, conf.at(line.max(1)), what, fix),
+        found.add(Severity::Warning, conf.at(line.max(1)), what, fix);
+        if let Some(doubt) = site.script(Effect::ChangesConfig) {
+            found.holds_unless(Severity::Note, &doubt);
+        } else if line == 0 && container.has_unknown_version {
+            found.holds_unless(Severity::Warning, "its image has mosquitto 1");
         }
     }
 }

@@ -5,14 +5,19 @@
 //! [`Edit`] that does the same to the file. Each kind of change also declares its drawback, and
 //! whether `check --fix` may ever make it.
 
+use std::cmp::Reverse;
+
 use super::edit::{Action, Edit};
 use super::{Cost, source};
+use crate::broker::settings::StartType;
 use crate::broker::{BridgeSettings, MosquittoVersion, Settings};
+use crate::conf::advice::bugs::{STALLED_BRIDGE, WIDE_WINDOW};
+use crate::conf::mosquitto::line_numbers::RuleLine;
 use crate::conf::mosquitto::{Config, is_new_in_2_1, rule_line};
 use crate::conf::site::Source;
 use crate::lint::system::{Link, System};
 use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{BridgeRule, BridgeRules, Direction, QoS};
+use crate::mqtt::{BridgeRule, BridgeRules, ClientId, Direction, QoS};
 
 /// Mosquitto's default for `max_queued_messages`.
 pub(super) const USUAL_QUEUE: usize = 1_000;
@@ -28,7 +33,11 @@ pub(in crate::lint) enum Change {
         rule: usize,
         new: Option<BridgeRule>,
     },
+    /// Adds a rule below the others.
+    AddRule(usize, BridgeRule),
     Bridge(usize, BridgeOption),
+    /// Gives a bridge this `remote_clientid`.
+    ClientId(usize, String),
     RemoveBridge(usize),
     Broker(usize, BrokerOption),
 }
@@ -47,6 +56,9 @@ pub(in crate::lint) enum BridgeOption {
     OutgoingRetain(bool),
     RoundRobin,
     NoUnsubscribe,
+    NoTryPrivate,
+    NoNotifications,
+    StartsAutomatically,
 }
 
 /// A line that a broker gets.
@@ -58,11 +70,11 @@ pub(in crate::lint) enum BrokerOption {
 
     UsualQueue,
     OneCopy,
+    NoInflightLimit,
 }
 
 /// Whether `check --fix` may make a change. Each kind of change declares that in
 /// [`Change::safety`].
-#[cfg(feature = "live")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Safety {
     /// It is safe under the conditions that `safety.rs` has for this kind.
@@ -70,18 +82,16 @@ pub(super) enum Safety {
     Unsafe(Hazard),
 }
 
-#[cfg(feature = "live")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum SafeKind {
     /// A rule without a QoS gets QoS 1.
-    RaisesQos { link: usize, rule: usize },
+    RaisesQos { link: usize },
     /// A bridge no longer sends the retain flag that its remote broker refuses.
     ClearsRetain { link: usize },
     /// A broker saves its state.
     Saves { node: usize },
 }
 
-#[cfg(feature = "live")]
 impl SafeKind {
     /// What gets worse with a change of this kind.
     pub(super) fn price(self) -> &'static str {
@@ -100,7 +110,6 @@ impl SafeKind {
 }
 
 /// Why a kind of change is never safe.
-#[cfg(feature = "live")]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Hazard {
     #[error("it replaces a value that you have written")]
@@ -127,9 +136,12 @@ impl BridgeOption {
             Self::PersistentLocalSession => ("local_cleansession", &false),
             Self::SessionExpiry => ("bridge_session_expiry_interval", &DAY_S),
             Self::Mqtt311 => ("bridge_protocol_version", &"mqttv311"),
-            Self::LocalState => ("notifications_local_only", &true),
+            Self::LocalState => (WIDE_WINDOW.cure.option, &WIDE_WINDOW.cure.value),
             Self::TryPrivate => ("try_private", &true),
             Self::OutgoingRetain(retains) => ("bridge_outgoing_retain", retains),
+            Self::NoTryPrivate => ("try_private", &false),
+            Self::NoNotifications => ("notifications", &false),
+            Self::StartsAutomatically => ("start_type", &"automatic"),
             Self::RoundRobin => ("round_robin", &true),
             Self::NoUnsubscribe => ("bridge_attempt_unsubscribe", &false),
         };
@@ -148,6 +160,9 @@ impl BridgeOption {
             Self::LocalState => bridge.notifications_local_only = true,
             Self::TryPrivate => bridge.try_private = true,
             Self::OutgoingRetain(retains) => bridge.outgoing_retain = retains,
+            Self::NoTryPrivate => bridge.try_private = false,
+            Self::NoNotifications => bridge.notifications = false,
+            Self::StartsAutomatically => bridge.start = StartType::Automatic,
             Self::RoundRobin => bridge.round_robin = true,
             Self::NoUnsubscribe => {
                 bridge.attempt_unsubscribe = false;
@@ -166,6 +181,7 @@ impl BrokerOption {
             Self::File(file) => ("persistence_file", file),
 
             Self::UsualQueue => ("max_queued_messages", &USUAL_QUEUE),
+            Self::NoInflightLimit => (STALLED_BRIDGE.cure.option, &STALLED_BRIDGE.cure.value),
             Self::OneCopy => ("allow_duplicate_messages", &false),
         };
         (name, value.to_string())
@@ -182,6 +198,11 @@ impl BrokerOption {
                 for limits in all_limits {
                     limits.max_queued_messages = USUAL_QUEUE;
                     limits.max_queued_for_bridge = USUAL_QUEUE;
+                }
+            }
+            Self::NoInflightLimit => {
+                for limits in all_limits {
+                    limits.max_inflight_messages = 0;
                 }
             }
             Self::OneCopy => {
@@ -219,7 +240,6 @@ impl Change {
 
     /// Whether this kind of change can be safe. No arm has a wildcard for options, so that each new
     /// option must be decided here.
-    #[cfg(feature = "live")]
     pub(super) fn safety(&self, links: &[Link<'_>]) -> Safety {
         use Safety::{Safe, Unsafe};
         match *self {
@@ -236,21 +256,25 @@ impl Change {
                     {
                         Unsafe(Hazard::Overrides)
                     }
-                    (QoS::AtMostOnce, QoS::AtLeastOnce) => Safe(SafeKind::RaisesQos { link, rule }),
+                    (QoS::AtMostOnce, QoS::AtLeastOnce) => Safe(SafeKind::RaisesQos { link }),
                     (_, QoS::ExactlyOnce) => Unsafe(Hazard::NeedsQos2),
                     _ => Unsafe(Hazard::LowersQos),
                 }
             }
+            Self::AddRule(..) => Unsafe(Hazard::ChangesRoutes),
+            Self::ClientId(..) => Unsafe(Hazard::ChangesConnection),
             Self::Bridge(link, option) => match option {
                 BridgeOption::OutgoingRetain(false) => Safe(SafeKind::ClearsRetain { link }),
-                BridgeOption::LocalState | BridgeOption::NoUnsubscribe => {
-                    Unsafe(Hazard::ChangesRoutes)
-                }
+                BridgeOption::LocalState
+                | BridgeOption::NoNotifications
+                | BridgeOption::NoUnsubscribe => Unsafe(Hazard::ChangesRoutes),
                 BridgeOption::PersistentSession
                 | BridgeOption::PersistentLocalSession
                 | BridgeOption::SessionExpiry
                 | BridgeOption::Mqtt311
                 | BridgeOption::TryPrivate
+                | BridgeOption::NoTryPrivate
+                | BridgeOption::StartsAutomatically
                 | BridgeOption::OutgoingRetain(true)
                 | BridgeOption::RoundRobin => Unsafe(Hazard::ChangesConnection),
             },
@@ -258,7 +282,9 @@ impl Change {
                 BrokerOption::Persistence | BrokerOption::Location(_) | BrokerOption::File(_) => {
                     Safe(SafeKind::Saves { node })
                 }
-                BrokerOption::UsualQueue => Unsafe(Hazard::RaisesLimit),
+                BrokerOption::UsualQueue | BrokerOption::NoInflightLimit => {
+                    Unsafe(Hazard::RaisesLimit)
+                }
                 BrokerOption::OneCopy => Unsafe(Hazard::ChangesRoutes),
             },
         }
@@ -267,10 +293,63 @@ impl Change {
     /// The broker whose file it changes.
     pub(super) fn node(&self, links: &[Link<'_>]) -> usize {
         match *self {
-            Self::Rule { link, .. } | Self::Bridge(link, ..) | Self::RemoveBridge(link) => {
-                links[link].local_node
-            }
+            Self::Rule { link, .. }
+            | Self::AddRule(link, _)
+            | Self::Bridge(link, ..)
+            | Self::ClientId(link, _)
+            | Self::RemoveBridge(link) => links[link].local_node,
             Self::Broker(node, ..) => node,
+        }
+    }
+
+    /// The same change at the other brokers that read its file.
+    pub(super) fn twins(&self, system: &System, links: &[Link<'_>]) -> Vec<Self> {
+        let own = self.node(links);
+        let conf = &system.nodes[own].conf;
+        if conf.site().is_none_or(|site| site.source != Source::File) {
+            return Vec::new();
+        }
+        let mut twin = self.clone();
+        let index = *twin.index_mut();
+        let indexes: Vec<_> = if matches!(self, Self::Broker(..)) {
+            (0..system.nodes.len())
+                .filter(|node| *node != own && system.nodes[*node].conf.file == conf.file)
+                .collect()
+        } else {
+            let link = &links[index];
+            let is_twin = |other: &&Link<'_>| {
+                other.local_node != own
+                    && other.at(other.lines.connection) == link.at(link.lines.connection)
+                    && other.settings.rules.len() == link.settings.rules.len()
+            };
+            links.iter().filter(is_twin).map(|other| other.number).collect()
+        };
+        let twins = indexes.into_iter().map(|index| {
+            *twin.index_mut() = index;
+            twin.clone()
+        });
+        twins.collect()
+    }
+
+    /// The index of its bridge or its broker.
+    fn index_mut(&mut self) -> &mut usize {
+        match self {
+            Self::Rule { link: index, .. }
+            | Self::AddRule(index, _)
+            | Self::Bridge(index, _)
+            | Self::ClientId(index, _)
+            | Self::RemoveBridge(index)
+            | Self::Broker(index, _) => index,
+        }
+    }
+
+    /// Changes that are applied in this order keep each other's indexes valid: removals come last, and
+    /// begin with the last rule.
+    pub(super) fn order(&self) -> impl Ord + use<> {
+        match *self {
+            Self::Rule { link, rule, new: None } => Some((link, Reverse(Some(rule)))),
+            Self::RemoveBridge(link) => Some((link, Reverse(None))),
+            _ => None,
         }
     }
 
@@ -279,7 +358,8 @@ impl Change {
         match self {
             Self::Bridge(_, option) => Some(option.line().0),
             Self::Broker(_, option) => Some(option.line().0),
-            Self::Rule { .. } | Self::RemoveBridge(_) => None,
+            Self::ClientId(..) => Some("remote_clientid"),
+            Self::Rule { .. } | Self::AddRule(..) | Self::RemoveBridge(_) => None,
         }
     }
 
@@ -294,8 +374,9 @@ impl Change {
         system: &System,
         links: &[Link<'_>],
     ) -> bool {
+        let twins = changes.iter().flat_map(|change| change.twins(system, links));
         !changes.is_empty()
-            && changes.iter().all(|change| {
+            && changes.iter().cloned().chain(twins).all(|change| {
                 let conf = &system.nodes[change.node(links)].conf;
                 let is_old = conf.settings.limits.mosquitto_version == MosquittoVersion::V2_0;
                 let cannot_read =
@@ -310,8 +391,11 @@ impl Change {
     pub(super) fn cost(&self, system: &System, links: &[Link<'_>]) -> Option<Cost> {
         match self {
             Self::Bridge(_, BridgeOption::OutgoingRetain(false)) => Some(Cost::NotRetained),
+            Self::ClientId(..) => Some(Cost::OneMachine),
             Self::Broker(_, BrokerOption::UsualQueue) => Some(Cost::Memory),
-            Self::Bridge(_, BridgeOption::LocalState) => Some(Cost::NoBridgeState),
+            Self::Bridge(_, BridgeOption::LocalState | BridgeOption::NoNotifications) => {
+                Some(Cost::NoBridgeState)
+            }
             Self::Bridge(link, BridgeOption::TryPrivate)
                 if system.may_lead_to_other_broker(&links[*link]) =>
             {
@@ -345,8 +429,21 @@ impl Change {
             Self::Bridge(link, option) => {
                 let link = &links[link];
                 option.set(&mut conf.settings.bridges[link.index(links)]);
+                if let Some((file, number)) =
+                    link.lines.options.get(option.line().0).map(|old| link.at(*old))
+                {
+                    // The parser's remarks go with the line that is rewritten.
+                    conf.notes.retain(|note| note.file != file || note.line != Some(number));
+                }
                 set(link.lines.options.get(option.line().0), link.lines.connection, option.line())
             }
+            Self::ClientId(link, ref id) => {
+                let (index, start) = (links[link].index(links), links[link].lines.connection);
+                conf.settings.bridges[index].remote_clientid = ClientId::new(id);
+                conf.lines.bridges[index].options.insert("remote_clientid", start);
+                set(None, start, ("remote_clientid", id.clone()))
+            }
+            Self::AddRule(link, ref rule) => add_rule(conf, links[link].index(links), rule),
             Self::RemoveBridge(link) => {
                 // Without rules it does nothing, and the others keep their numbers.
                 conf.settings.bridges[links[link].index(links)].rules = BridgeRules::default();
@@ -358,6 +455,17 @@ impl Change {
         };
         Edit::new(conf, line, action)
     }
+}
+
+/// Adds a rule to a config. Returns the line to edit in the file, and how.
+fn add_rule(conf: &mut Config, bridge_index: usize, rule: &BridgeRule) -> (usize, Action) {
+    let bridge = &mut conf.settings.bridges[bridge_index];
+    let lines = &mut conf.lines.bridges[bridge_index];
+    let line = lines.rules.last().map_or(lines.connection, |last| last.line);
+    lines.rules.push(RuleLine { line, has_qos: true });
+    let rules = bridge.rules.iter().chain([rule]).cloned().collect();
+    bridge.rules = BridgeRules::new(rules, bridge.attempt_unsubscribe);
+    (line, Action::AddBelow(rule_line(rule)))
 }
 
 /// Replaces or removes a rule in a config. Returns the line to edit in the file, and how.

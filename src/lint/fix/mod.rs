@@ -1,13 +1,14 @@
 //! Fixes: changes of config files that remove a finding or a loss.
 //!
 //! ```text
-//! a check, or `proposals` ---> Change ---> `verify`: is the finding gone? ---> Fix, with its Edits
-//!                                                                                |
-//!                                     `check --fix` <--- `safety`: may it be applied unasked?
+//! a check, the table of losses, `--topic` ---> Change ---> Fix, with its Edits and `side_effects`
+//!                                                           |  `verify`: is the finding gone?
+//!                                                           |  `trial`: what is new?
+//!                                                           v  `safety`: may it be applied unasked?
+//!                                                  advice, and `check --fix`
 //! ```
 //!
-//! A simulation knows only its model. So a verified fix is advice, and only `safety` decides what
-//! is applied.
+//! Advice is called *verified* only if none of these objects. Otherwise it names the objection.
 //!
 //! A *finding* is what `twinboard check` reports; a *loss* is one about messages that a failure
 //! would lose. A *link* is a bridge, and a *node* a broker. A config's *site* says how its broker
@@ -16,8 +17,10 @@
 mod change;
 mod edit;
 pub(super) mod proposals;
-#[cfg(feature = "live")]
+#[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only `check` applies fixes unasked"))]
 pub(crate) mod safety;
+pub(super) mod side_effects;
+pub(super) mod trial;
 pub(super) mod verify;
 
 use std::collections::BTreeMap;
@@ -26,13 +29,15 @@ use std::fmt;
 pub(super) use self::change::{BridgeOption, BrokerOption, Change};
 use self::edit::Action;
 pub(crate) use self::edit::Edit;
+use self::safety::Risk;
+use self::trial::NewFindings;
 use super::system::{Link, System};
 use super::{Finding, Severity};
 use crate::conf::mosquitto::{Config, rule_line};
 use crate::conf::site::{Location, Source};
 use crate::mqtt::Topic;
 
-/// Edits that simulation has verified.
+/// Edits that remove a finding or a loss, and what speaks against them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Fix {
     /// In the order of the files and lines.
@@ -42,6 +47,22 @@ pub(crate) struct Fix {
     cost: Option<Cost>,
     /// Set if it changes a broker that has no usable folder for its store.
     bad_location: Option<Location>,
+    side_effects: Vec<Risk>,
+    new_findings: NewFindings,
+    /// What is new only after all fixes of an answer. The last of them has this.
+    new_with_others: NewFindings,
+    /// Whether it trades its finding for another one, so that `check --fix` does not consider it.
+    is_only_advice: bool,
+    approval: Approval,
+}
+
+/// What `check --fix` decides about a fix.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+enum Approval {
+    #[default]
+    NotAsked,
+    Given,
+    Refused(Risk),
 }
 
 /// What a second `check` says about the files with a fix.
@@ -52,23 +73,16 @@ pub(crate) enum Proof {
     NotTried,
     NewFinding(&'static str),
     ChangesAccess,
-}
-
-impl fmt::Display for Proof {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Verified => f.write_str(" (verified by simulation)"),
-            Self::NotTried => Ok(()),
-            Self::NewFinding(id) => write!(f, "; then `check` also reports `{id}`"),
-            Self::ChangesAccess => f.write_str("; that changes who can connect"),
-        }
-    }
+    /// `check --fix` must not change one of the files.
+    FileRisk(Risk),
 }
 
 /// What gets worse with a fix, the mildest first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Cost {
     Memory,
+    /// The bridge has a fixed client id.
+    OneMachine,
     /// A rule no longer has QoS 0.
     Bursts,
     NotRetained,
@@ -95,7 +109,8 @@ impl fmt::Display for Cost {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Memory => f.write_str("that needs more memory"),
-            Self::Bursts => f.write_str("then a burst can fill the queue"),
+Self::OneMachine => f.write_str("each machine with this file needs an id of its own, and what is queued under the old id is lost"),
+Self::Bursts => f.write_str("then a burst can fill the queue"),
             Self::NotRetained => f.write_str("then its messages arrive without the retain flag"),
             Self::NotQueued => f.write_str("then its messages are not queued during a cut"),
             Self::NeedsMosquitto => f.write_str(
@@ -131,12 +146,20 @@ impl Fix {
     /// The fix that these changes would be, and what they make of the system.
     pub(super) fn new(system: &System, links: &[Link<'_>], changes: &[Change]) -> (Self, Changed) {
         let mut confs = Changed::new();
-        let edits = changes.iter().map(|change| {
+        let twins = changes.iter().flat_map(|change| change.twins(system, links));
+        let mut all: Vec<_> = changes.iter().map(|change| (change.clone(), true)).collect();
+        all.extend(twins.filter(|twin| !changes.contains(twin)).map(|twin| (twin, false)));
+        all.sort_by_key(|(change, _)| change.order());
+        all.dedup();
+        let mut edits = Vec::new();
+        for (change, has_edit) in all {
             let node = change.node(links);
             let conf = confs.entry(node).or_insert_with(|| system.nodes[node].conf.clone());
-            (change.apply(links, conf), change.clone())
-        });
-        let mut edits: Vec<_> = edits.collect();
+            let edit = change.apply(links, conf);
+            if has_edit {
+                edits.push((edit, change));
+            }
+        }
         edits.sort_by_key(|(edit, _)| (edit.file.clone(), edit.line));
         edits.dedup_by(|(edit, _), (previous, _)| edit == previous);
         let cost = changes.iter().filter_map(|change| change.cost(system, links)).max();
@@ -144,7 +167,8 @@ impl Fix {
         let mut locations = confs.values().filter_map(Config::site).map(|site| site.location);
         let bad_location =
             locations.find(|location| matches!(location, Location::Unknown | Location::NotFound));
-        (Self { edits, changes, cost, bad_location }, confs)
+        let fix = Self { edits, changes, cost, bad_location, ..Self::default() };
+        (Self { side_effects: side_effects::of(system, links, &fix), ..fix }, confs)
     }
 
     /// The lines that the changes would rewrite in rules, without a simulation.
@@ -160,19 +184,23 @@ impl Fix {
     }
 
     /// The edits whose changes are wanted.
-    #[cfg(feature = "live")]
     fn part(&self, is_wanted: impl Fn(&Change) -> bool) -> Self {
         let all = self.edits.iter().cloned().zip(self.changes.iter().cloned());
         let (edits, changes) = all.filter(|(_, change)| is_wanted(change)).unzip();
-        Self { edits, changes, cost: self.cost.clone(), bad_location: self.bad_location }
+        Self { edits, changes, ..Self::default() }
     }
 
     /// Of two fixes, the one with the lower rank is better.
     pub(super) fn rank(&self) -> u8 {
         match self.cost {
-            None | Some(Cost::Memory | Cost::Bursts | Cost::NotRetained | Cost::NeedsMosquitto) => {
-                0
-            }
+            None
+            | Some(
+                Cost::Memory
+                | Cost::OneMachine
+                | Cost::Bursts
+                | Cost::NotRetained
+                | Cost::NeedsMosquitto,
+            ) => 0,
             Some(Cost::Duplicates | Cost::NotQueued) => 1,
             Some(Cost::NoBridgeState) => 2,
             Some(Cost::Renames { .. } | Cost::Stops { .. }) => 3,
@@ -189,7 +217,7 @@ impl Fix {
         Edit::words(&self.edits, here)
     }
 
-    /// The [`Self::steps`] of a verified fix, followed by its drawback.
+    /// The [`Self::steps`] with all that speaks against them, for a caller without a second check.
     pub(crate) fn words(&self, here: &str) -> String {
         self.words_with(here, &Proof::Verified)
     }
@@ -204,10 +232,7 @@ impl Fix {
         } else {
             ""
         };
-        let adds_persistence = self
-            .changes
-            .iter()
-            .any(|change| matches!(change, Change::Broker(_, BrokerOption::Persistence)));
+        let adds_persistence = self.adds_persistence();
         let location = match self.bad_location {
             Some(Location::NotFound) if adds_persistence => {
                 "; first create the folder in `persistence_location`"
@@ -217,7 +242,43 @@ impl Fix {
             }
             _ => "",
         };
-        format!("{}{proof}{cost}{version}{location}", self.steps(here))
+        let mut words = self.steps(here) + &self.judgement(proof, !location.is_empty());
+        for risk in &self.side_effects {
+            words += &format!("; but {risk}");
+        }
+        let new = self.new_findings.words("then");
+        let with_others = self.new_with_others.words("after all these fixes,");
+        format!("{words}{cost}{version}{location}{new}{with_others}")
+    }
+
+    /// The word "verified", or else an objection that the other words of the advice do not give.
+    fn judgement(&self, proof: &Proof, names_location: bool) -> String {
+        let is_named = |risk: &Risk| match risk {
+            Risk::NoLocation | Risk::NoFolder => names_location,
+            Risk::NewFinding(id) => self.new_findings.mistakes.contains(id),
+            // The steps say where the lines belong.
+            Risk::NoConfigFile => true,
+            _ => self.side_effects.contains(risk),
+        };
+        match (proof, &self.approval) {
+            (Proof::NewFinding(id), _) if !self.new_findings.mistakes.contains(id) => {
+                format!("; then `check` also reports `{id}`")
+            }
+            (Proof::ChangesAccess, _) => "; that changes who can connect".to_owned(),
+            (_, Approval::Refused(risk)) | (Proof::FileRisk(risk), _) if !is_named(risk) => {
+                format!(" (not done by `--fix`: {risk})")
+            }
+            (Proof::Verified, Approval::Given) if self.new_findings.is_empty() => {
+                " (verified by simulation)".to_owned()
+            }
+            _ => String::new(),
+        }
+    }
+
+    fn adds_persistence(&self) -> bool {
+        self.changes
+            .iter()
+            .any(|change| matches!(change, Change::Broker(_, BrokerOption::Persistence)))
     }
 }
 

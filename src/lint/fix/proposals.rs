@@ -7,6 +7,7 @@
 
 use super::{BridgeOption, BrokerOption, Change};
 use crate::broker::event::DropReason;
+use crate::conf::advice::bugs::{self, Cure, STALLED_BRIDGE, WIDE_WINDOW};
 use crate::conf::mosquitto::Config;
 use crate::conf::site::{Location, StoreFault, StoreRival};
 use crate::experiment::{Cause, Way};
@@ -95,6 +96,19 @@ pub(in crate::lint) fn for_bridge(link: &Link<'_>, ways: &[Way], cause: Cause) -
             ways.iter().filter_map(|way| link.sender(way.direction)).map(longer_queue).collect(),
         ],
     }
+}
+
+/// The changes that give a bridge and its known brokers the cure for a bug with QoS 2.
+pub(in crate::lint) fn for_cure(system: &System, link: &Link<'_>, cure: Cure) -> Vec<Change> {
+    if cure == WIDE_WINDOW.cure {
+        return vec![Change::Bridge(link.number, BridgeOption::LocalState)];
+    }
+    debug_assert_eq!(cure, STALLED_BRIDGE.cure);
+    if link.conf.image().is_some_and(|image| !STALLED_BRIDGE.is_in(image)) {
+        return Vec::new();
+    }
+    let limited = link.brokers().filter(|node| bugs::can_stall(&system.nodes[*node].conf.settings));
+    limited.map(|node| Change::Broker(node, BrokerOption::NoInflightLimit)).collect()
 }
 
 /// The sets of changes that give a bridge a persistent session, the best first. There is at

@@ -18,9 +18,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::change::{Hazard, SafeKind, Safety, USUAL_QUEUE};
-use super::verify::{counts, with_confs, work};
-use super::{BrokerOption, Change, Edit, Fix};
+use super::change::{Hazard, SafeKind, Safety};
+use super::trial::{Counts, NewFindings};
+use super::verify::{with_confs, work};
+use super::{BrokerOption, Change, Edit, Fix, side_effects};
 use crate::compat::markers::is_about_unreadable;
 use crate::conf::MistakeKind;
 use crate::conf::mosquitto::Config;
@@ -31,7 +32,6 @@ use crate::lint::limits::{Place, gaps_of_bridge, gaps_of_broker};
 use crate::lint::routing::Walks;
 use crate::lint::system::{Link, Node, System};
 use crate::lint::{Finding, find_all};
-use crate::mqtt::packet::ProtocolLevel;
 use crate::mqtt::{Direction, QoS, Topic};
 
 /// The limit for all simulations together, in the unit of [`work`].
@@ -79,7 +79,7 @@ pub(crate) enum Risk {
     #[error("broker `{0}` may save its data in the same file")]
     SharedStore(String),
     #[error(
-        "after a restart, bridge `{0}` would overwrite newer retained messages with the saved ones"
+        "after a restart, bridge `{0}` would overwrite newer retained messages with the saved ones, unless it forwards each topic in one direction only"
     )]
     StaleRetained(String),
     #[error("after a restart, `{0}` would get its session back without its shared subscription")]
@@ -127,7 +127,8 @@ pub(crate) fn decide<'a>(
 ) -> Vec<Decision> {
     let links: Vec<_> = system.links().collect();
     let mut seen = BTreeSet::new();
-    let parts = fixes.into_iter().flat_map(|fix| parts(fix, &links));
+    let parts =
+        fixes.into_iter().filter(|fix| !fix.is_only_advice).flat_map(|fix| parts(fix, &links));
     let parts: Vec<_> = parts.filter(|part| seen.insert(part.edits.clone())).collect();
     if parts.is_empty() {
         return Vec::new();
@@ -186,27 +187,44 @@ struct Sent<'a> {
 }
 
 /// The system before any fix.
-struct Baseline<'a> {
+pub(super) struct Baseline<'a> {
     system: &'a System,
     links: Vec<Link<'a>>,
     walks: Arc<Walks>,
     has_loop: bool,
-    /// How many findings each check has.
-    counts: BTreeMap<&'static str, usize>,
+    counts: Counts,
     /// The ids of the findings that are no losses, by their files and lines.
     mistakes: BTreeMap<(String, usize), &'static str>,
 }
 
 impl<'a> Baseline<'a> {
-    fn new(system: &'a System, links: Vec<Link<'a>>) -> Self {
+    pub(super) fn new(system: &'a System, links: Vec<Link<'a>>) -> Self {
         let walks = Arc::new(Walks::of(system, None));
         let found = find_all(system, &walks);
-        let counts = counts(&found);
+        let counts = Counts::of(&found);
         let mistakes = found.into_iter().rev().filter(|(finding, _)| !finding.is_loss());
         let mistakes =
             mistakes.filter_map(|(Finding { id, file, line, .. }, _)| Some(((file, line?), id)));
         let has_loop = walks.all.iter().any(|walk| !walk.loops.is_empty());
         Self { system, links, walks, has_loop, counts, mistakes: mistakes.collect() }
+    }
+
+    /// Why `check --fix` would not apply this fix, or a part of it.
+    pub(super) fn objection(&self, fix: &Fix) -> Option<Risk> {
+        let in_files = parts(fix, &self.links).iter().find_map(|part| self.risk_in_files(part));
+        in_files.or_else(|| self.harm(&fix.changes))
+    }
+
+    pub(super) fn new_findings(&self, changes: &[Change]) -> NewFindings {
+        let (fixed, walks) = self.after(changes);
+        Counts::of(&find_all(&fixed, &walks)).new_since(&self.counts)
+    }
+
+    fn after(&self, changes: &[Change]) -> (System, Arc<Walks>) {
+        let (_, confs) = Fix::new(self.system, &self.links, changes);
+        let fixed = with_confs(self.system, confs);
+        let walks = Arc::new(Walks::of(&fixed, Some(&self.walks)));
+        (fixed, walks)
     }
 
     /// The first two tests: each change is of a kind that can be safe, and the files meet the
@@ -236,11 +254,12 @@ impl<'a> Baseline<'a> {
         if overrides {
             return Some(Risk::Kind(Hazard::Overrides));
         }
-        kinds.into_iter().find_map(|kind| match kind {
-            SafeKind::RaisesQos { link, rule } => self.risk_of_raising_qos(&self.links[link], rule),
+        let of_kinds = kinds.into_iter().find_map(|kind| match kind {
+            SafeKind::RaisesQos { link } => self.risk_at_bridge(&self.links[link]),
             SafeKind::ClearsRetain { link } => self.risk_of_clearing_retain(&self.links[link]),
             SafeKind::Saves { node } => self.risk_of_saving(node, fix),
-        })
+        });
+        of_kinds.or_else(|| side_effects::of(self.system, &self.links, fix).into_iter().next())
     }
 
     fn risk_of_edit(&self, edit: &Edit) -> Option<Risk> {
@@ -275,51 +294,11 @@ impl<'a> Baseline<'a> {
 
     /// What stands against any change of a bridge, in its own settings or at its two brokers.
     fn risk_at_bridge(&self, link: &Link<'_>) -> Option<Risk> {
-        if let Some(risk) = brokers_of(link).find_map(|node| self.risk_at_broker(node)) {
+        if let Some(risk) = link.brokers().find_map(|node| self.risk_at_broker(node)) {
             return Some(risk);
         }
-        let gap = gaps_of_bridge(link).into_iter().next()?;
+        let gap = gaps_of_bridge(self.system, link).into_iter().next()?;
         Some(Risk::NotFollowed(gap.place))
-    }
-
-    /// What stands against QoS 1 for a rule. A QoS 0 message is sent at once, but with QoS 1 it
-    /// needs a place in flight or in the queue.
-    fn risk_of_raising_qos(&self, link: &Link<'_>, rule: usize) -> Option<Risk> {
-        // A broker is tight if its config lets it queue less than mosquitto does by default.
-        let is_tight = |node: &usize| {
-            let Config { settings, lines, .. } = &self.system.nodes[*node].conf;
-            let limits = &settings.limits;
-            let sends = [Direction::Out, Direction::In].into_iter().any(|direction| {
-                link.settings.rules[rule].goes(direction) && link.sender(direction) == Some(*node)
-            });
-            // In mosquitto, each queued QoS 0 message keeps one of the places in flight.
-            let loses_places = sends && limits.queue_qos0_messages && limits.like_mosquitto;
-            (1..USUAL_QUEUE).contains(&limits.max_queued_messages)
-                || limits.max_queued_bytes > 0 && lines.options.contains_key("max_queued_bytes")
-                || limits.memory_limit > 0 && lines.options.contains_key("memory_limit")
-                || loses_places
-        };
-        if let Some(risk) = self.risk_at_bridge(link) {
-            return Some(risk);
-        }
-        if let Some(node) = brokers_of(link).find(is_tight) {
-            return Some(Risk::TightQueue(self.system.nodes[node].name.clone()));
-        }
-        [Direction::Out, Direction::In]
-            .into_iter()
-            .filter(|direction| link.settings.rules[rule].goes(*direction))
-            .find_map(|direction| self.size_limit(link, direction))
-    }
-
-    /// The risk of a size limit at the receiving broker, which ends the connection over a message
-    /// that is too large. With QoS 1, that message then blocks all others.
-    fn size_limit(&self, link: &Link<'_>, direction: Direction) -> Option<Risk> {
-        let node = if direction == Direction::Out { link.remote_node? } else { link.local_node };
-        let Node { name, conf, .. } = &self.system.nodes[node];
-        let has_limit = conf.lines.options.contains_key("max_packet_size")
-            || conf.settings.limits.message_size_limit > 0
-                && link.settings.level == ProtocolLevel::V5;
-        if has_limit { Some(Risk::SizeLimit(name.clone())) } else { None }
     }
 
     /// What stands against `bridge_outgoing_retain false`. The bridge must have one address, which
@@ -346,11 +325,7 @@ impl<'a> Baseline<'a> {
     /// What stands against persistence for a broker.
     fn risk_of_saving(&self, node: usize, fix: &Fix) -> Option<Risk> {
         let broker = &self.system.nodes[node];
-        self.risk_at_broker(node)
-            .or_else(|| self.risk_of_store(&broker.conf, fix))
-            .or_else(|| self.risk_of_stale_retained(node))
-            .or_else(|| risk_of_shared_subscription(broker, fix))
-            .or_else(|| self.risk_of_blocked_bridge(node))
+        self.risk_at_broker(node).or_else(|| self.risk_of_store(&broker.conf, fix))
     }
 
     /// What stands against the folder or the file in which the broker would save.
@@ -359,7 +334,7 @@ impl<'a> Baseline<'a> {
         // A broker with persistence may have saved data in its working folder, except in
         // mosquitto's plain image.
         let may_have_saved =
-            !adds_persistence(fix) && (site.container.is_none() || site.store_fault.is_none());
+            !fix.adds_persistence() && (site.container.is_none() || site.store_fault.is_none());
         match site.location {
             Location::Unknown => return Some(Risk::NoLocation),
             Location::NotFound => return Some(Risk::NoFolder),
@@ -377,32 +352,6 @@ impl<'a> Baseline<'a> {
         let has_unread = |node: &Node| !node.conf.origins.unread_includes.is_empty();
         if site.may_be_included && (names_file || self.system.nodes.iter().any(has_unread)) {
             return Some(Risk::MayBeIncluded(conf.file.clone()));
-        }
-        None
-    }
-
-    /// Finds a bridge that would spread the saved retained messages. Without persistence, the
-    /// broker starts empty, and gets the newest ones back over that bridge.
-    fn risk_of_stale_retained(&self, node: usize) -> Option<Risk> {
-        let mut bridges = self.links.iter().filter(|link| brokers_of(link).any(|end| end == node));
-        let link = bridges.find(|link| {
-            self.system.ways(link).iter().any(|way| way.outcome.retained == Some(Retained::Stale))
-        })?;
-        Some(Risk::StaleRetained(link.settings.name.clone()))
-    }
-
-    /// Finds a bridge that a too large message in this broker's queue can block. Without
-    /// persistence, a restart frees that bridge.
-    fn risk_of_blocked_bridge(&self, node: usize) -> Option<Risk> {
-        for link in &self.links {
-            for direction in [Direction::Out, Direction::In] {
-                if link.sender(direction) == Some(node)
-                    && link.rules_for(direction).any(|(rule, _)| rule.qos() > QoS::AtMostOnce)
-                    && let Some(risk) = self.size_limit(link, direction)
-                {
-                    return Some(risk);
-                }
-            }
         }
         None
     }
@@ -440,20 +389,13 @@ impl<'a> Baseline<'a> {
 
     /// What gets worse with these changes.
     fn harm(&self, changes: &[Change]) -> Option<Risk> {
-        let (_, confs) = Fix::new(self.system, &self.links, changes);
-        let fixed = with_confs(self.system, confs);
-        let after = Arc::new(Walks::of(&fixed, Some(&self.walks)));
+        let (fixed, after) = self.after(changes);
         if !(self.walks.is_complete && after.is_complete) {
             return Some(Risk::TooLarge);
         }
         let new_finding = || {
-            let remaining = find_all(&fixed, &after);
-            let new_counts = counts(&remaining);
-            let mut remaining =
-                remaining.iter().map(|(finding, _)| finding).filter(|finding| !finding.is_loss());
-            remaining
-                .find(|finding| new_counts.get(finding.id) > self.counts.get(finding.id))
-                .map(|finding| Risk::NewFinding(finding.id))
+            let new = Counts::of(&find_all(&fixed, &after)).new_since(&self.counts);
+            new.mistakes.first().map(|id| Risk::NewFinding(id))
         };
         self.risk_in_routes(&after).or_else(|| self.risk_in_cuts(&fixed)).or_else(new_finding)
     }
@@ -502,27 +444,6 @@ impl<'a> Baseline<'a> {
             if loses_more { Some(Risk::LosesMore(old.settings.name.clone())) } else { None }
         })
     }
-}
-
-fn adds_persistence(fix: &Fix) -> bool {
-    fix.changes.iter().any(|change| matches!(change, Change::Broker(_, BrokerOption::Persistence)))
-}
-
-/// Finds a client whose session mosquitto would restore without its shared subscription.
-fn risk_of_shared_subscription(broker: &Node, fix: &Fix) -> Option<Risk> {
-    if !adds_persistence(fix) || !broker.conf.settings.limits.like_mosquitto {
-        return None;
-    }
-    let member = broker
-        .clients
-        .iter()
-        .find(|client| client.subscribes.iter().any(|(filter, _)| filter.group().is_some()))?;
-    Some(Risk::SharedSubscription(member.id.clone()))
-}
-
-/// The brokers of a bridge that are in the system.
-fn brokers_of(link: &Link<'_>) -> impl Iterator<Item = usize> + use<> {
-    [link.local_node].into_iter().chain(link.remote_node)
 }
 
 /// For each message, the brokers and the topics at which it arrives, with its highest QoS there.

@@ -1,8 +1,8 @@
 //! Verifies the changes that a check proposes: applies them to a copy of the system, and runs all
 //! checks again.
 //!
-//! The changes are a fix if their finding is gone, and no new one has appeared. New notes on losses
-//! do not count, because a message that is now queued can be lost with that queue.
+//! The changes are a fix if their finding is gone, and no new one has appeared. If each proposal
+//! brings a new finding, the first that helps is only advised, and names what it brings.
 //!
 //! A *loss* is a finding about messages that a failure would lose. The checks read *walks*: each
 //! records where one simulated test message goes, with a *hop* for each bridge that it crosses.
@@ -12,11 +12,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::proposals::Proposals;
-use super::{Advised, Change, Changed, Cost, Fix, source};
+use super::trial::{Counts, Trials};
+use super::{Advised, Change, Changed, Cost, Fix, side_effects, source};
 use crate::conf::site::Source;
 use crate::lint::routing::Walks;
 use crate::lint::system::{Link, System};
-use crate::lint::{Finding, Severity, find_all};
+use crate::lint::{Depth, Finding, find_all};
 use crate::mqtt::Topic;
 
 /// The limit for all tries together, in hops of messages.
@@ -25,20 +26,25 @@ const MAX_WORK: usize = 15_000;
 const BROKER_WORK: usize = 50;
 const TRY_WORK: usize = 300;
 
-/// Gives each finding the best of its proposals that is a fix.
+/// Gives each of these findings the best of its proposals that is a fix. `counts` are those of all
+/// findings of the system.
 pub(in crate::lint) fn try_all(
     system: &System,
     walks: &Walks,
-    found: Vec<(Finding, Vec<Vec<Change>>)>,
+    counts: Counts,
+    found: Vec<(Finding, Proposals)>,
+    depth: Depth,
 ) -> Vec<(Finding, Option<Fix>)> {
-    let before = Before { system, links: system.links().collect(), walks, counts: counts(&found) };
-    let mut tries_left = MAX_WORK / work(system, walks);
+    let trials = Trials::new(system);
+    let before = Before { system, links: &trials.links, walks, counts };
+    let mut tries_left = if depth == Depth::Fixes { MAX_WORK / work(system, walks) } else { 0 };
     let confs = system.nodes.iter().map(|node| &node.conf);
     let vernemq: BTreeSet<_> =
         confs.filter(|conf| source(conf) == Source::VerneMq).map(|conf| &conf.file).collect();
     let fixed = found.into_iter().map(|(mut finding, proposals)| {
         let tries_before = tries_left;
-        let best = before.best_fix(&finding, &proposals, &mut tries_left);
+        let best =
+            before.best_fix(&finding, &proposals, &mut tries_left).map(|fix| trials.approve(fix));
         let is_tried = tries_left < tries_before;
         finding.fix = match &best {
             Some(fix) => fix.words(&finding.file),
@@ -48,7 +54,10 @@ pub(in crate::lint) fn try_all(
                     finding.fix
                 )
             }
-            None => finding.fix,
+            None => match proposals.first() {
+                Some(changes) => with_side_effects(finding.fix, system, &trials.links, changes),
+                None => finding.fix,
+            },
         };
         if vernemq.contains(&finding.file) {
             for_vernemq(&finding).clone_into(&mut finding.fix);
@@ -56,8 +65,37 @@ pub(in crate::lint) fn try_all(
         (finding, best, proposals)
     });
     let mut fixed: Vec<_> = fixed.collect();
-    withdraw_conflicting_advice(&mut fixed, &before.links);
-    fixed.into_iter().map(|(finding, fix, _)| (finding, fix)).collect()
+    withdraw_conflicting_advice(&mut fixed, before.links);
+    let mut fixed: Vec<_> = fixed.into_iter().map(|(finding, fix, _)| (finding, fix)).collect();
+    try_together(&mut fixed, &trials);
+    fixed
+}
+
+/// Lets the last fix name the findings that only all fixes together bring.
+fn try_together(found: &mut [(Finding, Option<Fix>)], trials: &Trials<'_>) {
+    let fixes: Vec<_> = found.iter().filter_map(|(_, fix)| fix.as_ref()).collect();
+    if fixes.len() < 2 {
+        return;
+    }
+    let changes: Vec<_> = fixes.iter().flat_map(|fix| fix.changes.clone()).collect();
+    let Some(new) = trials.new_findings(&changes) else { return };
+    let new = fixes.iter().fold(new, |new, fix| new.without(&fix.new_findings));
+    if let Some((finding, Some(fix))) = found.iter_mut().rfind(|(_, fix)| fix.is_some()) {
+        fix.new_with_others = new;
+        finding.fix = fix.words(&finding.file);
+    }
+}
+
+/// The general advice of a finding whose changes were not simulated, with the harm that they can do.
+fn with_side_effects(
+    advice: String,
+    system: &System,
+    links: &[Link<'_>],
+    changes: &[Change],
+) -> String {
+    let fix = Fix { changes: changes.to_vec(), ..Fix::default() };
+    let risks = side_effects::of(system, links, &fix);
+    risks.iter().fold(advice, |words, risk| format!("{words}; but {risk}"))
 }
 
 /// Where two findings would rewrite a line differently, the less urgent one loses its fix, and
@@ -70,10 +108,13 @@ fn withdraw_conflicting_advice(
     let mut ordered: Vec<_> = fixed.iter_mut().collect();
     ordered.sort_by_key(|(finding, ..)| (finding.is_loss(), !finding.is_about_a_line()));
     let mut advised = Advised::default();
+    let mut removed_rules = BTreeSet::new();
     for (finding, fix, proposals) in ordered {
         // The words of a loss without a verified fix are those of its first proposal.
         let instead = match (&fix, proposals.first()) {
-            (Some(fix), _) => advised.instead_of(fix),
+            (Some(fix), _) => advised.instead_of(fix).or_else(|| {
+empties_bridge(fix, links, &mut removed_rules).then(|| "first correct the other findings about this bridge, and then run `check` again".to_owned())
+}),
             (None, Some(changes)) if finding.is_loss() => {
                 advised.instead_of(&Fix::outline(links, changes))
             }
@@ -86,6 +127,25 @@ fn withdraw_conflicting_advice(
             advised.add(finding, fix.as_ref());
         }
     }
+}
+
+/// Whether a fix would remove the last rule that earlier fixes leave in a bridge, with which mosquitto
+/// does not start. If not, its own removals are added to `removed`.
+fn empties_bridge(fix: &Fix, links: &[Link<'_>], removed: &mut BTreeSet<(String, usize)>) -> bool {
+    let mut with_fix = removed.clone();
+    for (change, edit) in fix.changes.iter().zip(&fix.edits) {
+        if let Change::Rule { link, new: None, .. } = change
+            && with_fix.insert((edit.file.clone(), edit.line))
+        {
+            let mut rules =
+                (0..links[*link].lines.rules.len()).map(|rule| links[*link].rule_at(rule));
+            if rules.all(|(file, number)| with_fix.contains(&(file.to_owned(), number))) {
+                return true;
+            }
+        }
+    }
+    *removed = with_fix;
+    false
 }
 
 /// What one simulation of a changed system costs.
@@ -109,10 +169,9 @@ fn for_vernemq(finding: &Finding) -> &'static str {
 /// The system before any fix.
 struct Before<'a> {
     system: &'a System,
-    links: Vec<Link<'a>>,
+    links: &'a [Link<'a>],
     walks: &'a Walks,
-    /// How many findings each check has.
-    counts: BTreeMap<&'static str, usize>,
+    counts: Counts,
 }
 
 impl Before<'_> {
@@ -126,16 +185,17 @@ impl Before<'_> {
     ) -> Option<Fix> {
         let readable = proposals
             .iter()
-            .filter(|changes| Change::are_readable(changes, self.system, &self.links));
+            .filter(|changes| Change::are_readable(changes, self.system, self.links));
+        let rank = |fix: &Fix| if fix.is_only_advice { u8::MAX } else { fix.rank() };
         let mut best: Option<Fix> = None;
         for changes in readable.take(*tries_left) {
             *tries_left -= 1;
             let Some(fix) = self.verify(finding, changes) else { continue };
             // No other proposal can be better.
-            if fix.rank() == 0 {
+            if rank(&fix) == 0 {
                 return Some(fix);
             }
-            if best.as_ref().is_none_or(|best| fix.rank() < best.rank()) {
+            if best.as_ref().is_none_or(|best| rank(&fix) < rank(best)) {
                 best = Some(fix);
             }
         }
@@ -149,48 +209,38 @@ impl Before<'_> {
         let fixed = with_confs(system, confs);
         let after = Arc::new(Walks::of(&fixed, Some(walks)));
         let remaining = find_all(&fixed, &after);
-        // A loop or a refusal hides what the messages lose, so its fix may reveal losses.
-        let hides_losses = ["loop", "refused"].contains(&finding.id);
-        let matters =
-            |other: &Finding| !other.is_loss() || other.severity > Severity::Note && !hides_losses;
-        let new_counts = counts(&remaining);
-        let is_new =
-            |other: &Finding| matters(other) && new_counts.get(other.id) > old_counts.get(other.id);
+        let new_counts = Counts::of(&remaining);
         // This is how many findings of the same check may remain.
         let max_count = match finding.id {
             // A loop that stays is as bad as two.
             "loop" => 0,
             // With persistence, the note on the save interval takes the place of this finding.
-            "memory-only" => old_counts[finding.id],
-            _ => old_counts[finding.id] - 1,
+            "memory-only" => old_counts.like(finding),
+            _ => old_counts.like(finding) - 1,
         };
-        if new_counts.get(finding.id) > Some(&max_count)
-            || remaining.iter().any(|(other, _)| other == finding || is_new(other))
-        {
+        if remaining.iter().any(|(other, _)| other == finding) {
             return None;
         }
-        Some(Fix { cost: fix.cost.clone().max(cost_in_routes(walks, &after)), ..fix })
+        let mut new_findings = new_counts.new_since(old_counts);
+        if new_counts.like(finding) > max_count {
+            new_findings.add(finding);
+        }
+        // A loop or a refusal hides what the messages lose, so its fix may reveal losses.
+        let hides_losses = ["loop", "refused", "service"].contains(&finding.id);
+        let is_only_advice =
+            !new_findings.mistakes.is_empty() || !hides_losses && !new_findings.losses.is_empty();
+        let cost = fix.cost.clone().max(cost_in_routes(walks, &after));
+        Some(Fix { cost, new_findings, is_only_advice, ..fix })
     }
 }
 
 /// The system with these configurations.
-pub(super) fn with_confs(system: &System, changed: Changed) -> System {
+pub(in crate::lint) fn with_confs(system: &System, changed: Changed) -> System {
     let mut system = system.clone();
     for (node, conf) in changed {
         system.nodes[node].conf = conf;
     }
     system
-}
-
-/// How many findings each check has.
-pub(in crate::lint) fn counts(
-    found: &[(Finding, Vec<Vec<Change>>)],
-) -> BTreeMap<&'static str, usize> {
-    let mut counts = BTreeMap::new();
-    for (finding, _) in found {
-        *counts.entry(finding.id).or_default() += 1;
-    }
-    counts
 }
 
 /// The worst thing that happens to a message which has reached another broker before.

@@ -25,6 +25,7 @@ use bytes::Bytes;
 use super::ledger::Message;
 pub(crate) use super::ledger::journeys::{Beginning, Journeys};
 use crate::broker::event::DropReason;
+use crate::conf::advice::bugs::Cure;
 use crate::mqtt::{ClientId, Direction, Filter, QoS, Reason, Topic};
 use crate::system::name::{CableName, NodeName};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
@@ -116,6 +117,8 @@ pub(crate) struct Hop {
     pub entries: Vec<Arc<Entry>>,
     /// The line of a config file that would forward it to somebody who wants it.
     pub missing_rule: Option<String>,
+    /// The further lines that this rule needs.
+    pub rule_needs: Vec<Cure>,
     pub in_mosquitto: Option<InMosquitto>,
 }
 
@@ -299,6 +302,7 @@ impl Hop {
             is_inferred: false,
             entries: Vec::new(),
             missing_rule: None,
+            rule_needs: Vec::new(),
             in_mosquitto: None,
         }
     }

@@ -128,6 +128,14 @@ fn words_of_state(
             let mut why = "No rule matches it in this direction.".to_owned();
             if let Some(rule) = &hop.missing_rule {
                 why += &format!(" Add a rule such as \"{rule}\" to {}.", conf_file(system, local));
+                if !hop.rule_needs.is_empty() {
+                    let lines =
+                        hop.rule_needs.iter().map(|cure| format!("\"{cure}\" {}", cure.place));
+                    why += &format!(
+                        " For QoS 2, mosquitto needs {}.",
+                        crate::text::joined(lines, "and")
+                    );
+                }
             }
             Words::new(format!("not forwarded by {to}"), why)
         }

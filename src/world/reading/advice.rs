@@ -54,12 +54,13 @@ pub(super) fn add_advice(snapshot: &Snapshot, journey: &mut Journey) {
             filter.matches(topic) && !(crossing.renames() && filter.as_str() == "#")
         };
         if !has_rule
-            && let Some((rule, reached)) = crossings.new_rule(crossing, &visit.topic, hop.qos)
+            && let Some((new, reached)) = crossings.new_rule(crossing, &visit.topic, Some(hop.qos))
             && reached.iter().any(|(broker, topic)| filters_at(snapshot, broker).iter().any(|filter| wants(filter, topic)))
             // With publishers on both sides, one direction is a decision and no mistake.
             && !reached.iter().any(|(broker, topic)| has_publisher(snapshot, broker, topic))
         {
-            hop.missing_rule = Some(rule_line(&rule));
+            hop.missing_rule = Some(rule_line(&new.rule));
+            hop.rule_needs = new.needs;
         }
     }
 }
@@ -190,6 +191,15 @@ mod tests {
 
         let chain = brokers(&[&bridge(1884, "topic x out"), &bridge(1885, "topic # out"), ""]);
         assert_eq!(advice(&chain, &["mosquitto_sub -p 1885 -t t", PUBLISH]), ["topic t out 1"]);
+    }
+
+    #[test]
+    fn the_rule_keeps_the_qos_as_far_as_the_remote_broker_allows() {
+        let publish = "mosquitto_pub -p 1883 -t t -m 1 -q 2";
+        for (limit, rule) in [("", "topic t out 2"), ("max_qos 1", "topic t out 1")] {
+            let pair = brokers(&[&bridge(1884, "topic other out 1"), limit]);
+            assert_eq!(advice(&pair, &[SUBSCRIBE, publish]), [rule]);
+        }
     }
 
     #[test]

@@ -8,9 +8,11 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use super::advice::is_mosquitto;
 use crate::broker::BridgeSettings;
+use crate::conf::advice::new_rule::{BridgeEnds, NewRule};
 use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{BridgeRule, BridgeRules, Direction, QoS, Topic};
+use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
 use crate::system::{HostName, System};
 use crate::world::snapshot::{BridgeState, CableState, RunState, Snapshot};
 
@@ -84,26 +86,6 @@ impl<'a> Crossing<'a> {
         !self.bridge.try_private && self.bridge.level != ProtocolLevel::V5
     }
 
-    /// A rule that forwards a topic under its own name, and leaves the other direction as it is.
-    /// Peers and the nodes of a cluster have no rules.
-    fn rule_for(&self, topic: &Topic, qos: QoS) -> Option<BridgeRule> {
-        if self.bridge.peer {
-            return None;
-        }
-        let old = &self.bridge.rules;
-        let opposite_matches =
-            |rules: &BridgeRules| rules.matching(self.direction.opposite(), topic).len();
-        // An `out` rule ends the subscription of an `in` rule with the same pattern.
-        [self.direction, Direction::Both].into_iter().find_map(|direction| {
-            let rule =
-                BridgeRule::new(&BridgeRule::pattern_for(topic), direction, qos, "", "").ok()?;
-            let all = old.iter().chain([&rule]).cloned().collect();
-            let new = BridgeRules::new(all, self.bridge.attempt_unsubscribe);
-            let (_, name) = new.forward(self.direction, topic)?;
-            (name == *topic && opposite_matches(&new) == opposite_matches(old)).then_some(rule)
-        })
-    }
-
     /// The name of a topic before the bridge; none if no rule brings it.
     pub(crate) fn backward(&self, topic: &Topic) -> Option<Topic> {
         let arrives = |source: &Topic| self.forward(source).as_ref() == Some(topic);
@@ -167,6 +149,31 @@ pub(crate) struct Route {
 }
 
 impl<'a> Crossings<'a> {
+    /// The bridge of a crossing with its brokers; none for peers, which need no rules.
+    fn ends(&self, crossing: &Crossing<'a>) -> Option<BridgeEnds<'a>> {
+        let Crossing { from, to, bridge, direction, .. } = *crossing;
+        if bridge.peer {
+            return None;
+        }
+        let boards = if direction == Direction::Out { [from, to] } else { [to, from] };
+        let [local, remote] = boards.map(|board| {
+            let (.., broker) =
+                self.snapshot.system.brokers().find(|(_, host, _)| host.name == *board)?;
+            Some(broker)
+        });
+        let remote = &remote?.settings;
+        Some(BridgeEnds {
+            bridge,
+            local: &local?.settings,
+            is_mosquitto: is_mosquitto(local?),
+            remote: Some(remote),
+            service: remote
+                .service
+                .as_ref()
+                .map(|stand_in| (stand_in.service, bridge.remote_clientid.as_str())),
+        })
+    }
+
     /// A rule with which the crossing `first` would forward a topic, and the brokers that would
     /// then get the message, each with its topic there. `None` if there is no valid rule, or the
     /// rule would make a loop.
@@ -174,11 +181,11 @@ impl<'a> Crossings<'a> {
         &self,
         first: &Crossing<'a>,
         topic: &Topic,
-        qos: QoS,
-    ) -> Option<(BridgeRule, Vec<(&'a HostName, Topic)>)> {
-        let rule = first.rule_for(topic, qos)?;
+        published: Option<QoS>,
+    ) -> Option<(NewRule, Vec<(&'a HostName, Topic)>)> {
+        let rule = self.ends(first)?.new_rule(first.direction, topic, published)?;
         let mut reached = Vec::new();
-        let mut next = vec![(first, topic.clone())];
+        let mut next = vec![(first, rule.topic.clone())];
         while let Some((came_by, name)) = next.pop() {
             let is_back_at_start = came_by.to == first.from && name == *topic;
             if is_back_at_start || reached.len() > MAX_SOURCES {
@@ -224,11 +231,11 @@ impl<'a> Crossings<'a> {
                 let mut route = route.clone();
                 if let Some(topic) = crossing.forward(&route.topic) {
                     next.push_front((crossing.to, Route { topic, ..route }));
-                } else if let Some((rule, _)) =
-                    self.new_rule(crossing, &route.topic, QoS::ExactlyOnce)
+                } else if let Some((NewRule { rule, topic, .. }, _)) =
+                    self.new_rule(crossing, &route.topic, None)
                 {
                     route.missing.push((crossing.bridge.name.clone(), rule));
-                    next.push_back((crossing.to, route));
+                    next.push_back((crossing.to, Route { topic, ..route }));
                 }
             }
         }

@@ -25,6 +25,7 @@ use self::programs::{PROGRAMS, Systems};
 pub(crate) use self::readme::{README, is_readme_without_programs};
 use self::readme::{Readme, Section};
 use crate::broker::{Address, is_loopback};
+use crate::conf::advice::bugs::{STALLED_BRIDGE, WIDE_WINDOW};
 use crate::conf::mosquitto::{
     Config, DEFAULT_PORT, Document, Entry, HOST, TLS_PORT, bridge_address, is_own_option,
 };
@@ -42,14 +43,6 @@ use crate::mqtt::{Direction, QoS};
 pub const FOLDER: &str = crate::files::folder::home::MACHINES;
 /// Where Debian keeps the state of mosquitto.
 const PERSISTENCE_LOCATION: &str = "persistence_location /var/lib/mosquitto/";
-
-/// These lines are added to a bridge that sends with QoS 2.
-const LOCAL_NOTIFICATIONS: &str = "# Without this, mosquitto loses every 21st message of QoS 2 after a cut.\n\
-    notifications_local_only true";
-
-/// These lines are added at both ends of a bridge with QoS 2. Debian 12 installs mosquitto 2.0.11.
-const NO_INFLIGHT_LIMIT: &str = "# Without this, mosquitto 2.0.11 loses most messages of QoS 2 that were queued for a bridge.\n\
-    max_inflight_messages 0";
 
 /// This comment replaces the password of a bridge whose real address and TLS are not known.
 const PASSWORD_REMOVED: &str =
@@ -526,8 +519,7 @@ impl<'a> Writer<'a> {
                 if !machine.needs_local_notifications(&bridge) {
                     return None;
                 }
-                let lines = [entry.raw].into_iter().chain(LOCAL_NOTIFICATIONS.lines());
-                Some(lines.map(str::to_owned).collect())
+                Some([entry.raw.to_owned()].into_iter().chain(WIDE_WINDOW.lines()).collect())
             }
             "address" => Some(self.address_lines(machine, &bridge, entry)),
             "remote_password" if has_lost_tls => Some(vec![PASSWORD_REMOVED.to_owned()]),
@@ -569,8 +561,8 @@ impl<'a> Writer<'a> {
         if machine.gets_passwords {
             lines.push(format!("password_file {}", self.security.path(name, "passwords")));
         }
-        if self.has_qos2_bridge(machine) && !document.has("max_inflight_messages") {
-            lines.extend(NO_INFLIGHT_LIMIT.lines().map(str::to_owned));
+        if self.has_qos2_bridge(machine) && !document.has(STALLED_BRIDGE.cure.option) {
+            lines.extend(STALLED_BRIDGE.lines());
         }
         lines
     }

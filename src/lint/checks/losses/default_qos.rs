@@ -27,7 +27,7 @@ fn find(system: &System, found: &mut Findings) {
             );
             let better = rule.to_string().replacen(" 0", " 1", 1);
             let fix = format!(
-                "add a QoS: `{better}`, with which a burst can fill the queue, or 0 if messages may be lost"
+                "write `{better}`; then a burst can fill the queue. Write QoS 0 if messages may be lost"
             );
             found.add(Severity::Warning, link.at(line.line), what, fix);
             // QoS 2 is proposed for a program that is known to publish with it.

@@ -1,11 +1,12 @@
-//! Finds bridges whose session ends with the connection.
+//! Finds bridges whose session ends with the connection, or with their container.
 //!
 //! [`System::ways`] simulates a cut of the connection, and tells for each direction and QoS of the
 //! rules why messages are lost. The finding stands at the option that the best proposal changes.
 
-use crate::experiment::Cause;
+use crate::experiment::{Cause, Way};
 use crate::lint::fix::Change;
 use crate::lint::fix::proposals;
+use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::Direction;
 
@@ -16,7 +17,8 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
          messages that are published there before the next connection are lost. `local_cleansession`, which has the \
          same value unless it is set, does the same for messages that are queued here. Retained messages are sent \
          again at the next connect, so changed states arrive late. Deletions do not: the other side keeps what was \
-         deleted.",
+         deleted.\n\nA bridge without a `remote_clientid` has its host name in its client id. Docker gives each \
+         new container another host name, so the bridge does not find its old sessions.",
     find,
 };
 
@@ -24,6 +26,7 @@ fn find(system: &System, found: &mut Findings) {
     for link in system.links() {
         let settings = link.settings;
         let mut ways = system.ways(&link);
+        check_new_container(system, &link, &ways, found);
         ways.retain(|way| way.outcome.cause == Some(Cause::CleanSession));
         let loses = |direction| ways.iter().any(|way| way.direction == direction);
         let loses_incoming = loses(Direction::In);
@@ -50,6 +53,36 @@ fn find(system: &System, found: &mut Findings) {
         for changes in proposals {
             found.propose(changes);
         }
+    }
+}
+
+/// Notes a bridge whose queues belong to a client id that changes with each new container.
+fn check_new_container(system: &System, link: &Link<'_>, ways: &[Way], found: &mut Findings) {
+    let Some(container) = link.conf.container() else { return };
+    let has_local_id = link.lines.options.contains_key("local_clientid");
+    let loses_queue =
+        ways.iter().any(|way| way.queues() && (way.direction == Direction::In || !has_local_id));
+    // The check `service` says which id such a service demands.
+    let is_prescribed = link.service().is_some_and(|(service, _)| service.client_id.is_some());
+    if !loses_queue || container.hostname.is_some() || !link.id_has_host_name() || is_prescribed {
+        return;
+    }
+    let (name, service) = (&link.settings.name, &container.service);
+    let what = format!(
+        "bridge {name} loses its queued messages with each new container: without a \
+         `remote_clientid`, its client id has the container's host name, which changes"
+    );
+    let at = link.at(link.lines.connection);
+    let (file, number) = &container.place;
+    let fix = format!("give the service `{service}` in {file}:{number} a `hostname` of its own");
+    found.add(Severity::Note, at, what, fix);
+    if container.has_only_dockerfile {
+        found.holds_unless(Severity::Note, "`docker run` gets a `--hostname`");
+    }
+    // Containers that share the file would share an id in it.
+    let readers = system.nodes.iter().filter(|node| node.conf.files().any(|file| file == at.0));
+    if readers.count() == 1 && container.unfollowed.is_empty() {
+        found.propose([Change::ClientId(link.number, format!("{service}.{name}"))]);
     }
 }
 

@@ -2,12 +2,13 @@
 //! reads and simulates config files as mosquitto 2.1 does, but common Linux distributions still
 //! ship 2.0.
 
-use std::ops::RangeInclusive;
-
 use crate::compat::markers::stopping_old_mosquitto;
-use crate::conf::mosquitto::options::advice_for_2_0;
+use crate::conf::advice::bugs::{
+    self, Bug, KEPT_MOUNT_POINT, NO_OFFLINE_QUEUES, STALLED_BRIDGE, UNSAVED_BRIDGE,
+};
+use crate::conf::advice::version_2_0;
 use crate::conf::mosquitto::{Config, is_new_in_2_1};
-use crate::conf::site::Image;
+use crate::lint::fix::{BridgeOption, Change, proposals};
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::{Direction, QoS};
@@ -17,7 +18,8 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
     about: "what mosquitto 2.0 does differently from mosquitto 2.1",
     why: "Twinboard does what mosquitto 2.1 does. Debian 12 and Ubuntu 22.04 have mosquitto 2.0.11. It does not \
          start with options that are new in 2.1. After a cut, its bridges deliver the first 20 queued messages of \
-         QoS 2, and then no more until the next connection. Before 2.0.15, a bridge with `cleansession true` is \
+         QoS 2, and then no more until the next connection, unless both brokers have \
+         `max_inflight_messages 0`. Before 2.0.15, a bridge with `cleansession true` is \
          never saved. From 2.0.12 to 2.0.22, `per_listener_settings true` drops the messages for offline clients. \
          Before 2.0.12, a `mount_point` stays in the topics that clients receive. \
          If a compose file names a version with one of these bugs, the finding is a warning. Twinboard does not \
@@ -44,7 +46,7 @@ fn find_refused_lines(system: &System, found: &mut Findings) {
             add(
                 conf.at(*line),
                 what,
-                &format!("{}, or install mosquitto 2.1", advice_for_2_0(option)),
+                &format!("{}, or install mosquitto 2.1", version_2_0::advice(option, conf)),
             );
         }
     }
@@ -77,62 +79,79 @@ fn links(system: &System) -> impl Iterator<Item = Link<'_>> {
     system.links().filter(move |link| brokers[link.local_node])
 }
 
+/// A bug of the broker's own version is a warning. If the files do not show the version, it is a note.
+fn severity<C>(bug: &Bug<C>, conf: &Config) -> Option<Severity> {
+    match conf.image() {
+        Some(image) => bug.is_in(image).then_some(Severity::Warning),
+        None => Some(Severity::Note),
+    }
+}
+
 /// Finds settings with which some versions 2.0.x lose or hold back messages.
 fn find_bugs(system: &System, found: &mut Findings) {
-    // `patches` are the patch numbers of the versions with the fault.
-    let mut add = |conf: &Config, line, patches: RangeInclusive<u8>, what: String, fix: &str| {
-        let severity = match conf.image() {
-            Some(Image::V2_0(patch)) if patches.contains(&patch) => Severity::Warning,
-            Some(_) => return,
-            None => Severity::Note,
-        };
-        found.add(severity, conf.at(line), what, fix);
-    };
     for conf in confs(system) {
-        if let Some(line) = conf.lines.options.get("mount_point") {
-            let what = "mosquitto 2.0.0 to 2.0.11 do not remove the `mount_point` from the topics of the messages that \
-                        they deliver";
-            add(conf, *line, 0..=11, what.to_owned(), "install mosquitto 2.0.12 or newer");
-        }
-        if let Some(line) = conf.origins.per_listener {
-            let what = "with `per_listener_settings true`, mosquitto 2.0.12 to 2.0.22 queue no messages for a \
-                 client or a bridge that is offline";
-            add(
-                conf,
-                line,
-                12..=22,
-                what.to_owned(),
-                "install mosquitto 2.1, or give all listeners the same logins and ACL, and remove this line",
+        if let Some(line) = conf.lines.options.get("mount_point")
+            && let Some(severity) = severity(&KEPT_MOUNT_POINT, conf)
+        {
+            found.add(
+                severity,
+                conf.at(*line),
+                KEPT_MOUNT_POINT.to_string(),
+                "install a newer mosquitto",
             );
+        }
+        if let Some(line) = conf.origins.per_listener
+            && let Some(severity) = severity(&NO_OFFLINE_QUEUES, conf)
+        {
+            let what = format!("with `per_listener_settings true`, {NO_OFFLINE_QUEUES}");
+            let fix = "install mosquitto 2.1, or give all listeners the same logins and ACL, and \
+                       remove this line";
+            found.add(severity, conf.at(line), what, fix);
         }
     }
     for link in links(system) {
-        let conf = link.conf;
-        let bridge = link.settings;
-        let name = &link.settings.name;
-        if let Some((_, line)) = link.rules().find(|(rule, _)| rule.qos() == QoS::ExactlyOnce) {
-            let what = format!(
-                "after a cut, bridge {name} of mosquitto 2.0.11 delivers only 20 of its queued QoS 2 messages, and \
-                 then stalls until it reconnects"
-            );
-            add(conf, line.line, 11..=11, what, "use QoS 1");
-        }
-        let queues = link.rules_for(Direction::Out).any(|(rule, _)| rule.qos() > QoS::AtMostOnce);
-        if queues && conf.settings.persistence && bridge.cleansession && !bridge.local_cleansession
-        {
-            let what = format!(
-                "despite `local_cleansession false`, mosquitto before 2.0.15 does not save the messages that are \
-                 queued for bridge {name}"
-            );
-            let line = link.lines.line_or_start("cleansession");
-            add(
-                conf,
-                line,
-                0..=14,
-                what,
-                "write `cleansession false`, or install a newer mosquitto",
-            );
-        }
+        find_stalled_bridge(system, &link, found);
+        find_unsaved_bridge(&link, found);
+    }
+}
+
+fn find_stalled_bridge(system: &System, link: &Link<'_>, found: &mut Findings) {
+    let Some(severity) = severity(&STALLED_BRIDGE, link.conf) else { return };
+    let Some(rule_line) = system.stalling_rule(link) else { return };
+    let what = format!(
+        "{STALLED_BRIDGE}: after a cut, bridge {} delivers only 20, and then stalls until it reconnects",
+        link.settings.name
+    );
+    let cure = STALLED_BRIDGE.cure;
+    found.add(
+        severity,
+        link.at(rule_line),
+        what,
+        format!("use QoS 1, or write `{cure}` {}", cure.place),
+    );
+    if link.remote_node.is_some() {
+        found.propose(proposals::for_cure(system, link, cure));
+    } else if !bugs::can_stall(&link.conf.settings) {
+        found.holds_unless(Severity::Note, &format!("the remote broker has `{cure}`, too"));
+    }
+    let rules = link.settings.rules.iter().enumerate();
+    let with_qos_2 = rules.filter(|(_, rule)| rule.qos() == QoS::ExactlyOnce);
+    found.propose(with_qos_2.map(|(at, _)| Change::qos(link, at, QoS::AtLeastOnce)));
+}
+
+fn find_unsaved_bridge(link: &Link<'_>, found: &mut Findings) {
+    let Link { conf, settings: bridge, .. } = link;
+    let Some(severity) = severity(&UNSAVED_BRIDGE, conf) else { return };
+    let queues = link.rules_for(Direction::Out).any(|(rule, _)| rule.qos() > QoS::AtMostOnce);
+    if queues && conf.settings.persistence && bridge.cleansession && !bridge.local_cleansession {
+        let what = format!(
+            "despite `local_cleansession false` in bridge {}, {UNSAVED_BRIDGE}",
+            bridge.name
+        );
+        let cure = UNSAVED_BRIDGE.cure;
+        let fix = format!("write `{cure}`, or install a newer mosquitto");
+        found.add(severity, link.at(link.lines.line_or_start(cure.option)), what, fix);
+        found.propose([Change::Bridge(link.number, BridgeOption::PersistentSession)]);
     }
 }
 
@@ -147,8 +166,8 @@ mod tests {
         let expected = [
             "a.conf:1 note: mosquitto 2.0 does not know `accept_protocol_versions`, and does not start",
             "a.conf:5 note: mosquitto 2.0 does not know `bridge_receive_maximum`, and does not start",
-            "a.conf:4 note: after a cut, bridge a of mosquitto 2.0.11 delivers only 20 of its queued QoS 2 \
-             messages, and then stalls until it reconnects",
+            "a.conf:4 note: mosquitto 2.0.11 loses most messages of QoS 2 that were queued for a bridge: \
+             after a cut, bridge a delivers only 20, and then stalls until it reconnects",
         ];
         expect(&CHECK, text, expected);
         expect(&CHECK, "persistence true\nconnection a\naddress h\ntopic # in 1\n", [""; 0]);

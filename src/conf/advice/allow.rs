@@ -4,8 +4,16 @@
 /// Begins such a comment. The ids of the checks follow.
 const ALLOW: &str = "twinboard: allow";
 
-/// Pairs of a line's number and the id of a check that is allowed for that line.
-pub(crate) fn allowed_checks(text: &str) -> Vec<(usize, &str)> {
+/// A line that a comment above it exempts from one check.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct AllowedLine {
+    pub file: String,
+    pub line: usize,
+    pub check_id: String,
+}
+
+/// What the comments in the text of this file allow.
+pub(crate) fn allowed_lines(file: &str, text: &str) -> Vec<AllowedLine> {
     let mut allowed = Vec::new();
     let mut ids = Vec::new();
     for (line, number) in text.lines().zip(1..) {
@@ -14,7 +22,11 @@ pub(crate) fn allowed_checks(text: &str) -> Vec<(usize, &str)> {
                 let words = comment.trim_start().strip_prefix(ALLOW).unwrap_or_default();
                 ids.extend(words.split([' ', ',', '(', ')']).filter(|id| !id.is_empty()));
             }
-            None => allowed.extend(ids.drain(..).map(|id| (number, id))),
+            None => allowed.extend(ids.drain(..).map(|id| AllowedLine {
+                file: file.to_owned(),
+                line: number,
+                check_id: id.to_owned(),
+            })),
         }
     }
     allowed

@@ -1,0 +1,6 @@
+//! What the linter, the Lab and the saved files must agree on when they advise a line of a config file.
+
+pub(crate) mod allow;
+pub(crate) mod bugs;
+pub(crate) mod new_rule;
+pub(crate) mod version_2_0;

@@ -1,0 +1,100 @@
+//! Sorts the files that a broker reads besides its config, such as certificates and password files:
+//! which are absent here, which only its image can have, and which depend on its working folder.
+
+use super::Found;
+use super::store::is_in_installation;
+use crate::conf::characters::first_odd;
+use crate::conf::mosquitto::value::{Content, Kind};
+use crate::conf::mosquitto::{Document, Entry};
+
+fn names_tls_file(entry: &Entry<'_>) -> bool {
+    entry.option.is_some_and(|option| option.is_for_tls && matches!(option.kind, Kind::Path(_)))
+}
+
+impl Found {
+    /// The wanted ones of the lines that name a certificate, a key or a file with logins, each with its path.
+    fn secret_files(&self, is_wanted: impl Fn(&Entry<'_>) -> bool) -> Vec<(usize, String)> {
+        let document = Document::new(&self.joined.text);
+        let named = document.entries().filter(|entry| {
+            let has_logins = matches!(entry.name(), "password_file" | "acl_file" | "psk_file");
+            let path = entry.text();
+            // A path that is written wrongly has a finding of its own.
+            let is_plain = || {
+                !path.is_empty()
+                    && !path.contains(['#', '"', '\'', '$', '~', '='])
+                    && first_odd(path).is_none()
+            };
+            (has_logins || names_tls_file(entry)) && is_plain() && is_wanted(entry)
+        });
+        named.map(|entry| (entry.line.number, entry.text().to_owned())).collect()
+    }
+
+    /// Whether the broker's container certainly lacks a file, whatever its machine has.
+    fn is_unmounted(&self, path: &str) -> bool {
+        self.paths
+            .container
+            .as_ref()
+            .is_some_and(|container| !container.is_custom && container.source(path).is_none())
+    }
+
+    /// See [`Site::absent_files`](crate::conf::site::Site::absent_files).
+    pub(super) fn absent_files(&self) -> Vec<(usize, String)> {
+        self.secret_files(|entry| {
+            let path = entry.text();
+
+            self.paths.find(path).is_err() && !self.is_unmounted(path)
+        })
+    }
+
+    /// See [`Site::relative_files`](crate::conf::site::Site::relative_files). A missing password file
+    /// stops the broker with a clear message, so it counts only if the broker is known to be deployed.
+    pub(super) fn relative_files(&self) -> Vec<(usize, String)> {
+        if !self.is_mosquitto() {
+            return Vec::new();
+        }
+        let is_deployed = self.is_deployed();
+        self.secret_files(|entry| {
+            let path = entry.text();
+            let is_absolute = path.starts_with(['/', '\\']) || path.get(1..2) == Some(":");
+            let is_settled = match &self.paths.container {
+                Some(container) => {
+                    container.source(path).is_some()
+                        || container.image_may_have(path)
+                        || self.is_unmounted(path)
+                }
+                None => {
+                    is_deployed
+                        && is_in_installation(&format!("/{}", path.trim_start_matches("./")))
+                }
+            };
+            !is_absolute
+                && !is_settled
+                && (is_deployed || names_tls_file(entry) && self.paths.find(path).is_ok())
+        })
+    }
+
+    /// The lines that name a file to read, which is not here and which the container's image may
+    /// have.
+    pub(super) fn image_files(&self) -> Vec<usize> {
+        let document = Document::new(&self.joined.text);
+        let named = document.entries().filter_map(|entry| {
+            let option = entry.option?;
+            let path = match option.kind {
+                Kind::Path(Content::OutputFile | Content::OutputFolder) => return None,
+                Kind::Path(_) => entry.text(),
+                _ if option.loads_plugin() => entry.line.words().last()?,
+                _ => return None,
+            };
+            Some((entry.line.number, path))
+        });
+        // In the joined text, an `include_dir` line is a comment.
+        let includes = self.conf.origins.unread_includes.iter().filter_map(|number| {
+            let text = self.joined.text.lines().nth(number - 1)?;
+            Some((*number, text.split_whitespace().last()?))
+        });
+        let unseen = named
+            .chain(includes)
+            .filter(|(_, path)| self.paths.may_be_in_image(path) && self.paths.find(path).is_err());
+        unseen.map(|(line, _)| line).collect()
+    }
+}
