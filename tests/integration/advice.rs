@@ -7,12 +7,11 @@ use serde::Deserialize;
 use twinboard::random::Random;
 
 use crate::common::answer::{OPEN, answer, answer_in, assert_says, compose, folder};
+use crate::following::reader::{self, Files, option};
 
 /// The user `u` with the password `p`.
 pub const USER: &str = "u:$7$101$651vDr/beFTWbwZD$fcOiyt/v/VKTXnpcqEapFcNbpuib+DJOBeM+fo62UMKmymkdLtoNFJpQ93ui73rSpCQEjThsAViiOa2V0p/p8A==\n";
 const SECURITY: [&str; 3] = ["allow_anonymous", "password_file", "acl_file"];
-
-type Files = BTreeMap<String, Vec<String>>;
 
 #[derive(Debug, Deserialize)]
 struct Finding {
@@ -58,52 +57,8 @@ fn check(files: &Files) -> Vec<Finding> {
     .expect("JSON")
 }
 
-fn option(line: &str) -> &str {
-    line.split(' ').next().unwrap_or_default()
-}
-
-/// Follows the first thing that the advice says. None if that needs a person's judgement.
 fn follow(finding: &Finding, files: &Files) -> Option<Files> {
-    let (mut files, mut file) = (files.clone(), finding.file.clone());
-    let advice = finding.cure.split([';', '(']).next()?.split(", or ").next()?;
-    for step in advice.trim().split(", and ") {
-        let (mut at, mut has_line) = (finding.line.unwrap_or(1) - 1, false);
-        for word in step.split('`').step_by(2).flat_map(|prose| prose.split([' ', ',', ':'])) {
-            if files.contains_key(word) {
-                word.clone_into(&mut file);
-            } else if let Some(line) =
-                word.parse::<usize>().ok().and_then(|line| line.checked_sub(1))
-            {
-                (at, has_line) = (line, true);
-            }
-        }
-        let lines = files.get_mut(&file)?;
-        let quoted = step
-            .split('`')
-            .skip(1)
-            .step_by(2)
-            .map(|own| if own == "password_file" { "password_file users" } else { own });
-        match option(step) {
-            "remove" if step.contains("the bridge") => lines[at..].fill(String::new()),
-            "remove" if has_line || step.contains("this line") => lines[at].clear(),
-            "change" if step.ends_with("`false`") => lines[at] = lines[at].replace("true", "false"),
-            "write" | "add"
-                if quoted.clone().count() > 0 && quoted.clone().all(|own| own.contains(' ')) =>
-            {
-                for new in quoted {
-                    let below = (at..lines.len()).find(|at| option(&lines[*at]) == option(new));
-                    if let Some(old) = below.filter(|_| new != "password_file users") {
-                        new.clone_into(&mut lines[old]);
-                    } else {
-                        let at = at.min(lines.len() - 1);
-                        lines[at] += &format!("\n{new}");
-                    }
-                }
-            }
-            _ => return None,
-        }
-    }
-    Some(files)
+    reader::follow(&finding.cure, (&finding.file, finding.line), files)
 }
 
 /// For each `listener` line, the line of each [`SECURITY`] option that holds there. [mosquitto.conf(5)]

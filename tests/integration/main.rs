@@ -32,6 +32,7 @@ mod false_alarms;
 mod faults;
 mod first_start;
 mod folders;
+mod following;
 mod fuse;
 mod fuzz;
 mod leaks;

@@ -1,0 +1,190 @@
+//! Follows each piece of advice of `check`, `--losses` and `--topic`, alone and all together, and
+//! checks again. Its reason must be gone, and each new error or warning must have been named.
+
+pub mod reader;
+mod systems;
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use serde::Deserialize;
+
+use self::reader::{Files, follow};
+use crate::common::answer::{answer_in, folder};
+
+/// Words of advice, each with the checks whose findings they announce.
+const ANNOUNCEMENTS: [(&str, &[&str]); 3] = [
+    ("lets everybody in", &["open-listener"]),
+    ("opens the port", &["open-listener"]),
+    ("needs a login", &["refused"]),
+];
+
+#[derive(Debug, Clone, Default, Deserialize)]
+struct Advice {
+    /// Empty for the table and for `--topic`.
+    id: String,
+    severity: String,
+    file: String,
+    line: Option<usize>,
+    what: String,
+    cure: String,
+}
+
+impl Advice {
+    /// What stays the same if other lines move or change.
+    fn reason(&self) -> (&str, String) {
+        let words = self
+            .what
+            .split([' ', ':'])
+            .filter(|word| !word.starts_with(|c: char| c.is_ascii_digit()));
+        (&self.file, words.collect())
+    }
+
+    fn announces(&self, id: &str) -> bool {
+        self.cure.contains(&format!("`{id}`"))
+            || ANNOUNCEMENTS
+                .iter()
+                .any(|(words, ids)| self.cure.contains(words) && ids.contains(&id))
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Question {
+    Findings,
+    Table,
+    Topic,
+}
+
+fn ask(folder: &Path, question: Question) -> Vec<Advice> {
+    let say = |arguments: &[&str]| answer_in(folder, arguments).0;
+    let said = match question {
+        Question::Findings => {
+            let said = say(&["check", "--losses", "--format", "json"]);
+            return serde_json::from_str(&said).expect(&said);
+        }
+        Question::Table => say(&["check", "--losses"]),
+        Question::Topic => say(&["check", "--topic", systems::TOPIC]),
+    };
+    let mut all = Vec::new();
+    let (mut row, mut above) = ("", "");
+    for line in said.lines() {
+        if let Some(cure) = line.strip_prefix("      fix: ") {
+            let what = format!("{row}: {}", above.trim());
+            all.push(Advice { what, cure: cure.to_owned(), ..Advice::default() });
+        } else if !line.starts_with("   ") {
+            row = line.trim().split("  ").next().unwrap_or_default();
+        }
+        above = line;
+    }
+    all
+}
+
+fn write(folder: &Path, files: &Files) {
+    for (name, lines) in files {
+        std::fs::write(folder.join(name), lines.join("\n") + "\n").expect("a file");
+    }
+}
+
+/// What the advice for one folder has done.
+#[derive(Default)]
+struct Outcome {
+    followed: usize,
+    /// The advice that needs a person's judgement.
+    left: usize,
+    faults: BTreeSet<String>,
+}
+
+impl Outcome {
+    /// Leaves the folder with all the advice of its findings and its table.
+    fn add(&mut self, name: &str, folder: &Path, files: &Files) {
+        let answers = [Question::Findings, Question::Table, Question::Topic]
+            .map(|question| (question, ask(folder, question)));
+        let (_, findings) = &answers[0];
+        for together in [&answers[2..], &answers[..2]] {
+            let mut with_all = files.clone();
+            let mut all = Vec::new();
+            for (question, answer) in together {
+                for advice in answer {
+                    let place = (advice.file.as_str(), advice.line);
+                    let Some(changed) = follow(&advice.cure, place, files) else {
+                        self.left += 1;
+                        continue;
+                    };
+                    self.followed += 1;
+                    write(folder, &changed);
+                    self.check_again(name, folder, findings, &[(*question, answer, advice)]);
+                    if !advice.cure.contains("do not combine") {
+                        with_all = follow(&advice.cure, place, &with_all).expect("it was followed");
+                        all.push((*question, answer, advice));
+                    }
+                }
+            }
+            write(folder, &with_all);
+            if all.len() > 1 {
+                self.check_again(&format!("{name}, all together"), folder, findings, &all);
+            }
+        }
+    }
+
+    /// Each piece of `followed` advice comes with its question, and with the whole answer to that.
+    fn check_again(
+        &mut self,
+        name: &str,
+        folder: &Path,
+        before: &[Advice],
+        followed: &[(Question, &Vec<Advice>, &Advice)],
+    ) {
+        let after = ask(folder, Question::Findings);
+        for of_question in followed.chunk_by(|one, next| one.0 == next.0) {
+            let (question, old, _) = of_question[0];
+            let new =
+                if question == Question::Findings { after.clone() } else { ask(folder, question) };
+            for (.., advice) in of_question {
+                let count = |all: &[Advice]| {
+                    all.iter().filter(|other| other.reason() == advice.reason()).count()
+                };
+                if count(&new) >= count(old) {
+                    self.faults
+                        .insert(format!("{name}: stays: {} <- {}", advice.what, advice.cure));
+                }
+            }
+        }
+        for finding in after.iter().filter(|finding| finding.severity != "note") {
+            let count = |all: &[Advice]| {
+                all.iter()
+                    .filter(|other| other.id == finding.id && other.severity != "note")
+                    .count()
+            };
+            if count(&after) > count(before)
+                && !followed.iter().any(|(.., advice)| advice.announces(&finding.id))
+            {
+                let cures: Vec<_> = followed.iter().map(|(.., advice)| &advice.cure).collect();
+                self.faults
+                    .insert(format!("{name}: new `{}`: {} <- {cures:?}", finding.id, finding.what));
+            }
+        }
+    }
+
+    fn assert_sound(self) {
+        let Self { followed, left, faults } = self;
+        println!("{followed} pieces of advice were followed, and {left} need a person");
+        assert!(faults.is_empty(), "{}", Vec::from_iter(faults).join("\n"));
+        assert!(followed > left, "only {followed} were followed, and {left} were not");
+    }
+}
+
+#[test]
+fn all_advice_for_random_systems_holds() {
+    let mut outcome = Outcome::default();
+    // In these systems, fixes depend on each other or on MQTT 5.
+    let rare = crate::sample::of([28, 48, 49]);
+    for seed in (0..u64::from(crate::sample::count(9))).chain(rare) {
+        let texts = systems::random(seed);
+        let folder = folder(&texts.iter().map(|(name, text)| (*name, &**text)).collect::<Vec<_>>());
+        let files = texts
+            .iter()
+            .map(|(name, text)| (format!("./{name}"), text.lines().map(str::to_owned).collect()));
+        outcome.add(&format!("seed {seed}"), folder.path(), &files.collect());
+    }
+    outcome.assert_sound();
+}
