@@ -1,0 +1,107 @@
+//! `check`, `--fix`, `--topic` and a run agree about the same files.
+
+use crate::common::answer::{OPEN, answer, assert_says, compose};
+
+const LOCAL: &str = "listener 1883 127.0.0.1\nallow_anonymous true\n";
+const UP: &str = "connection up\naddress hub:1883\n";
+
+#[test]
+fn advice_names_the_harm_for_which_fix_holds_back() {
+    for (lines, rule, harm) in [
+        ("", "both 1", "would overwrite newer retained"),
+        ("persistence false", "both 1", "would overwrite newer retained"),
+        ("log_dest file /opt/homebrew/log", "both 1", "would overwrite newer retained"),
+        ("persistence true\nmax_queued_messages 100", "out", "can be dropped or held back"),
+        ("persistence true\nmax_queued_messages 100", "out 0", "can be dropped or held back"),
+        ("persistence true\nmax_packet_size 900", "in", "limits the size"),
+    ] {
+        let conf = format!("{LOCAL}{lines}\n{UP}topic t {rule}\n");
+        let said = answer(&[("edge.conf", &conf)], &["check", "--losses"]);
+        let changes: Vec<_> = said
+            .lines()
+            .filter(|line| line.contains("fix: add `") || line.contains("fix: write `"))
+            .collect();
+        assert!(!changes.is_empty(), "{said}");
+        for advice in changes {
+            assert_says(advice, &[harm], &["verified"]);
+        }
+    }
+}
+
+#[test]
+fn a_missing_rule_keeps_the_qos_of_its_publisher_with_the_lines_that_it_needs() {
+    let scenario = "title = 'T'\n[[board]]\nname = 'a'\nconf = 'a.conf'\n\
+        program = [{ name = 'n', kind = 'counter' }]\n[[board]]\nname = 'b'\nconf = 'b.conf'\n";
+    let cures = ["`notifications_local_only true`", "`max_inflight_messages 0`"];
+    for (lines, topic, rule, needs_cures) in [
+        ("", "count", "`topic count out 2`", false),
+        ("like_mosquitto true", "count", "`topic count out 2`", true),
+        ("like_mosquitto true", "other", "`topic other out 1`", false),
+    ] {
+        let a = format!("{LOCAL}{lines}\nconnection up\naddress localhost:1884\ntopic t out 1\n");
+        let b = LOCAL.replace("1883", "1884") + lines;
+        let said = answer(
+            &[("scenario.toml", scenario), ("a.conf", &a), ("b.conf", &b)],
+            &["check", "--topic", topic],
+        );
+        assert_says(&said, &[rule], &["also reports `burst`"]);
+        assert_eq!(cures.map(|cure| said.contains(cure)), [needs_cures; 2], "{said}");
+    }
+}
+
+#[test]
+fn a_bug_is_reported_until_both_brokers_have_its_cure() {
+    const CURE: &str = "max_inflight_messages 0\n";
+    for (at_edge, at_hub, is_reported) in [("", CURE, true), (CURE, "", true), (CURE, CURE, false)]
+    {
+        let edge = format!("{LOCAL}{at_edge}{UP}topic t in 2\n");
+        let said = answer(
+            &[("edge.conf", &edge), ("hub.conf", &format!("{OPEN}{at_hub}"))],
+            &["check", "--losses"],
+        );
+        assert_eq!(said.contains("[old-mosquitto]"), is_reported, "{said}");
+        assert_eq!(said.contains("fix: add `max_inflight_messages 0`"), is_reported, "{said}");
+    }
+}
+
+#[test]
+fn the_advice_for_2_0_names_what_it_costs() {
+    for (tag, lines, said, not_said) in [
+        ("2.0.21", "listener_allow_anonymous true", "`allow_anonymous`", "per_listener"),
+        ("2-openssl", "listener_allow_anonymous true\nlistener 1884", "queue no messages", ":2.1`"),
+        ("2.0.11", "listener_allow_anonymous true\nlistener 1884", "per_listener", "queue no"),
+        ("openssl", "global_plugin /usr/lib/login.so", "logins and its ACL", "remove this line"),
+    ] {
+        let files = [
+            ("compose.yml", &*compose(tag, &[".:/mosquitto/config"])),
+            ("mosquitto.conf", &format!("listener 1883\n{lines}\n")),
+        ];
+        assert_says(&answer(&files, &["check"]), &[said, ":2.1-alpine`"], &[not_said]);
+    }
+}
+
+#[test]
+fn a_comment_allows_a_finding_for_each_command_and_in_each_file() {
+    let scenario = (
+        "scenario.toml",
+        "title = 'T'\nstep = [{ wait = 1 }]\n[[board]]\nname = 'a'\nconf = 'a.conf'\n",
+    );
+    let main = ("a.conf", "include_dir conf.d\n");
+    for comment in ["", "# twinboard: allow open-listener\n"] {
+        let conf = format!("{comment}{OPEN}");
+        let service = format!(
+            "services:\n  hub:\n{comment}    image: eclipse-mosquitto:2\n    ports: ['1883:1883']\n"
+        );
+        for files in [
+            &[("a.conf", &*conf)][..],
+            &[main, ("conf.d/b.conf", &conf)],
+            &[scenario, main, ("conf.d/b.conf", &conf)],
+            &[("compose.yml", &service)],
+        ] {
+            for command in ["check", "sim"] {
+                let said = answer(files, &[command, "--format", "json"]);
+                assert_eq!(said.contains("open-listener"), comment.is_empty(), "{files:?}\n{said}");
+            }
+        }
+    }
+}
