@@ -38,7 +38,8 @@ const OPEN_LISTENERS: Family = Family {
 const TLS_FILES: Family =
     Family { noun: "TLS files", fix: "correct the paths, or put the files there" };
 
-const NO_TABLE: &str = "The table of losses is left out until the reported problems are solved; `--losses` shows it.\n";
+const NO_TABLE: &str = "The table of losses is left out until the reported problems are solved; \
+                        `--losses` shows it.\n";
 
 /// A finding with its fix, if simulation has verified one.
 type Found = (Finding, Option<Fix>);

@@ -278,7 +278,10 @@ impl Project {
         let mut lines = Vec::new();
         if !self.foreign.is_empty() {
             let files = listed(self.foreign.iter().cloned());
-            lines.push(format!("Not checked: {files}: this seems to be the config of another broker than mosquitto."));
+            lines.push(format!(
+                "Not checked: {files}: this seems to be the config of another broker than \
+                 mosquitto."
+            ));
         }
         if !left_out.is_empty() {
             lines.push(format!("Left out: {left_out}."));

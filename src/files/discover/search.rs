@@ -413,7 +413,14 @@ impl<'a> Search<'a> {
             let text = self.tree.text(&path)?;
             let mut container = container.clone();
             if !may_be_made && container.image_may_have(conf) {
-                container.unfollowed.push(Unfollowed { place: container.place.clone(), what: format!("`{conf}` comes with the image; your file of that name is checked in its place"), effect: Some(Effect::Unknown) });
+                container.unfollowed.push(Unfollowed {
+                    place: container.place.clone(),
+                    what: format!(
+                        "`{conf}` comes with the image; your file of that name is \
+                         checked in its place"
+                    ),
+                    effect: Some(Effect::Unknown),
+                });
             }
             return Ok(self.read(&path, text, Source::File, Some(container)));
         }

@@ -109,8 +109,11 @@ impl fmt::Display for Cost {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Memory => f.write_str("that needs more memory"),
-Self::OneMachine => f.write_str("each machine with this file needs an id of its own, and what is queued under the old id is lost"),
-Self::Bursts => f.write_str("then a burst can fill the queue"),
+            Self::OneMachine => f.write_str(
+                "each machine with this file needs an id of its own, and what is queued under \
+                 the old id is lost",
+            ),
+            Self::Bursts => f.write_str("then a burst can fill the queue"),
             Self::NotRetained => f.write_str("then its messages arrive without the retain flag"),
             Self::NotQueued => f.write_str("then its messages are not queued during a cut"),
             Self::NeedsMosquitto => f.write_str(

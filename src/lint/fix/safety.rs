@@ -79,7 +79,8 @@ pub(crate) enum Risk {
     #[error("broker `{0}` may save its data in the same file")]
     SharedStore(String),
     #[error(
-        "after a restart, bridge `{0}` would overwrite newer retained messages with the saved ones, unless it forwards each topic in one direction only"
+        "after a restart, bridge `{0}` would overwrite newer retained messages with the saved \
+         ones, unless it forwards each topic in one direction only"
     )]
     StaleRetained(String),
     #[error("after a restart, `{0}` would get its session back without its shared subscription")]

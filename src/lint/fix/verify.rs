@@ -113,8 +113,12 @@ fn withdraw_conflicting_advice(
         // The words of a loss without a verified fix are those of its first proposal.
         let instead = match (&fix, proposals.first()) {
             (Some(fix), _) => advised.instead_of(fix).or_else(|| {
-empties_bridge(fix, links, &mut removed_rules).then(|| "first correct the other findings about this bridge, and then run `check` again".to_owned())
-}),
+                empties_bridge(fix, links, &mut removed_rules).then(|| {
+                    "first correct the other findings about this bridge, and then run \
+                     `check` again"
+                        .to_owned()
+                })
+            }),
             (None, Some(changes)) if finding.is_loss() => {
                 advised.instead_of(&Fix::outline(links, changes))
             }
