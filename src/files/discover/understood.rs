@@ -101,7 +101,7 @@ pub(super) fn variables<'a>(
 /// that the tag had at some time, so it needs a tag with the version.
 pub(super) fn version(tag: &str, has_digest: bool) -> Option<Image> {
     let number = tag.strip_suffix("-openssl").or(tag.strip_suffix("-alpine")).unwrap_or(tag);
-    let numbers: Option<Vec<u8>> = number.split('.').map(|part| part.parse().ok()).collect();
+    let numbers: Option<Vec<_>> = number.split('.').map(|part| part.parse::<u8>().ok()).collect();
     match numbers.as_deref() {
         Some([1, ..]) => Some(Image::V1),
         Some([2, 0, patch]) => Some(Image::V2_0(*patch)),
