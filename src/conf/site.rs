@@ -92,7 +92,7 @@ pub(crate) struct Unfollowed {
 /// What an [`Unfollowed`] part may do to the container's files, from less to more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Effect {
-    /// It may give the store another folder, or other permissions.
+    /// It may give the store another folder.
     MovesStore,
     AddsFiles,
     ChangesConfig,

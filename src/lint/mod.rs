@@ -10,7 +10,7 @@
 //! from `routing`, which sends test messages through simulated brokers. A check may propose
 //! changes, and `fix` verifies them by running all checks on the changed system.
 //!
-//! All callers get their findings from `examination`. The linter is behind `twinboard check`. It
+//! `examination` collects the findings for a report. The linter is behind `twinboard check`. It
 //! reads no files: its callers build the [`System`].
 
 mod checks;
@@ -115,7 +115,7 @@ impl Findings {
         }
     }
 
-    /// Does the same for the findings about this line.
+    /// Adds changes that together may fix each finding about this line.
     fn propose_at(&mut self, (file, line): (&str, usize), changes: &[Change]) {
         for (finding, proposals) in &mut self.all {
             if finding.file == file && finding.line == Some(line) {

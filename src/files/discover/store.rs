@@ -227,7 +227,7 @@ impl Found {
     }
 
     /// The planned path of the store as the machine sees it; none if no other broker can reach it.
-    /// Docker volumes are not told apart.
+    /// For a store on a Docker volume, see `store_volume`.
     fn store_on_machine(&self) -> Option<PathBuf> {
         let file = self.planned_store_file();
         let Some(container) = &self.paths.container else { return Some(file) };

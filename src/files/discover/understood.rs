@@ -8,7 +8,7 @@ use crate::conf::site::{Container, Effect, Image};
 const READ_KEYS: &str = "build command configs container_name entrypoint extends extra_hosts hostname \
     image links networks ports secrets tmpfs volumes";
 /// The keys that change neither a broker's files nor who reaches it.
-const IDLE_KEYS: &str = "annotations attach blkio_config cap_add cgroup cgroup_parent cpu_count cpu_percent \
+const HARMLESS_KEYS: &str = "annotations attach blkio_config cap_add cgroup cgroup_parent cpu_count cpu_percent \
     cpu_period cpu_quota cpu_shares cpus cpuset depends_on devices expose healthcheck init ipc \
     label_file labels log_driver log_opt logging mac_address mem_limit mem_reservation mem_swappiness \
     memswap_limit oom_kill_disable oom_score_adj pid pids_limit platform privileged profiles \
@@ -17,11 +17,11 @@ const IDLE_KEYS: &str = "annotations attach blkio_config cap_add cgroup cgroup_p
 const KEYS_WITHOUT_FILES: &str = "cap_drop deploy dns dns_opt dns_search domainname external_links \
     group_add read_only scale stop_signal sysctls user userns_mode working_dir";
 /// The steps of a Dockerfile that do not matter. `dockerfile.rs` asks only for those that it does not read.
-const IDLE_STEPS: &str = "EXPOSE HEALTHCHECK LABEL MAINTAINER VOLUME";
+const HARMLESS_STEPS: &str = "EXPOSE HEALTHCHECK LABEL MAINTAINER VOLUME";
 /// The users as which the official image runs anyway.
 const USUAL_USERS: &str = "0 root 1883 mosquitto";
 /// The variables that only set a time zone, a language or the owner of files.
-const IDLE_VARIABLES: &str = "TZ LANG LC_ALL PUID PGID";
+const HARMLESS_VARIABLES: &str = "TZ LANG LC_ALL PUID PGID";
 /// The tags `2.0`, `openssl` and `2-openssl` are 2.0.22.
 const LAST_OF_2_0: u8 = 22;
 
@@ -64,7 +64,7 @@ pub(super) fn compose_key(
         "deploy" if value.entries.keys().all(|key| has("labels resources restart_policy", key)) => {
             Knowledge::Complete
         }
-        _ if has(READ_KEYS, key) || has(IDLE_KEYS, key) || key.starts_with("x-") => {
+        _ if has(READ_KEYS, key) || has(HARMLESS_KEYS, key) || key.starts_with("x-") => {
             Knowledge::Complete
         }
         _ if has(KEYS_WITHOUT_FILES, key) => Knowledge::Lacking(None),
@@ -76,7 +76,7 @@ pub(super) fn dockerfile_step(step: &str, arguments: &str) -> Knowledge {
     match step {
         "USER" if is_usual_user(arguments.trim()) => Knowledge::Complete,
         "USER" | "STOPSIGNAL" => Knowledge::Lacking(None),
-        _ if has(IDLE_STEPS, step) => Knowledge::Complete,
+        _ if has(HARMLESS_STEPS, step) => Knowledge::Complete,
         _ => UNKNOWN,
     }
 }
@@ -89,7 +89,7 @@ pub(super) fn variables<'a>(
 ) -> Knowledge {
     let mut names = assignments.filter_map(|assignment| assignment.split('=').next());
     if !container.is_official_image {
-        if names.all(|name| has(IDLE_VARIABLES, name)) { Knowledge::Complete } else { UNKNOWN }
+        if names.all(|name| has(HARMLESS_VARIABLES, name)) { Knowledge::Complete } else { UNKNOWN }
     } else if names.any(|name| name.starts_with("MOSQUITTO_")) {
         Knowledge::Lacking(Some(Effect::MovesStore))
     } else {

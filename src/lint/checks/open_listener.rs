@@ -60,7 +60,7 @@ fn how_to_close(conf: &Config, reach: &Reach, is_bridge_target: bool) -> String 
         Some((file, line)) if has_users => {
             format!("change {file}:{line}, which allows anonymous clients, to `false`")
         }
-        // That option overrides `allow_anonymous`.
+        // `listener_allow_anonymous` overrides `allow_anonymous`.
         Some((file, line)) if conf.lines.options.contains_key("listener_allow_anonymous") => {
             format!("change {file}:{line} to `false`, and add a `password_file`")
         }

@@ -8,7 +8,8 @@
 //!                                                  advice, and `check --fix`
 //! ```
 //!
-//! Advice is called *verified* only if none of these objects. Otherwise it names the objection.
+//! A simulation knows only its model, so only `safety` decides what is applied. Advice is called
+//! *verified* only if it passes all three steps. Otherwise it says what speaks against it.
 //!
 //! A *finding* is what `twinboard check` reports; a *loss* is one about messages that a failure
 //! would lose. A *link* is a bridge, and a *node* a broker. A config's *site* says how its broker

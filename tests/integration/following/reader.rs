@@ -1,4 +1,5 @@
-//! Reads a piece of advice as a person would, and changes the files. It shares no code with `check`.
+//! Reads a piece of advice as a person would, and changes the files.
+//! It works from the words of the advice, not from the edits of `check --fix`.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
