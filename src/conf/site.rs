@@ -16,6 +16,7 @@ use super::mosquitto::{Line, options::may_be_in_version_1};
 use super::paths::clean;
 use crate::broker::Address;
 use crate::compat::markers::is_about_unreadable;
+use crate::conf::advice::correction::Correction;
 use crate::text::with_slashes;
 
 /// Folders whose files come with every image.
@@ -266,20 +267,26 @@ pub(crate) enum StoreFault {
 }
 
 impl StoreFault {
-    pub(crate) fn advice(&self, container: Option<&Container>) -> String {
+    /// `location` is the line of the broker's `persistence_location`.
+    pub(crate) fn advice(
+        &self,
+        container: Option<&Container>,
+        location: Option<&usize>,
+    ) -> Correction {
         let place = match container {
             Some(Container { place: (file, line), .. }) => format!(" in {file}:{line}"),
             None => String::new(),
         };
         match self {
-            Self::NoLocation(folder) => format!("add `persistence_location {folder}`"),
-            Self::NoFolder(_) => {
-                format!(
-                    "write `persistence_location /mosquitto/data/`, or mount a volume there{place}"
-                )
+            Self::NoLocation(folder) => {
+                Correction::add_below(0, &format!("persistence_location {folder}"))
             }
-            Self::ReadOnly(_) => format!("make that volume writable{place}"),
-            Self::InMemory(_) => format!("mount a named volume there{place}"),
+            Self::NoFolder(_) => {
+                Correction::set(location, 0, "persistence_location /mosquitto/data/")
+                    .followed_by(&format!(", or mount a volume there{place}"))
+            }
+            Self::ReadOnly(_) => Correction::by_hand(format!("make that volume writable{place}")),
+            Self::InMemory(_) => Correction::by_hand(format!("mount a named volume there{place}")),
         }
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::fix::trial::Counts;
 use super::fix::verify;
 use super::routing::Walks;
-use super::{Finding, Fix, System, checks, find_all};
+use super::{Finding, Fix, Found, System, checks, find_all};
 
 /// How much is simulated. Each depth takes longer than the one before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub(crate) enum Depth {
 }
 
 pub(crate) struct Examined {
-    /// The most serious first, then by file and line. Each has its fix, if simulation has found one.
+    /// The most serious first, then by file and line. Each has its fix, if that needs no choice.
     pub found: Vec<(Finding, Option<Fix>)>,
     /// How many further findings are wanted, but allowed by a comment.
     #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only `check` counts them"))]
@@ -48,23 +48,23 @@ pub(crate) fn examine(
         walks = Arc::new(Walks::of(system, None));
         find_all(system, &walks)
     };
-    let counts = Counts::of(&found);
+    let counts = Counts::of_found(&found);
     let confs = || system.nodes.iter().map(|node| &node.conf);
     // A remote broker has other settings than the file that describes it here.
     let remote: BTreeSet<_> =
         confs().filter(|conf| conf.origins.is_remote).map(|conf| &conf.file).collect();
-    found.retain(|(finding, _)| {
+    found.retain(|Found { finding, .. }| {
         (finding.is_about_a_line() || !remote.contains(&finding.file)) && is_wanted(finding)
     });
     let comments = confs().flat_map(|conf| &conf.origins.allowed);
     let comments: BTreeSet<_> =
         comments.map(|allowed| (&allowed.file, Some(allowed.line), &*allowed.check_id)).collect();
     let allowed = found
-        .extract_if(.., |(finding, _)| {
+        .extract_if(.., |Found { finding, .. }| {
             comments.contains(&(&finding.file, finding.line, finding.id))
         })
         .count();
-    found.sort_by_cached_key(|(finding, _)| {
+    found.sort_by_cached_key(|Found { finding, .. }| {
         (std::cmp::Reverse(finding.severity), finding.file.clone(), finding.line)
     });
     let found = verify::try_all(system, &walks, counts, found, depth);

@@ -314,7 +314,8 @@ impl<'a> Losses<'a> {
                 if let Location::Missing(folder) = site.location {
                     first += &format!("add `persistence_location {folder}`, and ");
                 }
-                Some(format!("{first}{}", fault.advice(Some(container))))
+                let location = conf.lines.options.get("persistence_location");
+                Some(first + &fault.advice(Some(container), location).words)
             }
             (None, _) if cause != Cause::EmptyStore => None,
             (None, Some(folder))

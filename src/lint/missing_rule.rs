@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use super::fix::trial::{NewFindings, Trials};
 use super::fix::verify::with_confs;
-use super::fix::{BridgeOption, Change, Fix, Proof, proposals};
+use super::fix::{BridgeOption, Change, Fix, Proof, proposals, variant_of};
 use super::routing::Walker;
 use super::system::{Link, System};
 use crate::conf::advice::new_rule::BridgeEnds;
 use crate::experiment::Retained;
-use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
+use crate::mqtt::{Direction, QoS, Topic};
 
 /// A bridge that has no rule for a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,6 +36,7 @@ pub(super) struct Offers<'a> {
     /// The changes so far that can all be made together, and their bridges.
     compatible: Vec<Change>,
     changed_links: BTreeSet<usize>,
+    /// The new findings that their advice has announced.
     named: NewFindings,
 }
 
@@ -128,15 +129,7 @@ fn changes(
         // That rule shows which topics and prefixes the user means.
         Some(at) if ends.service.is_none() => {
             let old = &link.settings.rules[at];
-            let qos = old.qos().max(new.rule.qos());
-            let both = BridgeRule::new(
-                old.pattern(),
-                Direction::Both,
-                qos,
-                old.local_prefix(),
-                old.remote_prefix(),
-            )
-            .ok()?;
+            let both = variant_of(old, Direction::Both, old.qos().max(new.rule.qos()))?;
             let needs = ends.needs(&both);
             (Change::Rule { link: link.number, rule: at, new: Some(both) }, needs)
         }

@@ -42,14 +42,22 @@ pub(crate) use scenario::check_for_lab;
 pub use scenario::{check_partial, check_scenario, partial_system};
 pub use system::{Client, Node, System};
 #[cfg(feature = "live")]
-pub(crate) use {checks::Harm, fix::safety, limits::limits, standstill::stands_still};
+pub(crate) use {
+    checks::Harm,
+    fix::safety,
+    fix::trial::{Counts, NewFindings},
+    limits::limits,
+    standstill::stands_still,
+};
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use self::doubts::Doubts;
 use self::fix::Change;
+use self::fix::proposals::Proposals;
 use self::routing::Walks;
+use crate::conf::advice::correction::Correction;
 use crate::conf::mosquitto::Config;
 
 #[derive(Debug)]
@@ -63,11 +71,18 @@ pub struct Check {
     pub find: fn(&System, &mut Findings),
 }
 
+/// A finding with what may fix it.
+struct Found {
+    finding: Finding,
+    proposals: Proposals,
+    /// The edits that follow the finding's own advice, if that is a [`Correction`].
+    correction: Vec<Edit>,
+}
+
 /// The findings of one check.
 pub struct Findings {
     check: &'static Check,
-    /// Each finding with the sets of changes that may fix it, the best first.
-    all: Vec<(Finding, Vec<Vec<Change>>)>,
+    all: Vec<Found>,
     walks: Arc<Walks>,
     /// The indexes of the findings that already say when they do not hold.
     conditional: BTreeSet<usize>,
@@ -92,7 +107,7 @@ impl Findings {
             why,
             fix: fix.into(),
         };
-        self.all.push((finding, Vec::new()));
+        self.all.push(Found { finding, proposals: Vec::new(), correction: Vec::new() });
     }
 
     /// Says that the last finding does not hold if `doubt` is true, and limits its severity.
@@ -102,7 +117,7 @@ impl Findings {
 
     fn add_condition(&mut self, index: usize, at_most: Severity, doubt: &str) {
         if self.conditional.insert(index) {
-            let (finding, _) = &mut self.all[index];
+            let finding = &mut self.all[index].finding;
             finding.severity = finding.severity.min(at_most);
             finding.message += &format!("; you can ignore this if {doubt}");
         }
@@ -110,17 +125,24 @@ impl Findings {
 
     /// Adds changes that together may fix the last finding.
     fn propose(&mut self, changes: impl IntoIterator<Item = Change>) {
-        if let Some((_, proposals)) = self.all.last_mut() {
+        if let Some(Found { proposals, .. }) = self.all.last_mut() {
             proposals.push(changes.into_iter().collect());
         }
     }
 
-    /// Adds changes that together may fix each finding about this line.
-    fn propose_at(&mut self, (file, line): (&str, usize), changes: &[Change]) {
-        for (finding, proposals) in &mut self.all {
-            if finding.file == file && finding.line == Some(line) {
-                proposals.push(changes.to_vec());
-            }
+    /// Adds a finding whose advice is a correction of the files of `conf`.
+    fn add_corrected(
+        &mut self,
+        severity: Severity,
+        at: (&str, impl Into<Option<usize>>),
+        what: impl Into<String>,
+        (conf, correction): (&Config, Correction),
+    ) {
+        self.add(severity, at, what, correction.words);
+        if let Some(found) = self.all.last_mut() {
+            let actions = correction.actions.into_iter();
+            found.correction =
+                Edit::in_order(actions.map(|(line, action)| Edit::new(conf, line, action)));
         }
     }
 
@@ -134,11 +156,11 @@ impl Check {
     pub fn findings(&'static self, system: &System) -> Vec<Finding> {
         self.run(system, &Arc::new(Walks::of(system, None)))
             .into_iter()
-            .map(|(finding, _)| finding)
+            .map(|found| found.finding)
             .collect()
     }
 
-    fn run(&'static self, system: &System, walks: &Arc<Walks>) -> Vec<(Finding, Vec<Vec<Change>>)> {
+    fn run(&'static self, system: &System, walks: &Arc<Walks>) -> Vec<Found> {
         let mut found = Findings {
             check: self,
             all: Vec::new(),
@@ -149,7 +171,7 @@ impl Check {
         if !found.all.is_empty() {
             let doubts = Doubts::of(system);
             for index in 0..found.all.len() {
-                if let Some(doubt) = doubts.about(&found.all[index].0) {
+                if let Some(doubt) = doubts.about(&found.all[index].finding) {
                     found.add_condition(index, Severity::Warning, &doubt);
                 }
             }
@@ -164,7 +186,7 @@ pub fn check(system: &System) -> Vec<Finding> {
     examine(system, Depth::Fixes, |_| true).findings()
 }
 
-fn find_all(system: &System, walks: &Arc<Walks>) -> Vec<(Finding, Vec<Vec<Change>>)> {
+fn find_all(system: &System, walks: &Arc<Walks>) -> Vec<Found> {
     CHECKS.iter().flat_map(|check| check.run(system, walks)).collect()
 }
 

@@ -152,7 +152,7 @@ fn texts_of_losses(
 fn table_of(losses: &Losses<'_>, advised: &Advised, review: &Review<'_>) -> String {
     let rows: Vec<_> =
         if review.check.losses { losses.rows.iter().collect() } else { losses.faults().collect() };
-    losses::text(losses, &rows, |row| losses.advice(row, advised, |fix| review.prove(fix)))
+    losses::text(losses, &rows, |row| losses.advice(row, advised, |fix| review.prove(fix, None)))
 }
 
 /// The answer for a single broker without problems, in at most four lines: who can connect, what a
@@ -205,8 +205,8 @@ fn print_findings(found: &[Found], checked: &Checked) {
         let likeness = match fix {
             _ if finding.harm() == Harm::OpenPort => Likeness::Family(OPEN_LISTENERS),
             _ if missing.contains(&(&finding.file, finding.line)) => Likeness::Family(TLS_FILES),
-            Some(fix) => Likeness::Fix(&fix.edits),
-            None => Likeness::Words,
+            Some(fix) if !fix.is_correction() => Likeness::Fix(&fix.edits),
+            _ => Likeness::Words,
         };
         (finding, likeness)
     });

@@ -121,11 +121,7 @@ fn print_findings(check: &Check, mut checked: Checked) -> ExitCode {
     shown.sort_by_key(|(finding, _)| std::cmp::Reverse(finding.severity));
     let advised = Advised::of(&shown);
     let review = Review::new(check, &checked);
-    for (finding, fix) in &mut shown {
-        if let Some(fix) = fix {
-            finding.fix = fix.words_with(&finding.file, &review.prove(fix));
-        }
-    }
+    review.advise(&mut shown);
     let has_problems = shown.iter().any(|(finding, _)| finding.severity >= Severity::Warning);
     match check.format {
         Format::Text if check.diff => {}

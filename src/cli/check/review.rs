@@ -1,17 +1,16 @@
 //! Tries a fix on the user's files before `twinboard check` calls it verified.
 //!
 //! The fix is applied to the texts in memory, and everything is read and checked again. It passes
-//! if it adds no mistake, and does not change who can connect. Nothing is written. With large
+//! if it adds no error or warning, and does not change who can connect. Nothing is written. With large
 //! files, only the first fixes are tried, so that the answer stays fast.
 
 use std::cell::{Cell, OnceCell};
-use std::collections::BTreeMap;
 
 use super::Check;
 use super::fix::file_risk;
 use super::read::Checked;
 use crate::files::folder::transaction::Contents;
-use crate::lint::{self, Depth, Edit, Finding, Fix, Proof, Severity, System};
+use crate::lint::{self, Counts, Depth, Edit, Finding, Fix, NewFindings, Proof, Severity};
 
 /// The budget for all tries together, in lines of config files.
 const MAX_WORK: usize = 10_000;
@@ -21,8 +20,8 @@ const CHECK_WORK: usize = 200;
 pub(super) struct Review<'a> {
     pub check: &'a Check,
     pub checked: &'a Checked,
-    /// For each system without a fix, the number of mistakes by the id of their check.
-    mistakes: OnceCell<Vec<BTreeMap<&'static str, usize>>>,
+    /// The errors and warnings without any fix.
+    before: OnceCell<Vec<Finding>>,
     tries_left: Cell<usize>,
 }
 
@@ -31,55 +30,92 @@ impl<'a> Review<'a> {
         let lines = checked.texts.values().flat_map(|file| file.text.lines());
         let work =
             CHECK_WORK + lines.filter(|line| !line.is_empty() && !line.starts_with('#')).count();
-        Self { check, checked, mistakes: OnceCell::new(), tries_left: Cell::new(MAX_WORK / work) }
+        Self { check, checked, before: OnceCell::new(), tries_left: Cell::new(MAX_WORK / work) }
     }
 
-    /// Tries the fix, if the budget allows that.
-    pub(super) fn prove(&self, fix: &Fix) -> Proof {
-        let Some(files) = self.files_with(fix) else { return Proof::NotTried };
-        if self.tries_left.get() == 0 {
-            return Proof::NotTried;
+    /// Tries the fixes alone and together, and adds the results to the advice of their findings.
+    pub(super) fn advise(&self, found: &mut [(Finding, Option<Fix>)]) {
+        let mut announced = NewFindings::default();
+        let mut edits = Vec::new();
+        let mut tried = Vec::new();
+        for (finding, fix) in found {
+            let Some(fix) = fix else { continue };
+            let proof = self.prove(fix, Some(finding));
+            finding.fix = fix.words_with(&finding.file, &proof);
+            if proof != Proof::NotTried {
+                announced = announced.with(fix.new_findings(&proof));
+                edits.extend(fix.edits.iter().cloned());
+                tried.push(finding);
+            }
         }
-        self.tries_left.update(|tries| tries - 1);
-        let after = self.check.read(&files);
-        let before =
-            self.mistakes.get_or_init(|| self.checked.systems.iter().map(count_mistakes).collect());
-        let new_mistake = after.systems.iter().zip(before).find_map(|(system, before)| {
-            count_mistakes(system).into_iter().find(|(id, count)| Some(count) > before.get(id))
-        });
-        match new_mistake {
-            Some((id, _)) => Proof::NewFinding(id),
-            None if access(self.checked).ne(access(&after)) => Proof::ChangesAccess,
-            None => fix
-                .edits
-                .iter()
-                .find_map(|edit| file_risk(self.checked, &edit.file))
-                .map_or(Proof::Verified, Proof::FileRisk),
+        if let [_, .., last] = &mut tried[..]
+            && let Some(after) = self.read_with(&Edit::in_order(edits))
+        {
+            let new = Counts::of(&problems(&after)).new_since(&Counts::of(self.before()));
+            last.fix += &new.without(&announced).words("after all these fixes,");
         }
     }
 
-    /// The texts that the fix produces; `None` unless all its edits are in config files on disk.
-    fn files_with(&self, fix: &Fix) -> Option<Contents> {
+    /// Tries the fix of a finding, or of a row in the table of losses.
+    pub(super) fn prove(&self, fix: &Fix, finding: Option<&Finding>) -> Proof {
+        let Some(after) = self.read_with(&fix.edits) else { return Proof::NotTried };
+        let remaining = problems(&after);
+        let mut before: Vec<_> = self.before().iter().collect();
+        // For any other fix, the simulation has shown that its finding is gone.
+        if let Some(finding) = finding
+            && fix.is_correction()
+        {
+            // The edits may move its line.
+            let is_alike =
+                |other: &&Finding| other.file == finding.file && other.message == finding.message;
+            if let Some(index) = before.iter().position(is_alike) {
+                before.remove(index);
+            }
+            if remaining.iter().filter(is_alike).count()
+                > before.iter().copied().filter(is_alike).count()
+            {
+                return Proof::NotEnough;
+            }
+        }
+        let new = Counts::of(&remaining).new_since(&Counts::of(before));
+        if !new.is_empty() {
+            return Proof::Brings(new);
+        }
+        if access(self.checked).ne(access(&after)) {
+            return Proof::ChangesAccess;
+        }
+        let risk = fix.edits.iter().find_map(|edit| file_risk(self.checked, &edit.file));
+        risk.map_or(Proof::Verified, Proof::FileRisk)
+    }
+
+    fn before(&self) -> &[Finding] {
+        self.before.get_or_init(|| problems(self.checked))
+    }
+
+    /// Reads everything again, with these edits. `None` if the budget is used up, or an edit is not
+    /// in a config file on the disk.
+    fn read_with(&self, edits: &[Edit]) -> Option<Checked> {
+        let tries_left = self.tries_left.get().checked_sub(1)?;
         let mut files = Contents::new();
-        for edits in fix.edits.chunk_by(|edit, next| edit.file == next.file) {
+        for edits in edits.chunk_by(|edit, next| edit.file == next.file) {
             let file = self.checked.texts.get(&edits[0].file)?;
             if !edits[0].is_in_a_conf_file() {
                 return None;
             }
             files.insert(file.place.as_ref()?.path.clone(), Edit::apply_all(edits, &file.text));
         }
-        Some(files)
+        self.tries_left.set(tries_left);
+        Some(self.check.read(&files))
     }
 }
 
-/// The errors and warnings that are not about losses, counted by their ids.
-fn count_mistakes(system: &System) -> BTreeMap<&'static str, usize> {
-    let is_mistake = |finding: &Finding| finding.severity > Severity::Note && !finding.is_loss();
-    let mut counts = BTreeMap::new();
-    for finding in lint::examine(system, Depth::Messages, is_mistake).findings() {
-        *counts.entry(finding.id).or_default() += 1;
-    }
-    counts
+/// The errors and warnings, also those about losses.
+fn problems(checked: &Checked) -> Vec<Finding> {
+    let is_problem = |finding: &Finding| finding.severity > Severity::Note;
+    let systems = checked.systems.iter();
+    systems
+        .flat_map(|system| lint::examine(system, Depth::Messages, is_problem).findings())
+        .collect()
 }
 
 /// For each broker, who can reach its ports, and with which rights.

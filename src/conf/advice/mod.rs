@@ -2,5 +2,6 @@
 
 pub(crate) mod allow;
 pub(crate) mod bugs;
+pub(crate) mod correction;
 pub(crate) mod new_rule;
 pub(crate) mod version_2_0;

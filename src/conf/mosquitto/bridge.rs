@@ -16,6 +16,7 @@ use super::value::{Remarks, extra_word_remark, loose_number};
 use super::{address, is_bridge_option, topic};
 use crate::broker::BridgeSettings;
 use crate::broker::settings::{Restart, StartType};
+use crate::conf::advice::correction::Correction;
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::mosquitto::line_numbers::{BridgeLineNumbers, RuleLine};
 use crate::mqtt::packet::ProtocolLevel;
@@ -56,6 +57,9 @@ pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> Result<b
     }
     read_address_or_name(section, line, &mut reader.remarks)?;
     read_behaviour(section, line, &mut reader.remarks)?;
+    if line.option == "address" {
+        check_port_after_space(reader, line);
+    }
     Ok(true)
 }
 
@@ -77,6 +81,20 @@ pub(super) fn begin<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) {
     });
 }
 
+/// Adds a remark if an `address` line has a space in place of the colon.
+fn check_port_after_space(reader: &mut ConfReader<'_>, line: &Line<'_>) {
+    let words: Vec<_> = line.words().collect();
+    if let [host, port, others @ ..] = &words[..]
+        && port.parse::<u16>().is_ok()
+    {
+        let what = format!("`{port}` is read as a second host, and not as the port of `{host}`");
+        let meant = format!("address {host}:{port} {}", others.join(" "));
+        let help =
+            reader.config.advise(line.number, Correction::write(line.number, meant.trim_end()));
+        reader.remarks.push(Mistake::misleading(what, help));
+    }
+}
+
 /// Reads the options for the remote addresses, the client ids, the login and the notification
 /// topic.
 fn read_address_or_name<'a>(
@@ -92,14 +110,8 @@ fn read_address_or_name<'a>(
                 .words()
                 .map(|word| address::of_bridge(word, remarks))
                 .collect::<Result<_, _>>()?;
-            let mut words = line.words();
-            let host = words
-                .next()
-                .ok_or_else(|| Mistake::new("`address` needs a host: `#` begins a comment"))?;
-            if let Some(port) = words.next().filter(|port| port.parse::<u16>().is_ok()) {
-                let what =
-                    format!("`{port}` is read as a second host, and not as the port of `{host}`");
-                remarks.push(Mistake::misleading(what, format!("write `address {host}:{port}`")));
+            if settings.addresses.is_empty() {
+                return Err(Mistake::new("`address` needs a host: `#` begins a comment"));
             }
         }
         "remote_clientid" => {
@@ -373,15 +385,12 @@ impl BridgeSection<'_> {
             let what = "with MQTT 5, the remote broker keeps no session of this bridge, although \
                         `cleansession` is false: messages that are published there while it is \
                         disconnected are lost";
-            let older = "write `bridge_protocol_version mqttv311`";
-            let help = if reader.config.may_know("bridge_session_expiry_interval") {
-                format!(
-                    "{older}, or add `bridge_session_expiry_interval 86400`, which needs \
-                     mosquitto 2.1"
-                )
-            } else {
-                older.to_owned()
-            };
+            let mut correction = Correction::write(line.number, "bridge_protocol_version mqttv311");
+            if reader.config.may_know("bridge_session_expiry_interval") {
+                correction.words +=
+                    ", or add `bridge_session_expiry_interval 86400`, which needs mosquitto 2.1";
+            }
+            let help = reader.config.advise(line.number, correction);
             reader.config.notes.push(reader.mistake(&line, Mistake::misleading(what, help)));
         }
     }

@@ -17,6 +17,7 @@ use super::plugin::Plugin;
 use super::value::{Kind, surplus_text_remark};
 use crate::compat::markers::unreadable;
 use crate::conf::advice::allow::{AllowedLine, allowed_lines};
+use crate::conf::advice::correction::Corrections;
 use crate::conf::characters::{MARK, first_odd};
 use crate::conf::error::Mistake;
 use crate::conf::reach::Reach;
@@ -191,6 +192,7 @@ pub struct Origins {
     only_line: Option<usize>,
     /// What the comments in all files of the broker allow, also in its ACL and its compose file.
     pub(crate) allowed: Vec<AllowedLine>,
+    pub(crate) corrections: Corrections,
     /// The names of its password files and ACLs, as mistakes have them.
     pub(crate) login_files: BTreeSet<String>,
     /// Whether the file only describes a broker that runs elsewhere.

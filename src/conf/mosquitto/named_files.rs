@@ -88,6 +88,10 @@ pub(crate) fn problem(others: &dyn OtherFiles, content: Content, path: &str) -> 
     {
         return None;
     }
+    // Each machine and each image has this folder.
+    if content == Content::Other && path.trim_end_matches('/') == "/tmp" {
+        return None;
+    }
     if let Err(why) = others.check(path) {
         return Some(unreadable(format_args!("`{path}`"), why));
     }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use super::Config;
 use super::line::Line;
 use super::reader::ConfReader;
+use crate::conf::advice::correction::Correction;
 use crate::conf::error::Mistake;
 
 const SQLITE: &str = "mosquitto_persist_sqlite";
@@ -140,7 +141,10 @@ pub(super) fn finish(reader: &mut ConfReader<'_>) {
                 "`persistence true` cannot be used with the persistence plugin in {}",
                 conf.place(plugin.line, *line)
             );
-            (*line, Mistake::refused(what, "remove this line: the plugin saves the broker's data"))
+            let line = *line;
+            let correction =
+                Correction::remove(line).followed_by(": the plugin saves the broker's data");
+            (line, Mistake::refused(what, reader.config.advise(line, correction)))
         }
         (Some(_), None) => return,
         (None, _) => {

@@ -28,6 +28,7 @@ use super::{
     Config, access, bridge, cluster, general, is_bridge_option, listener, named_files, plugin,
     service, standby, transport,
 };
+use crate::conf::advice::correction::{Action, Correction};
 use crate::conf::characters::{MARK, first_odd, first_odd_in};
 use crate::conf::engine::Engine;
 use crate::conf::error::{Mistake, MistakeKind};
@@ -169,7 +170,7 @@ impl<'a> ConfReader<'a> {
             }
             None => {
                 self.read_as_meant(&line);
-                Err(unknown_option(&line, &self.config))
+                Err(unknown_option(&line, &mut self.config))
             }
         };
         // An odd character in a comment causes nothing. In a `topic` line, `#` may be the pattern.
@@ -419,7 +420,7 @@ pub(super) fn unsupported(option: &str) -> Mistake {
 }
 
 /// The error for a line without a known option.
-fn unknown_option(line: &Line<'_>, config: &Config) -> Mistake {
+fn unknown_option(line: &Line<'_>, config: &mut Config) -> Mistake {
     let option = line.option;
     if line.text.trim_start().starts_with('#') {
         return Mistake::new("a comment must have its `#` in the first column")
@@ -436,8 +437,12 @@ fn unknown_option(line: &Line<'_>, config: &Config) -> Mistake {
     let option = if line.is_secret() { line.name() } else { option };
     let error =
         Mistake::new(format!("`{option}` is an option that neither mosquitto nor Twinboard knows"));
-    match options::similar(option).filter(|name| config.may_know(name)) {
-        Some(name) => error.with_help(format!("did you mean `{name}`? If not, remove this line")),
-        None => error.with_help("remove this line, or correct the option's name"),
-    }
+    let correction = match options::similar(option).filter(|name| config.may_know(name)) {
+        Some(name) => {
+            let words = format!("did you mean `{name}`? If not, remove this line");
+            Correction::new(line.number, Action::Rename(name), words)
+        }
+        None => Correction::remove(line.number).followed_by(", or correct the option's name"),
+    };
+    error.with_help(config.advise(line.number, correction))
 }

@@ -14,6 +14,7 @@ use super::address;
 use super::line::Line;
 use super::reader::{ConfReader, not_for_mosquitto};
 use crate::broker::Standby;
+use crate::conf::advice::correction::Correction;
 use crate::conf::error::Mistake;
 
 /// The standby options that have been read so far.
@@ -84,7 +85,10 @@ pub(super) fn finish(reader: &mut ConfReader<'_>) {
     if !reader.config.settings.persistence {
         let what =
             "a standby needs a copy of the saved data, but this broker does not save its data";
-        reader.add_mistake(&line, Mistake::new(what).with_help("add `persistence true`"));
+        let old = reader.config.lines.options.get("persistence");
+        let correction = Correction::set(old, 0, "persistence true");
+        let help = reader.config.advise(line.number, correction);
+        reader.add_mistake(&line, Mistake::new(what).with_help(help));
     }
     reader.config.settings.standby = Some(Standby {
         refuse_alone: options.refuse_alone,

@@ -97,8 +97,9 @@ impl Kind {
                 return Err(Mistake::new(format!("`{option}` takes {self}, not `{word}`")));
             }
             Self::Choice(words) | Self::WholeChoice(words) if !words.contains(&word) => {
+                let own = if option == "protocol" { "; only Twinboard knows text" } else { "" };
                 return Err(Mistake::new(format!("`{option}` does not accept `{word}`"))
-                    .with_help(format!("it takes {self}")));
+                    .with_help(format!("it takes {self}{own}")));
             }
             Self::WholeChoice(_) => {
                 remarks.extend(surplus_text_remark(raw, option, word));
@@ -210,6 +211,22 @@ pub(super) fn extra_word_remark(word: Option<&str>) -> Option<Mistake> {
         format!("`{word}` is one word too many, and is ignored"),
         "remove it, or the space before it",
     ))
+}
+
+/// The number that mosquitto 2.0 reads from a value with a unit, such as `10MB`, which 2.1 refuses.
+pub(crate) fn number_in_2_0(line: &Line<'_>) -> Option<i64> {
+    let (Kind::Number(least, most) | Kind::WiderNumber { mosquitto: (least, most), .. }) =
+        super::options::find(line.option)?.kind
+    else {
+        return None;
+    };
+    let word = line.words().next()?;
+    let number = first_digits(word);
+    if whole_number(word).is_none() && (least..=most).contains(&number) {
+        Some(number)
+    } else {
+        None
+    }
 }
 
 /// Parses a number in `range`. `what` names the option, or a part of it, in messages.

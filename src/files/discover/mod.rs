@@ -42,6 +42,7 @@ use self::paths::Paths;
 use self::search::Search;
 use self::tree::{Objection, Tree};
 use crate::broker::Address;
+use crate::conf::advice::correction::Correction;
 use crate::conf::advice::version_2_0::{self, IMAGE_OF_2_1};
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::mosquitto::include::Joined;
@@ -486,21 +487,29 @@ impl Found {
         let conf = &mut self.conf;
         if matches!(image, Image::V2_0(_)) {
             conf.notes.iter_mut().for_each(Mistake::name_mosquitto_2_0);
+            self.mistakes.iter_mut().chain(&mut conf.notes).for_each(version_2_0::accept_unit);
         }
         for entry in Document::new(&self.joined.text).entries() {
-            let help = match entry.name() {
-                option if is_own_option(option) => {
-                    "remove this line, or run the file with `twinboard broker`".to_owned()
-                }
-                new if is_new_in_2_1(new) && image != Image::V2_1 => {
-                    format!("{}, or use `{IMAGE_OF_2_1}`", version_2_0::advice(new, conf))
-                }
-                _ => continue,
+            let line = entry.line.number;
+            let newer =
+                |advice: Correction| advice.followed_by(&format!(", or use `{IMAGE_OF_2_1}`"));
+            let (unknown, correction) = match entry.name() {
+                own if is_own_option(own) => (
+                    own,
+                    Correction::remove(line)
+                        .followed_by(", or run the file with `twinboard broker`"),
+                ),
+                _ if image == Image::V2_1 => continue,
+                new if is_new_in_2_1(new) => (new, newer(version_2_0::advice(new, line, conf))),
+                _ => match version_2_0::advice_for_value(&entry.line) {
+                    Some(advice) => (entry.word(), newer(advice)),
+                    None => continue,
+                },
             };
             let what = format!(
-                "the mosquitto of this image does not know `{}`, and does not start",
-                entry.name()
+                "the mosquitto of this image does not know `{unknown}`, and does not start"
             );
+            let help = conf.advise(line, correction);
             let note = Mistake::new(what).with_help(help).with_kind(MistakeKind::Refused);
             let mut note = entry.line.mistake(&conf.file, note);
             conf.origins.place(&mut note);

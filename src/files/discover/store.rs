@@ -12,6 +12,7 @@ use super::Found;
 use super::compose::DATA;
 use super::names::unique;
 use super::paths::Paths;
+use crate::conf::advice::correction::Correction;
 use crate::conf::error::Mistake;
 use crate::conf::mosquitto::value::{Content, Kind};
 use crate::conf::mosquitto::{Document, named_files};
@@ -278,17 +279,22 @@ impl Found {
                      in `{}`",
                     with_slashes(&file)
                 ),
-                format!("write `persistence_location {}/`", location.display()),
+                Correction::set(
+                    self.conf.lines.options.get("persistence_location"),
+                    0,
+                    &format!("persistence_location {}/", location.display()),
+                ),
             );
         }
     }
 
-    fn add_store_note(&mut self, what: String, help: String) {
+    fn add_store_note(&mut self, what: String, correction: Correction) {
         let options = &self.conf.lines.options;
         let line = options.get("persistence_location").or(options.get("persistence"));
         let plugin = self.conf.persistence_plugin().map(|plugin| &plugin.line);
-        let (file, line) =
-            line.or(plugin).map_or(self.conf.beginning(), |line| self.conf.at(*line));
+        let line = line.or(plugin).copied();
+        let help = self.conf.advise(line.unwrap_or(1), correction);
+        let (file, line) = line.map_or(self.conf.beginning(), |line| self.conf.at(line));
         let file = file.to_owned();
         let line = Some(line);
         self.conf.notes.push(Mistake { file, line, ..Mistake::misleading(what, help) });
@@ -357,7 +363,8 @@ pub(super) fn check(brokers: &mut [Found]) {
             // The config parser has reported the missing folder already.
             _ if broker.lacks_location_folder() => {}
             (Some(fault), _) => {
-                let help = fault.advice(container);
+                let help =
+                    fault.advice(container, broker.conf.lines.options.get("persistence_location"));
                 broker.add_store_note(format!("nothing survives a restart: {fault}"), help);
             }
             (None, Some((container, Mount::Path(path)))) => {
@@ -370,7 +377,7 @@ pub(super) fn check(brokers: &mut [Found]) {
                     );
                     let help =
                         "give each broker a folder of its own, or another `persistence_file`";
-                    broker.add_store_note(what, help.to_owned());
+                    broker.add_store_note(what, Correction::by_hand(help));
                 }
             }
             _ => {}

@@ -6,7 +6,7 @@ use crate::conf::site::{Container, Effect, Image};
 
 /// The keys of a service that `compose.rs` reads.
 const READ_KEYS: &str = "build command configs container_name entrypoint extends extra_hosts hostname \
-    image links networks ports secrets tmpfs volumes";
+    image links networks ports secrets tmpfs volumes working_dir";
 /// The keys that change neither a broker's files nor who reaches it.
 const HARMLESS_KEYS: &str = "annotations attach blkio_config cap_add cgroup cgroup_parent cpu_count cpu_percent \
     cpu_period cpu_quota cpu_shares cpus cpuset depends_on devices expose healthcheck init ipc \
@@ -15,7 +15,7 @@ const HARMLESS_KEYS: &str = "annotations attach blkio_config cap_add cgroup cgro
     pull_policy restart security_opt shm_size stdin_open stop_grace_period tty ulimits";
 /// The keys that may matter, but cannot change or add a file.
 const KEYS_WITHOUT_FILES: &str = "cap_drop deploy dns dns_opt dns_search domainname external_links \
-    group_add read_only scale stop_signal sysctls user userns_mode working_dir";
+    group_add read_only scale stop_signal sysctls user userns_mode";
 /// The steps of a Dockerfile that do not matter. `dockerfile.rs` asks only for those that it does not read.
 const HARMLESS_STEPS: &str = "EXPOSE HEALTHCHECK LABEL MAINTAINER VOLUME";
 /// The users as which the official image runs anyway.

@@ -24,7 +24,7 @@ pub(crate) struct Reading {
     pub files: Vec<File>,
     /// The mistakes, and what the linter found; the worst first.
     pub findings: Vec<Finding>,
-    /// Findings with their verified fixes.
+    /// The findings whose fixes the editor can apply.
     pub fixes: Vec<(Finding, lint::Fix)>,
     losses: Vec<Loss>,
     pub has_mistakes: bool,

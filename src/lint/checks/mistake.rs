@@ -8,7 +8,6 @@ use crate::compat::markers::is_about_unreadable;
 use crate::conf::mosquitto::Config;
 use crate::conf::site::Effect;
 use crate::conf::{Mistake, MistakeKind};
-use crate::lint::fix::{BridgeOption, Change, proposals};
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(super) static CHECK: Check = Check {
@@ -70,13 +69,6 @@ pub(super) static MISLEADING: Check = Check {
             MistakeKind::Misleading,
             Severity::Warning,
         );
-        for link in system
-            .links()
-            .filter(|link| proposals::lacks_expiry(link) && !link.settings.cleansession)
-        {
-            let place = link.at(link.lines.line_or_start("bridge_protocol_version"));
-            found.propose_at(place, &[Change::Bridge(link.number, BridgeOption::Mqtt311)]);
-        }
         for node in &system.nodes {
             report_relative_paths(&node.conf, found);
         }
@@ -148,16 +140,17 @@ fn report_kind<'a>(
     severity: Severity,
 ) {
     let confs = LazyCell::new(|| {
-        let confs = system.nodes.iter().map(|node| &node.conf);
-        let files = confs.flat_map(|conf| {
-            conf.files()
-                .chain(conf.origins.login_files.iter().map(String::as_str))
-                .map(move |file| (file, conf))
-        });
-        files.collect::<BTreeMap<_, _>>()
+        let mut by_file: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for conf in system.nodes.iter().map(|node| &node.conf) {
+            for file in conf.files().chain(conf.origins.login_files.iter().map(String::as_str)) {
+                by_file.entry(file).or_default().push(conf);
+            }
+        }
+        by_file
     });
     for mistake in mistakes.into_iter().filter(|mistake| mistake.kind == kind) {
-        let conf = confs.get(mistake.file.as_str());
+        let readers = confs.get(mistake.file.as_str());
+        let conf = readers.and_then(|readers| readers.last());
         // What the image may have is listed as not checked.
         let site = conf.and_then(|conf| conf.site());
         if site.is_some_and(|site| site.is_about_file_of_image(mistake)) {
@@ -173,13 +166,22 @@ fn report_kind<'a>(
             "" => message,
             text => format!("{message}: `{text}`"),
         };
+        let at = (mistake.file.as_str(), mistake.line);
+        // Brokers of different versions may share the file, each with its own corrections.
+        let mut readers = readers.into_iter().flatten();
+        if let Some(correction) =
+            readers.find_map(|conf| Some((*conf, conf.origins.corrections.of(mistake)?.clone())))
+        {
+            found.add_corrected(severity, at, what, correction);
+            continue;
+        }
         let fix = mistake.help.as_deref().unwrap_or(match kind {
             MistakeKind::Unsupported => {
                 "if the line is for mosquitto, keep it; the lab runs without it"
             }
             _ => "correct the line",
         });
-        found.add(severity, (&mistake.file, mistake.line), what, fix);
+        found.add(severity, at, what, fix);
     }
 }
 

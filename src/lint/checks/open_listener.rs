@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::conf::advice::correction::{Action, Correction};
 use crate::conf::mosquitto::Config;
 use crate::conf::reach::{Login, Reach};
 use crate::conf::site::Source;
@@ -40,11 +41,11 @@ fn find(system: &System, found: &mut Findings) {
             if node.conf.origins.plugins.iter().any(|plugin| !plugin.is_for_persistence()) {
                 what += ", unless a plugin refuses it";
             }
-            found.add(
+            found.add_corrected(
                 Severity::Warning,
                 node.conf.at(reach.listener.line),
                 what,
-                how_to_close(&node.conf, &reach, bridge_targets.contains(&index)),
+                (&node.conf, how_to_close(&node.conf, &reach, bridge_targets.contains(&index))),
             );
         }
     }
@@ -52,11 +53,12 @@ fn find(system: &System, found: &mut Findings) {
 
 /// The advice for an open listener. `is_bridge_target` says that a bridge connects to the
 /// broker over the network, so that the port cannot be limited to this machine.
-fn how_to_close(conf: &Config, reach: &Reach, is_bridge_target: bool) -> String {
+fn how_to_close(conf: &Config, reach: &Reach, is_bridge_target: bool) -> Correction {
     let port = reach.listener.port;
     let access = conf.settings.access.at(Some(port));
     let has_users = access.users.is_some();
-    let passwords = match conf.origins.logins.get(&reach.listener.line).map(|line| conf.at(*line)) {
+    let login = conf.origins.logins.get(&reach.listener.line);
+    let passwords = match login.map(|line| conf.at(*line)) {
         Some((file, line)) if has_users => {
             format!("change {file}:{line}, which allows anonymous clients, to `false`")
         }
@@ -91,7 +93,11 @@ fn how_to_close(conf: &Config, reach: &Reach, is_bridge_target: bool) -> String 
         ),
     };
     let place = if is_in_container && !has_users { " that the container can read" } else { "" };
-    format!("{passwords}{place}; then each client needs a login{rights}{more}")
+    let words = format!("{passwords}{place}; then each client needs a login{rights}{more}");
+    match login {
+        Some(line) if has_users => Correction::new(*line, Action::SetValue("false"), words),
+        _ => Correction::by_hand(words),
+    }
 }
 
 #[cfg(test)]

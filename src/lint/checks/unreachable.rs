@@ -9,6 +9,7 @@ use core::net::IpAddr;
 
 use crate::broker::Address;
 use crate::broker::transport::Protocol;
+use crate::conf::advice::correction::{Action, Correction};
 use crate::conf::mosquitto::{ADD_TLS, Config, Listener, TLS_PORT};
 use crate::conf::reach::{Login, Reach};
 use crate::conf::site::{Container, Effect, Lead, Site, Source};
@@ -44,7 +45,12 @@ fn find(system: &System, found: &mut Findings) {
             .find_map(|address| address_problem(system, &link, address))
         {
             let what = format!("bridge {} never connects: {what}", link.settings.name);
-            found.add(Severity::Warning, link.at(link.lines.line_or_start("address")), what, fix);
+            found.add_corrected(
+                Severity::Warning,
+                link.at(link.lines.line_or_start("address")),
+                what,
+                fix,
+            );
         }
     }
 }
@@ -63,12 +69,9 @@ fn check_text_listeners(conf: &Config, found: &mut Findings) {
         }
         if port.login == Login::Impossible {
             let what = format!("port {number} refuses every client: text clients have no password");
-            found.add(
-                Severity::Warning,
-                at,
-                what,
-                "add `listener_allow_anonymous true` below it, which lets everybody in",
-            );
+            let fix = Correction::add_below(port.listener.line, "listener_allow_anonymous true")
+                .followed_by(" below it, which lets everybody in");
+            found.add_corrected(Severity::Warning, at, what, (conf, fix));
         }
     }
 }
@@ -108,24 +111,27 @@ fn check_container_loopback(
         let (why, fix) = match line {
             0 if site.source == Source::NoConfig => (
                 "its command has no `-c`, so mosquitto reads no config file",
-                format!("add `-c {CONF}` to the command"),
+                Correction::by_hand(format!("add `-c {CONF}` to the command")),
             ),
             0 if site.source == Source::Image => (
                 "the config file of its image has no `listener`",
-                format!("mount a config file at {CONF}, with {OPENING_LINES}"),
+                Correction::by_hand(format!("mount a config file at {CONF}, with {OPENING_LINES}")),
             ),
-            0 => ("there is no `listener` line", format!("add {OPENING_LINES}")),
+            0 => {
+                ("there is no `listener` line", Correction::by_hand(format!("add {OPENING_LINES}")))
+            }
             _ if port.published.is_none() && conf.listeners.len() > 1 => continue,
             _ => (
                 "the listener's address is the container's own loopback address",
-                format!("write `listener {number}`, which opens the port to others"),
+                Correction::write(line, &format!("listener {number}"))
+                    .followed_by(", which opens the port to others"),
             ),
         };
         let what = format!(
             "port {number} refuses all clients outside the container `{}`: {why}",
             container.service
         );
-        found.add(Severity::Warning, conf.at(line.max(1)), what, fix);
+        found.add_corrected(Severity::Warning, conf.at(line.max(1)), what, (conf, fix));
         if let Some(doubt) = site.script(Effect::ChangesConfig) {
             found.holds_unless(Severity::Note, &doubt);
         } else if line == 0 && container.has_unknown_version {
@@ -183,38 +189,44 @@ fn check_bind_addresses(conf: &Config, container: &Container, found: &mut Findin
 }
 
 /// What opens a port that only the broker's own machine can reach.
-fn how_to_open(conf: &Config, reach: &Reach) -> String {
+fn how_to_open(conf: &Config, reach: &Reach) -> Correction {
     let Listener { port, line, .. } = reach.listener;
+    let listener = format!("listener {port}");
     if line > 0 {
         let file = conf.at(line).0;
-        return format!(
-            "in {file}, write `listener {port}` without an address, which opens the port to others"
+        let words = format!(
+            "in {file}, write `{listener}` without an address, which opens the port to others"
         );
+        return Correction::new(line, Action::Write(listener), words);
     }
+    let mut actions = vec![(0, Action::AddBelow(listener.clone()))];
     // The first `listener` line makes `allow_anonymous false` the default, also for the clients of
     // today.
     let lines = if conf.lines.options.contains_key("allow_anonymous") {
-        format!("`listener {port}`, which opens the port to others")
+        format!("`{listener}`, which opens the port to others")
     } else {
+        actions.push((0, Action::AddBelow("allow_anonymous true".to_owned())));
         format!(
-            "`listener {port}` and `allow_anonymous true`, which lets everybody in, or else that listener and a \
+            "`{listener}` and `allow_anonymous true`, which lets everybody in, or else that listener and a \
              `password_file`; then each client needs a login"
         )
     };
-    match conf.site().map(|site| site.source) {
+    let words = match conf.site().map(|site| site.source) {
         Some(Source::Image | Source::NoConfig) => {
             format!("start that service with a config file that has {lines}")
         }
         _ => format!("in {}, add {lines}", conf.beginning().0),
-    }
+    };
+    Correction { actions, words }
 }
 
 /// What is wrong with an address, and what to do.
-fn address_problem(
-    system: &System,
-    link: &Link<'_>,
+fn address_problem<'a>(
+    system: &'a System,
+    link: &Link<'a>,
     address: &Address,
-) -> Option<(String, String)> {
+) -> Option<(String, (&'a Config, Correction))> {
+    let by_hand = |words: &str| (link.conf, Correction::by_hand(words));
     let has_tls = link.settings.tls.is_some() || link.lines.options.contains_key("bridge_psk");
     let lead = link.conf.site().and_then(|site| site.leads.get(address));
     if address.is_loopback() && link.conf.container().is_some() && lead == Some(&Lead::Outside) {
@@ -222,7 +234,7 @@ fn address_problem(
              for the machine";
         return Some((
             format!("inside a container, `{}` means that container itself", address.host),
-            fix.to_owned(),
+            by_hand(fix),
         ));
     }
     if lead == Some(&Lead::UnknownName) {
@@ -232,7 +244,7 @@ fn address_problem(
         );
         return Some((
             what,
-            "publish the port of that service, and write `localhost` with that port".to_owned(),
+            by_hand("publish the port of that service, and write `localhost` with that port"),
         ));
     }
     let Some((remote, port)) =
@@ -247,7 +259,7 @@ fn address_problem(
                 "port {TLS_PORT} is the port for TLS, but the bridge has no option that turns TLS on; you can ignore \
                  this if that port has no TLS"
             ),
-            format!("if the remote port has TLS, {ADD_TLS}"),
+            by_hand(&format!("if the remote port has TLS, {ADD_TLS}")),
         ));
     };
     let name = &remote.name;
@@ -260,10 +272,16 @@ fn address_problem(
         if remote.conf.may_have_unseen_listeners() || !matches!(lead, Some(Lead::Named(..))) {
             return None;
         }
-        let fix = format!("write `address {}:{}`", address.host, ports[0].listener.port);
+        let mut text = "address".to_owned();
+        for other in &link.settings.addresses {
+            let port = if other == address { ports[0].listener.port } else { other.port };
+            text += &format!(" {}:{port}", other.host);
+        }
+        let fix = (link.conf, Correction::write(link.lines.line_or_start("address"), &text));
         return Some((format!("{name} does not listen on port {port}"), fix));
     };
-    listener_problem(remote, reach, address, has_tls)
+    let (what, fix) = listener_problem(remote, reach, address, has_tls)?;
+    Some((what, (&remote.conf, fix)))
 }
 
 /// Why a listener does not accept a bridge to `address`, and what to do. `has_tls` is about the
@@ -273,7 +291,7 @@ fn listener_problem(
     reach: &Reach,
     address: &Address,
     has_tls: bool,
-) -> Option<(String, String)> {
+) -> Option<(String, Correction)> {
     let name = &remote.name;
     let Listener { port, transport, .. } = &reach.listener;
     let has_key = remote.conf.lines.options.contains_key("psk_hint");
@@ -286,17 +304,17 @@ fn listener_problem(
     } else if transport.protocol != Protocol::Mqtt || reach.is_text {
         Some((
             format!("port {port} of {name} is not for plain MQTT"),
-            "connect to a listener with `protocol mqtt`".to_owned(),
+            Correction::by_hand("connect to a listener with `protocol mqtt`"),
         ))
     } else if transport.tls.is_some() && !has_tls {
-        Some((format!("{name} expects TLS on port {port}"), ADD_TLS.to_owned()))
+        Some((format!("{name} expects TLS on port {port}"), Correction::by_hand(ADD_TLS)))
     } else if has_tls && transport.tls.is_none() && !has_key {
         Some((
             format!("{name} has no TLS on port {port}"),
-            format!(
+            Correction::by_hand(format!(
                 "remove the bridge's TLS options, or give {name} a further `listener` with a `certfile` and a \
                  `keyfile`, and connect to that port"
-            ),
+            )),
         ))
     } else {
         None

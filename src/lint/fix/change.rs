@@ -7,11 +7,12 @@
 
 use std::cmp::Reverse;
 
-use super::edit::{Action, Edit};
+use super::edit::Edit;
 use super::{Cost, source};
 use crate::broker::settings::StartType;
 use crate::broker::{BridgeSettings, MosquittoVersion, Settings};
 use crate::conf::advice::bugs::{STALLED_BRIDGE, WIDE_WINDOW};
+use crate::conf::advice::correction::Action;
 use crate::conf::mosquitto::line_numbers::RuleLine;
 use crate::conf::mosquitto::{Config, is_new_in_2_1, rule_line};
 use crate::conf::site::Source;
@@ -498,6 +499,10 @@ fn replace_rule(
 }
 
 /// A rule with the pattern and the prefixes of `rule`, and with this direction and QoS.
-fn variant_of(rule: &BridgeRule, direction: Direction, qos: QoS) -> Option<BridgeRule> {
+pub(in crate::lint) fn variant_of(
+    rule: &BridgeRule,
+    direction: Direction,
+    qos: QoS,
+) -> Option<BridgeRule> {
     BridgeRule::new(rule.pattern(), direction, qos, rule.local_prefix(), rule.remote_prefix()).ok()
 }

@@ -2,7 +2,10 @@
 //! removed. This file applies edits to a text, and puts them into words, such as "write `topic t
 //! out 1` in line 7".
 
+use std::collections::BTreeSet;
+
 use super::source;
+use crate::conf::advice::correction::Action;
 use crate::conf::mosquitto::{self, Config, Document, Entry, Line};
 use crate::conf::site::Source;
 use crate::text::joined;
@@ -18,17 +21,9 @@ pub(crate) struct Edit {
     source: Source,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Action {
-    Write(String),
-    AddBelow(String),
-    Remove,
-    RemoveBridge,
-}
-
 impl Edit {
     /// `line` counts through the whole configuration, with its included files.
-    pub(super) fn new(conf: &Config, line: usize, action: Action) -> Self {
+    pub(in crate::lint) fn new(conf: &Config, line: usize, action: Action) -> Self {
         let source = source(conf);
         let (file, line) = match (line, source) {
             (0, Source::File) => (conf.file.as_str(), 0),
@@ -36,6 +31,15 @@ impl Edit {
             _ => conf.at(line),
         };
         Self { file: file.to_owned(), line, action, source }
+    }
+
+    /// These edits in the order of their files and lines, each of them once.
+    pub(crate) fn in_order(edits: impl IntoIterator<Item = Self>) -> Vec<Self> {
+        let mut seen = BTreeSet::new();
+        let mut edits: Vec<_> =
+            edits.into_iter().filter(|edit| seen.insert(edit.clone())).collect();
+        edits.sort_by_key(|edit| (edit.file.clone(), edit.line, !edit.rewrites()));
+        edits
     }
 
     /// Whether the edit is in a file that mosquitto reads, and not, for example, in a compose file.
@@ -55,7 +59,7 @@ impl Edit {
     pub(crate) fn follow_lines(edits: &[Self], numbers: &mut Vec<usize>) {
         for edit in edits.iter().rev() {
             match edit.action {
-                Action::Write(_) => {}
+                Action::Write(_) | Action::Rename(_) | Action::SetValue(_) => {}
                 Action::AddBelow(_) => numbers.insert(edit.line, numbers[edit.line]),
                 Action::Remove | Action::RemoveBridge => {
                     debug_assert!(false, "`--fix` removes no line");
@@ -69,17 +73,24 @@ impl Edit {
         let mut document = Document::new(text);
         let entries: Vec<_> = document.entries().collect();
         let text_of = |edit: &Self| {
-            let Action::Write(new) = &edit.action else { return String::new() };
-            match entries.binary_search_by_key(&edit.line, |entry| entry.line.number) {
-                Ok(index) => rewritten(&entries[index], new),
-                Err(_) => new.clone(),
+            let index = entries.binary_search_by_key(&edit.line, |entry| entry.line.number);
+            match (&edit.action, index.map(|index| &entries[index])) {
+                (Action::Write(new), Ok(old)) => rewritten(old, new),
+                (Action::Write(new), Err(_)) => new.clone(),
+                (Action::Rename(name), Ok(old)) => format!("{name} {}", old.line.value),
+                (Action::SetValue(value), Ok(old)) => {
+                    rewritten(old, &format!("{} {value}", old.line.option))
+                }
+                _ => String::new(),
             }
         };
         let texts: Vec<_> = edits.iter().map(text_of).collect();
         // The last edit comes first, so that the line numbers of the others stay valid.
         for (Self { line, action, .. }, text) in edits.iter().zip(texts).rev() {
             match action {
-                Action::Write(_) => document.rewrite(*line, &text),
+                Action::Write(_) | Action::Rename(_) | Action::SetValue(_) => {
+                    document.rewrite(*line, &text);
+                }
                 Action::AddBelow(new) => document.insert(*line, [new]),
                 Action::Remove => document.replace([(*line, Vec::new())]),
                 Action::RemoveBridge => document.edit(|entry| {
@@ -120,7 +131,7 @@ impl Edit {
         let Self { file, line, action, source } = &edits[0];
         let added = edits.iter().filter_map(|edit| match &edit.action {
             Action::AddBelow(new) | Action::Write(new) => Some(format!("`{new}`")),
-            Action::Remove | Action::RemoveBridge => None,
+            _ => None,
         });
         let added = joined(added, "and");
         let place = edits[0].place(here);
@@ -141,6 +152,8 @@ impl Edit {
             Action::Write(new) => format!("write `{new}` in {place}"),
             Action::AddBelow(_) if *line == 0 => format!("add {added} to {file}"),
             Action::AddBelow(_) => format!("add {added} below {place}"),
+            Action::Rename(name) => format!("rename the option in {place} to `{name}`"),
+            Action::SetValue(value) => format!("change {place} to `{value}`"),
             Action::Remove => format!("remove {place}"),
             Action::RemoveBridge => format!("remove the bridge that begins in {place}"),
         }

@@ -11,9 +11,8 @@
 //! A simulation knows only its model, so only `safety` decides what is applied. Advice is called
 //! *verified* only if it passes all three steps. Otherwise it says what speaks against it.
 //!
-//! A *finding* is what `twinboard check` reports; a *loss* is one about messages that a failure
-//! would lose. A *link* is a bridge, and a *node* a broker. A config's *site* says how its broker
-//! is deployed, for example in a container.
+//! A [correction](crate::conf::advice::correction) of the text is a fix without changes. It is never
+//! applied unasked, and only a caller that has the files can try it.
 
 mod change;
 mod edit;
@@ -27,13 +26,13 @@ pub(super) mod verify;
 use std::collections::BTreeMap;
 use std::fmt;
 
-pub(super) use self::change::{BridgeOption, BrokerOption, Change};
-use self::edit::Action;
+pub(super) use self::change::{BridgeOption, BrokerOption, Change, variant_of};
 pub(crate) use self::edit::Edit;
 use self::safety::Risk;
 use self::trial::NewFindings;
 use super::system::{Link, System};
 use super::{Finding, Severity};
+use crate::conf::advice::correction::Action;
 use crate::conf::mosquitto::{Config, rule_line};
 use crate::conf::site::{Location, Source};
 use crate::mqtt::Topic;
@@ -50,8 +49,9 @@ pub(crate) struct Fix {
     bad_location: Option<Location>,
     side_effects: Vec<Risk>,
     new_findings: NewFindings,
-    /// What is new only after all fixes of an answer. The last of them has this.
-    new_with_others: NewFindings,
+    /// The words of a [`Correction`](crate::conf::advice::correction::Correction), which has edits
+    /// but no changes.
+    correction: Option<String>,
     /// Whether it trades its finding for another one, so that `check --fix` does not consider it.
     is_only_advice: bool,
     approval: Approval,
@@ -72,7 +72,9 @@ enum Approval {
 pub(crate) enum Proof {
     Verified,
     NotTried,
-    NewFinding(&'static str),
+    Brings(NewFindings),
+    /// The finding is still there.
+    NotEnough,
     ChangesAccess,
     /// `check --fix` must not change one of the files.
     FileRisk(Risk),
@@ -187,6 +189,31 @@ impl Fix {
         Self { edits: edits.collect(), ..Self::default() }
     }
 
+    /// The fix that follows the advice of a finding; none unless it can be applied to config files.
+    fn of_correction(finding: &Finding, edits: Vec<Edit>) -> Option<Self> {
+        if edits.is_empty() || !edits.iter().all(Edit::is_in_a_conf_file) {
+            return None;
+        }
+        Some(Self {
+            edits,
+            correction: Some(finding.fix.clone()),
+            is_only_advice: true,
+            ..Self::default()
+        })
+    }
+
+    pub(crate) fn is_correction(&self) -> bool {
+        self.correction.is_some()
+    }
+
+    /// The findings that its advice announces.
+    pub(crate) fn new_findings(&self, proof: &Proof) -> NewFindings {
+        match proof {
+            Proof::Brings(more) => self.new_findings.clone().with(more.clone()),
+            _ => self.new_findings.clone(),
+        }
+    }
+
     /// The edits whose changes are wanted.
     fn part(&self, is_wanted: impl Fn(&Change) -> bool) -> Self {
         let all = self.edits.iter().cloned().zip(self.changes.iter().cloned());
@@ -229,6 +256,10 @@ impl Fix {
     /// The [`Self::steps`], followed by the result of the second check, the drawback, and what else
     /// the fix needs.
     pub(crate) fn words_with(&self, here: &str, proof: &Proof) -> String {
+        if let Some(words) = &self.correction {
+            let rest = if *proof == Proof::NotEnough { "; that alone is not enough" } else { "" };
+            return format!("{words}{rest}{}", self.new_findings(proof).words("with that change,"));
+        }
         let cost = self.cost.as_ref().map(|cost| format!("; {cost}")).unwrap_or_default();
         let needs_2_1 = self.changes.iter().any(Change::needs_2_1);
         let version = if needs_2_1 {
@@ -250,9 +281,8 @@ impl Fix {
         for risk in &self.side_effects {
             words += &format!("; but {risk}");
         }
-        let new = self.new_findings.words("then");
-        let with_others = self.new_with_others.words("after all these fixes,");
-        format!("{words}{cost}{version}{location}{new}{with_others}")
+        let new = self.new_findings(proof).words("then");
+        format!("{words}{cost}{version}{location}{new}")
     }
 
     /// The word "verified", or else an objection that the other words of the advice do not give.
@@ -265,9 +295,6 @@ impl Fix {
             _ => self.side_effects.contains(risk),
         };
         match (proof, &self.approval) {
-            (Proof::NewFinding(id), _) if !self.new_findings.mistakes.contains(id) => {
-                format!("; then `check` also reports `{id}`")
-            }
             (Proof::ChangesAccess, _) => "; that changes who can connect".to_owned(),
             (_, Approval::Refused(risk)) | (Proof::FileRisk(risk), _) if !is_named(risk) => {
                 format!(" (not done by `--fix`: {risk})")
@@ -317,7 +344,7 @@ impl Advised {
         }
         let is_mistake = finding.severity > Severity::Note && !finding.is_loss();
         if is_mistake
-            && fix.is_none()
+            && fix.is_none_or(Fix::is_correction)
             && let Some(line) = finding.line
         {
             let advice = LineAdvice { finding_id: finding.id, edit: None };

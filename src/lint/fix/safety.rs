@@ -202,10 +202,11 @@ impl<'a> Baseline<'a> {
     pub(super) fn new(system: &'a System, links: Vec<Link<'a>>) -> Self {
         let walks = Arc::new(Walks::of(system, None));
         let found = find_all(system, &walks);
-        let counts = Counts::of(&found);
-        let mistakes = found.into_iter().rev().filter(|(finding, _)| !finding.is_loss());
+        let counts = Counts::of_found(&found);
         let mistakes =
-            mistakes.filter_map(|(Finding { id, file, line, .. }, _)| Some(((file, line?), id)));
+            found.into_iter().rev().map(|found| found.finding).filter(|finding| !finding.is_loss());
+        let mistakes =
+            mistakes.filter_map(|Finding { id, file, line, .. }| Some(((file, line?), id)));
         let has_loop = walks.all.iter().any(|walk| !walk.loops.is_empty());
         Self { system, links, walks, has_loop, counts, mistakes: mistakes.collect() }
     }
@@ -218,7 +219,7 @@ impl<'a> Baseline<'a> {
 
     pub(super) fn new_findings(&self, changes: &[Change]) -> NewFindings {
         let (fixed, walks) = self.after(changes);
-        Counts::of(&find_all(&fixed, &walks)).new_since(&self.counts)
+        Counts::of_found(&find_all(&fixed, &walks)).new_since(&self.counts)
     }
 
     fn after(&self, changes: &[Change]) -> (System, Arc<Walks>) {
@@ -395,7 +396,7 @@ impl<'a> Baseline<'a> {
             return Some(Risk::TooLarge);
         }
         let new_finding = || {
-            let new = Counts::of(&find_all(&fixed, &after)).new_since(&self.counts);
+            let new = Counts::of_found(&find_all(&fixed, &after)).new_since(&self.counts);
             new.mistakes.first().map(|id| Risk::NewFinding(id))
         };
         self.risk_in_routes(&after).or_else(|| self.risk_in_cuts(&fixed)).or_else(new_finding)

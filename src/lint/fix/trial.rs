@@ -4,11 +4,10 @@
 use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::proposals::Proposals;
 use super::safety::Baseline;
 use super::{Approval, Change, Fix};
 use crate::lint::system::{Link, System};
-use crate::lint::{Finding, Severity};
+use crate::lint::{Finding, Found, Severity};
 use crate::text::joined;
 
 /// The limit for all trials of one kind of advice, in simulated rules.
@@ -57,7 +56,7 @@ impl<'a> Trials<'a> {
 }
 
 /// How many findings a system has of each kind.
-pub(in crate::lint) struct Counts(BTreeMap<Kind, usize>);
+pub(crate) struct Counts(BTreeMap<Kind, usize>);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Kind {
@@ -77,9 +76,13 @@ impl Kind {
 }
 
 impl Counts {
-    pub(in crate::lint) fn of(found: &[(Finding, Proposals)]) -> Self {
+    pub(in crate::lint) fn of_found(found: &[Found]) -> Self {
+        Self::of(found.iter().map(|found| &found.finding))
+    }
+
+    pub(crate) fn of<'a>(findings: impl IntoIterator<Item = &'a Finding>) -> Self {
         let mut counts = BTreeMap::new();
-        for (finding, _) in found {
+        for finding in findings {
             *counts.entry(Kind::of(finding)).or_default() += 1;
         }
         Self(counts)
@@ -91,7 +94,7 @@ impl Counts {
     }
 
     /// New notes on losses do not count: a message that is now queued can be lost with that queue.
-    pub(super) fn new_since(&self, before: &Self) -> NewFindings {
+    pub(crate) fn new_since(&self, before: &Self) -> NewFindings {
         let mut new = NewFindings::default();
         for (kind, _) in self.0.iter().filter(|(kind, count)| Some(*count) > before.0.get(kind)) {
             if !kind.is_loss {
@@ -106,13 +109,13 @@ impl Counts {
 
 /// The ids of the checks that find more after a change.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(in crate::lint) struct NewFindings {
+pub(crate) struct NewFindings {
     pub mistakes: BTreeSet<&'static str>,
     pub losses: BTreeSet<&'static str>,
 }
 
 impl NewFindings {
-    pub(in crate::lint) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.mistakes.is_empty() && self.losses.is_empty()
     }
 
@@ -121,18 +124,18 @@ impl NewFindings {
         ids.insert(finding.id);
     }
 
-    pub(in crate::lint) fn without(&self, other: &Self) -> Self {
+    pub(crate) fn without(&self, other: &Self) -> Self {
         Self { mistakes: &self.mistakes - &other.mistakes, losses: &self.losses - &other.losses }
     }
 
-    pub(in crate::lint) fn with(mut self, more: Self) -> Self {
+    pub(crate) fn with(mut self, more: Self) -> Self {
         self.mistakes.extend(more.mistakes);
         self.losses.extend(more.losses);
         self
     }
 
     /// The end of a piece of advice; empty if nothing is new.
-    pub(in crate::lint) fn words(&self, when: &str) -> String {
+    pub(crate) fn words(&self, when: &str) -> String {
         if self.is_empty() {
             return String::new();
         }

@@ -17,7 +17,7 @@ use super::{Advised, Change, Changed, Cost, Fix, side_effects, source};
 use crate::conf::site::Source;
 use crate::lint::routing::Walks;
 use crate::lint::system::{Link, System};
-use crate::lint::{Depth, Finding, find_all};
+use crate::lint::{Depth, Finding, Found, find_all};
 use crate::mqtt::Topic;
 
 /// The limit for all tries together, in hops of messages.
@@ -32,7 +32,7 @@ pub(in crate::lint) fn try_all(
     system: &System,
     walks: &Walks,
     counts: Counts,
-    found: Vec<(Finding, Proposals)>,
+    found: Vec<Found>,
     depth: Depth,
 ) -> Vec<(Finding, Option<Fix>)> {
     let trials = Trials::new(system);
@@ -41,24 +41,21 @@ pub(in crate::lint) fn try_all(
     let confs = system.nodes.iter().map(|node| &node.conf);
     let vernemq: BTreeSet<_> =
         confs.filter(|conf| source(conf) == Source::VerneMq).map(|conf| &conf.file).collect();
-    let fixed = found.into_iter().map(|(mut finding, proposals)| {
+    let fixed = found.into_iter().map(|Found { mut finding, proposals, correction }| {
         let tries_before = tries_left;
-        let best =
-            before.best_fix(&finding, &proposals, &mut tries_left).map(|fix| trials.approve(fix));
+        let best = before
+            .best_fix(&finding, &proposals, &mut tries_left)
+            .map(|fix| trials.approve(fix))
+            .or_else(|| Fix::of_correction(&finding, correction));
         let is_tried = tries_left < tries_before;
-        finding.fix = match &best {
-            Some(fix) => fix.words(&finding.file),
-            None if is_tried => {
-                format!(
-                    "{}; then run `check` again, because that reveals another finding",
-                    finding.fix
-                )
+        if let Some(fix) = &best {
+            finding.fix = fix.words(&finding.file);
+        } else if let Some(changes) = proposals.first() {
+            finding.fix = with_side_effects(finding.fix, system, &trials.links, changes);
+            if is_tried {
+                finding.fix += "; then run `check` again, because that reveals another finding";
             }
-            None => match proposals.first() {
-                Some(changes) => with_side_effects(finding.fix, system, &trials.links, changes),
-                None => finding.fix,
-            },
-        };
+        }
         if vernemq.contains(&finding.file) {
             for_vernemq(&finding).clone_into(&mut finding.fix);
         }
@@ -66,24 +63,7 @@ pub(in crate::lint) fn try_all(
     });
     let mut fixed: Vec<_> = fixed.collect();
     withdraw_conflicting_advice(&mut fixed, before.links);
-    let mut fixed: Vec<_> = fixed.into_iter().map(|(finding, fix, _)| (finding, fix)).collect();
-    try_together(&mut fixed, &trials);
-    fixed
-}
-
-/// Lets the last fix name the findings that only all fixes together bring.
-fn try_together(found: &mut [(Finding, Option<Fix>)], trials: &Trials<'_>) {
-    let fixes: Vec<_> = found.iter().filter_map(|(_, fix)| fix.as_ref()).collect();
-    if fixes.len() < 2 {
-        return;
-    }
-    let changes: Vec<_> = fixes.iter().flat_map(|fix| fix.changes.clone()).collect();
-    let Some(new) = trials.new_findings(&changes) else { return };
-    let new = fixes.iter().fold(new, |new, fix| new.without(&fix.new_findings));
-    if let Some((finding, Some(fix))) = found.iter_mut().rfind(|(_, fix)| fix.is_some()) {
-        fix.new_with_others = new;
-        finding.fix = fix.words(&finding.file);
-    }
+    fixed.into_iter().map(|(finding, fix, _)| (finding, fix)).collect()
 }
 
 /// The general advice of a finding whose changes were not simulated, with the harm that they can do.
@@ -213,7 +193,7 @@ impl Before<'_> {
         let fixed = with_confs(system, confs);
         let after = Arc::new(Walks::of(&fixed, Some(walks)));
         let remaining = find_all(&fixed, &after);
-        let new_counts = Counts::of(&remaining);
+        let new_counts = Counts::of_found(&remaining);
         // This is how many findings of the same check may remain.
         let max_count = match finding.id {
             // A loop that stays is as bad as two.
@@ -222,7 +202,7 @@ impl Before<'_> {
             "memory-only" => old_counts.like(finding),
             _ => old_counts.like(finding) - 1,
         };
-        if remaining.iter().any(|(other, _)| other == finding) {
+        if remaining.iter().any(|other| other.finding == *finding) {
             return None;
         }
         let mut new_findings = new_counts.new_since(old_counts);

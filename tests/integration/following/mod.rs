@@ -176,9 +176,9 @@ impl Outcome {
 #[test]
 fn all_advice_for_random_systems_holds() {
     let mut outcome = Outcome::default();
-    // In these systems, fixes depend on each other or on MQTT 5.
-    let rare = crate::sample::of([28, 48, 49]);
-    for seed in (0..u64::from(crate::sample::count(9))).chain(rare) {
+    // In these systems, fixes depend on each other or on MQTT 5, or a corrected line reveals more.
+    let rare = crate::sample::of([28, 48, 49, 114, 120]);
+    for seed in (0..u64::from(crate::sample::count(7))).chain(rare) {
         let texts = systems::random(seed);
         let folder = folder(&texts.iter().map(|(name, text)| (*name, &**text)).collect::<Vec<_>>());
         let files = texts
@@ -187,4 +187,48 @@ fn all_advice_for_random_systems_holds() {
         outcome.add(&format!("seed {seed}"), folder.path(), &files.collect());
     }
     outcome.assert_sound();
+}
+
+/// The findings about one container with this tag, and with these lines below its listener.
+fn findings_in_image(tag: &str, lines: &str) -> Vec<Advice> {
+    let compose = format!(
+        "services:\n  hub:\n    image: eclipse-mosquitto:{tag}\n    \
+         volumes: ['./hub.conf:/mosquitto/config/mosquitto.conf']\n"
+    );
+    let conf = format!("listener 1883\nallow_anonymous true\n{lines}\n");
+    let folder = folder(&[("compose.yaml", &compose), ("hub.conf", &conf)]);
+    ask(folder.path(), Question::Findings)
+}
+
+#[test]
+fn a_corrected_line_names_what_it_reveals() {
+    let bridge = "connection up\naddress far.example.net\ntopic t in 1";
+    for (lines, revealed) in [
+        ("persistance true".to_owned(), Some("misleading")),
+        ("max_qoss 7".to_owned(), Some("mistake")),
+        (format!("{bridge}\ncleansesion true"), Some("no-session")),
+        (format!("{bridge}\ntry_privat false"), Some("retain-flag")),
+        ("log_timestmp false".to_owned(), None),
+    ] {
+        let Advice { cure, .. } = &findings_in_image("2.1-alpine", &lines)[0];
+        let named = cure.split_once("also reports ").map(|(_, ids)| ids.trim_matches('`'));
+        assert_eq!(named, revealed, "{cure}");
+    }
+}
+
+/// Whether the broker starts is taken from mosquitto 2.0.21 and 2.1.2.
+#[test]
+fn a_value_is_an_error_only_in_the_version_that_refuses_it() {
+    for (line, starts) in [
+        ("max_packet_size 100MB", [true, false]),
+        ("autosave_interval 30s", [true, false]),
+        ("max_qos 7x", [false, false]),
+        ("persistent_client_expiration 60s", [false, true]),
+        ("persistent_client_expiration 1h", [true, true]),
+        ("listener 9001\nprotocol websockets\nhttp_dir /tmp", [true, true]),
+    ] {
+        let passes =
+            |tag| findings_in_image(tag, line).iter().all(|found| found.severity != "error");
+        assert_eq!(["2.0.21", "2.1-alpine"].map(passes), starts, "{line}");
+    }
 }

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use crate::broker::Settings;
+use crate::conf::advice::correction::{Action, Correction};
 use crate::conf::mosquitto::Config;
 use crate::conf::site::Source;
 use crate::experiment::{Cause, Ending, of_broker};
@@ -50,8 +51,9 @@ fn check_autosave_unit(conf: &Config, found: &mut Findings) {
                  is killed, it loses all changes since its last save",
             autosave.interval
         );
-        let at = conf.at(conf.lines.options.get("autosave_on_changes").copied().unwrap_or(1));
-        found.add(Severity::Note, at, what, "if you meant seconds, remove this line");
+        let line = conf.lines.options.get("autosave_on_changes").copied().unwrap_or(1);
+        let fix = Correction::new(line, Action::Remove, "if you meant seconds, remove this line");
+        found.add_corrected(Severity::Note, conf.at(line), what, (conf, fix));
     }
 }
 

@@ -34,20 +34,15 @@ fn find(system: &System, found: &mut Findings) {
 
 /// Finds lines with which mosquitto 2.0 does not start.
 fn find_refused_lines(system: &System, found: &mut Findings) {
-    let mut add = |at, what: String, fix: &str| {
-        found.add(Severity::Note, at, what, fix);
-    };
     let of_nodes = confs(system).map(|conf| (conf, &conf.lines.options));
     let of_bridges = links(system).map(|link| (link.conf, &link.lines.options));
     // If a container's image tells the version, the parser reports these options.
     for (conf, options) in of_nodes.chain(of_bridges).filter(|(conf, _)| conf.image().is_none()) {
         for (option, line) in options.iter().filter(|(option, _)| is_new_in_2_1(option)) {
             let what = stopping_old_mosquitto(&format!("mosquitto 2.0 does not know `{option}`"));
-            add(
-                conf.at(*line),
-                what,
-                &format!("{}, or install mosquitto 2.1", version_2_0::advice(option, conf)),
-            );
+            let correction =
+                version_2_0::advice(option, *line, conf).followed_by(", or install mosquitto 2.1");
+            found.add_corrected(Severity::Note, conf.at(*line), what, (conf, correction));
         }
     }
     for link in links(system) {
@@ -56,7 +51,8 @@ fn find_refused_lines(system: &System, found: &mut Findings) {
                 "mosquitto 2.0 does not accept a topic with a space, such as `{}`",
                 rule.pattern()
             ));
-            add(
+            found.add(
+                Severity::Note,
                 link.at(line.line),
                 what,
                 "write `+` in place of that topic level, choose a topic without a space, or install mosquitto 2.1",

@@ -1,6 +1,7 @@
 //! Finds bridges that do not forward the retain flag, so that the retained messages of their two
 //! brokers drift apart. [`System::ways`] simulates that for each direction and QoS of the rules.
 
+use crate::conf::advice::correction::Correction;
 use crate::conf::site::Image;
 use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::system::Link;
@@ -21,31 +22,36 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
 };
 
 /// How a bridge gets the retain flag of the messages that it brings in.
-fn how_to_keep_flag(system: &System, link: &Link<'_>) -> String {
+fn how_to_keep_flag(system: &System, link: &Link<'_>) -> Correction {
     if let Some((service, _)) = link.service()
         && !service.accepts(ProtocolLevel::V5)
     {
         let name = &service.name;
-        return format!(
+        return Correction::by_hand(format!(
             "{name} needs these settings, so do not rely on the retained messages of this broker"
-        );
+        ));
     }
     if !system.may_lead_to_other_broker(link) {
-        return "remove `try_private false`".to_owned();
+        return Correction::by_hand("remove `try_private false`");
     }
     if link.conf.image() == Some(Image::V1) {
-        return "if the remote broker is mosquitto, remove `try_private false`; others need a \
-                bridge with MQTT 5, which mosquitto 1 does not have"
-            .to_owned();
+        return Correction::by_hand(
+            "if the remote broker is mosquitto, remove `try_private false`; others need a \
+                bridge with MQTT 5, which mosquitto 1 does not have",
+        );
     }
     let session = if link.conf.may_know("bridge_session_expiry_interval") {
-        "For a persistent session, add `bridge_session_expiry_interval 86400`, which needs mosquitto 2.1"
+        "For a persistent session, add `bridge_session_expiry_interval 86400`, which needs \
+        mosquitto 2.1"
     } else {
         "With mosquitto 2.0, the remote broker then queues nothing for the bridge during a cut"
     };
-    format!(
-        "if the remote broker accepts MQTT 5, write `bridge_protocol_version mqttv50`, which keeps the flag. {session}"
-    )
+    let text = "bridge_protocol_version mqttv50";
+    let words = format!(
+        "if the remote broker accepts MQTT 5, write `{text}`, which keeps the flag. {session}"
+    );
+    let old = link.lines.options.get("bridge_protocol_version");
+    Correction { words, ..Correction::set(old, link.lines.connection, text) }
 }
 
 fn find(system: &System, found: &mut Findings) {
@@ -60,7 +66,12 @@ fn find(system: &System, found: &mut Findings) {
                  so this broker keeps the old values that the bridge got when it connected"
             );
             let at = link.at(link.lines.line_or_start("try_private"));
-            found.add(Severity::Warning, at, what, how_to_keep_flag(system, &link));
+            found.add_corrected(
+                Severity::Warning,
+                at,
+                what,
+                (link.conf, how_to_keep_flag(system, &link)),
+            );
             if !system.may_lead_to_other_broker(&link) {
                 found.propose([Change::Bridge(link.number, BridgeOption::TryPrivate)]);
             }
