@@ -17,6 +17,7 @@ use super::paths::clean;
 use crate::broker::Address;
 use crate::compat::markers::is_about_unreadable;
 use crate::conf::advice::correction::Correction;
+use crate::conf::mosquitto::LineNumbers;
 use crate::text::with_slashes;
 
 /// Folders whose files come with every image.
@@ -264,15 +265,14 @@ pub(crate) enum StoreFault {
     NoFolder(PathBuf),
     ReadOnly(PathBuf),
     InMemory(PathBuf),
+    /// `persistence_file` is a whole path, which leads to this folder.
+    PathAsFile(PathBuf),
+    /// The store itself is mounted, and not its folder.
+    MountedFile,
 }
 
 impl StoreFault {
-    /// `location` is the line of the broker's `persistence_location`.
-    pub(crate) fn advice(
-        &self,
-        container: Option<&Container>,
-        location: Option<&usize>,
-    ) -> Correction {
+    pub(crate) fn advice(&self, container: Option<&Container>, lines: &LineNumbers) -> Correction {
         let place = match container {
             Some(Container { place: (file, line), .. }) => format!(" in {file}:{line}"),
             None => String::new(),
@@ -281,9 +281,19 @@ impl StoreFault {
             Self::NoLocation(folder) => {
                 Correction::add_below(0, &format!("persistence_location {folder}"))
             }
-            Self::NoFolder(_) => {
-                Correction::set(location, 0, "persistence_location /mosquitto/data/")
-                    .followed_by(&format!(", or mount a volume there{place}"))
+            Self::NoFolder(_) => Correction::set(
+                lines.options.get("persistence_location"),
+                0,
+                "persistence_location /mosquitto/data/",
+            )
+            .followed_by(&format!(", or mount a volume there{place}")),
+            Self::PathAsFile(_) => Correction::set(
+                lines.options.get("persistence_file"),
+                0,
+                "persistence_file mosquitto.db",
+            ),
+            Self::MountedFile => {
+                Correction::by_hand(format!("mount the folder of that file{place}"))
             }
             Self::ReadOnly(_) => Correction::by_hand(format!("make that volume writable{place}")),
             Self::InMemory(_) => Correction::by_hand(format!("mount a named volume there{place}")),
@@ -297,6 +307,14 @@ impl fmt::Display for StoreFault {
             Self::NoLocation(_) => f.write_str(
                 "without a `persistence_location`, a service or a container tries to save its \
                  data in `/`, where mosquitto may not write",
+            ),
+            Self::PathAsFile(folder) => write!(
+                f,
+                "with the path in `persistence_file`, mosquitto tries to save its data in `{}`",
+                folder.display()
+            ),
+            Self::MountedFile => f.write_str(
+                "mosquitto replaces its file at each save, and a mounted file cannot be replaced",
             ),
             Self::NoFolder(folder) => {
                 write!(

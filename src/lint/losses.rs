@@ -314,8 +314,8 @@ impl<'a> Losses<'a> {
                 if let Location::Missing(folder) = site.location {
                     first += &format!("add `persistence_location {folder}`, and ");
                 }
-                let location = conf.lines.options.get("persistence_location");
-                Some(first + &fault.advice(Some(container), location).words)
+
+                Some(first + &fault.advice(Some(container), &conf.lines).words)
             }
             (None, _) if cause != Cause::EmptyStore => None,
             (None, Some(folder))

@@ -147,7 +147,7 @@ fn expiration_s(line: &Line<'_>, remarks: &mut Remarks) -> Result<u32, Mistake> 
     let mistake = || {
         Mistake::new(format!("`persistent_client_expiration` does not accept `{word}`")).with_help(
             "it takes a number and one of s h d w m y (second, hour, day, week, month of 30 days, \
-             year): `persistent_client_expiration 14d`",
+             year): `persistent_client_expiration 14d`. The unit s needs mosquitto 2.1",
         )
     };
     let unit = word.chars().last().ok_or_else(mistake)?;

@@ -7,6 +7,7 @@
 //! of text in place of MQTT packets.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU16;
 use std::sync::Arc;
 
 use super::Listener;
@@ -161,11 +162,20 @@ pub(super) fn port_and_address(line: &Line<'_>) -> Result<(u16, Option<String>),
 }
 
 fn invalid_host_remark(address: &str) -> Option<Mistake> {
-    if is_host(address) {
-        return None;
-    }
+    let help = match address {
+        "*" => {
+            return Some(Mistake::misleading(
+                "`*` is not an address on every system",
+                "leave the address out, to listen on all",
+            ));
+        }
+        "websockets" | "websocket" => "move it to a line of its own: `protocol websockets`",
+        _ if address.parse::<NonZeroU16>().is_ok() => "give each port its own `listener` line",
+        _ if is_host(address) => return None,
+        _ => "write only an IP address or a host name",
+    };
     let what = format!("`{address}` is not a valid address for a listener");
-    Some(Mistake::refused(what, "write only an IP address or a host name"))
+    Some(Mistake::refused(what, help))
 }
 
 /// Whether two listeners with these addresses cannot have the same port.

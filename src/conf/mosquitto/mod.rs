@@ -170,7 +170,10 @@ impl Config {
 
     /// Whether the real broker may have listeners that [`Self::listeners`] lacks.
     pub(crate) fn may_have_unseen_listeners(&self) -> bool {
-        self.has_unseen_main_file()
+        let has_unread_line =
+            self.listeners.is_empty() && self.lines.options.contains_key("listener");
+        has_unread_line
+            || self.has_unseen_main_file()
             || !self.origins.unread_includes.is_empty()
             || self.origins.unexamined.iter().any(|(_, option)| option.starts_with("listener."))
     }

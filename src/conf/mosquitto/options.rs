@@ -412,7 +412,18 @@ pub(super) fn names() -> impl Iterator<Item = &'static str> {
 
 /// The name that a mistyped one may mean.
 pub(crate) fn similar(typed: &str) -> Option<&'static str> {
-    nearest(&typed.to_ascii_lowercase(), names())
+    let typed = typed.to_ascii_lowercase();
+    // For these, the most similar name has another meaning, or the opposite one.
+    match typed.split_once('_') {
+        Some(("persistence", "dir" | "directory" | "folder" | "path")) => {
+            Some("persistence_location")
+        }
+        Some(
+            ("deny" | "disable" | "disallow" | "block" | "forbid" | "no" | "reject", "anonymous")
+            | ("websocket" | "websockets", "port"),
+        ) => None,
+        _ => nearest(&typed, names()),
+    }
 }
 
 /// Whether mosquitto does not know the option.

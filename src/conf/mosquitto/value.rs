@@ -97,7 +97,11 @@ impl Kind {
                 return Err(Mistake::new(format!("`{option}` takes {self}, not `{word}`")));
             }
             Self::Choice(words) | Self::WholeChoice(words) if !words.contains(&word) => {
-                let own = if option == "protocol" { "; only Twinboard knows text" } else { "" };
+                let own = if option == "protocol" {
+                    "; http_api needs mosquitto 2.1, and only Twinboard knows text"
+                } else {
+                    ""
+                };
                 return Err(Mistake::new(format!("`{option}` does not accept `{word}`"))
                     .with_help(format!("it takes {self}{own}")));
             }
@@ -121,7 +125,12 @@ impl Kind {
             Self::LooseNumber => drop(loose_number::<i64>(option, word, &(0..=i64::MAX), remarks)?),
             Self::Flag | Self::Word | Self::Choice(_) => {}
         }
-        remarks.extend(extra_word_remark(line.words().nth(1)));
+        match extra_word_remark(line.words().nth(1)) {
+            Some(remark) if option == "log_type" => {
+                remarks.push(remark.with_help("give each type its own `log_type` line"));
+            }
+            remark => remarks.extend(remark),
+        }
         Ok(word)
     }
 

@@ -513,6 +513,11 @@ impl Found {
             let note = Mistake::new(what).with_help(help).with_kind(MistakeKind::Refused);
             let mut note = entry.line.mistake(&conf.file, note);
             conf.origins.place(&mut note);
+            // Such a note would advise to keep the line.
+            conf.notes.retain(|other| {
+                other.kind != MistakeKind::Unsupported
+                    || (&other.file, other.line) != (&note.file, note.line)
+            });
             conf.notes.push(note);
         }
         // Older versions only tell an MQTT 5 client the limit, and refuse nobody. [mosquitto's

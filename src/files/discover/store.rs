@@ -93,6 +93,16 @@ impl Found {
 
     /// Why its store does not survive a restart, or would not with `persistence true`.
     pub(super) fn store_fault(&self) -> Option<StoreFault> {
+        let is_whole_path = is_in_installation(&self.persistence_file());
+        if is_whole_path
+            && self
+                .conf
+                .persistence_location
+                .as_ref()
+                .is_some_and(|folder| folder.parent().is_some())
+        {
+            return Some(StoreFault::PathAsFile(parent(&self.store_file()).to_owned()));
+        }
         let runs_as_root =
             Document::new(&self.joined.text).all("user").any(|user| user.word() == "root");
         let no_location = match self.location() {
@@ -117,6 +127,15 @@ impl Found {
             && !runs_as_root;
         match file.ancestors().find_map(|above| container.mounts.get_key_value(above)) {
             _ if self.lacks_location_folder() => Some(StoreFault::NoFolder(folder)),
+            // The location is meant as the file, or has a comment.
+            _ if (name(&folder).ends_with("mosquitto.db") || name(&folder).contains(" #"))
+                && !container.mounts.contains_key(&folder) =>
+            {
+                Some(StoreFault::NoFolder(folder))
+            }
+            Some((target, _)) if *target == file && self.conf.persistence_plugin().is_none() => {
+                Some(StoreFault::MountedFile)
+            }
             Some((_, Mount::Memory)) => Some(StoreFault::InMemory(folder)),
             Some((target, _)) if container.read_only.contains(target) => {
                 Some(StoreFault::ReadOnly(folder))
@@ -129,7 +148,11 @@ impl Found {
                 }
             }
             None if is_plain_image && !WRITABLE.iter().any(|top| file.starts_with(top)) => {
-                Some(StoreFault::NoFolder(folder))
+                Some(if is_whole_path {
+                    StoreFault::PathAsFile(folder)
+                } else {
+                    StoreFault::NoFolder(folder)
+                })
             }
             _ => None,
         }
@@ -363,8 +386,7 @@ pub(super) fn check(brokers: &mut [Found]) {
             // The config parser has reported the missing folder already.
             _ if broker.lacks_location_folder() => {}
             (Some(fault), _) => {
-                let help =
-                    fault.advice(container, broker.conf.lines.options.get("persistence_location"));
+                let help = fault.advice(container, &broker.conf.lines);
                 broker.add_store_note(format!("nothing survives a restart: {fault}"), help);
             }
             (None, Some((container, Mount::Path(path)))) => {

@@ -193,7 +193,8 @@ fn all_advice_for_random_systems_holds() {
 fn findings_in_image(tag: &str, lines: &str) -> Vec<Advice> {
     let compose = format!(
         "services:\n  hub:\n    image: eclipse-mosquitto:{tag}\n    \
-         volumes: ['./hub.conf:/mosquitto/config/mosquitto.conf']\n"
+         volumes: ['./hub.conf:/mosquitto/config/mosquitto.conf', 'data:/mosquitto/data', \
+         './one.db:/mosquitto/data/one.db']\n"
     );
     let conf = format!("listener 1883\nallow_anonymous true\n{lines}\n");
     let folder = folder(&[("compose.yaml", &compose), ("hub.conf", &conf)]);
@@ -230,5 +231,26 @@ fn a_value_is_an_error_only_in_the_version_that_refuses_it() {
         let passes =
             |tag| findings_in_image(tag, line).iter().all(|found| found.severity != "error");
         assert_eq!(["2.0.21", "2.1-alpine"].map(passes), starts, "{line}");
+    }
+}
+
+#[test]
+fn advice_keeps_what_a_line_means() {
+    let saves = "persistence true\npersistence_location /mosquitto/data/";
+    for (lines, advice) in [
+        ("deny_anonymous true".to_owned(), "remove this line, or correct"),
+        ("persistence_dir /mosquitto/data".to_owned(), "did you mean `persistence_location`?"),
+        ("listener 9001 websockets".to_owned(), "`protocol websockets`"),
+        ("listener 1884 8883".to_owned(), "its own `listener` line"),
+        ("log_type error warning".to_owned(), "its own `log_type` line"),
+        (format!("{saves}mosquitto.db"), "write `persistence_location /mosquitto/data/`"),
+        (
+            format!("{saves}\npersistence_file /mosquitto/data/a.db"),
+            "`persistence_file mosquitto.db`",
+        ),
+        (format!("{saves}\npersistence_file one.db"), "mount the folder of that file"),
+    ] {
+        let found = findings_in_image("2.0.21", &lines);
+        assert!(found.iter().any(|finding| finding.cure.contains(advice)), "{lines}: {found:?}");
     }
 }
