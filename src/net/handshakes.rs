@@ -264,7 +264,10 @@ impl Tls {
         mut info: ClientInfo,
     ) -> Result<(TlsStream<TcpStream>, ClientInfo), String> {
         let acceptor = self.acceptor.lock().clone();
-        let stream = acceptor.accept(client).await.map_err(|error| tls::explain(&error))?;
+        let stream = acceptor
+            .accept(client)
+            .await
+            .map_err(|error| tls::explain(&error, tls::Side::Listener))?;
         if let Some(part) = self.settings.clients.as_ref().and_then(|clients| clients.user) {
             let (_, session) = stream.get_ref();
             let certificates = session.peer_certificates();
@@ -324,6 +327,7 @@ pub(super) async fn dial_tls(
     stream: TcpStream,
     host: &str,
     settings: Arc<BridgeTls>,
+    side: tls::Side,
 ) -> Result<(Pipe, Translation), String> {
     let config = run_blocking(move || tls::client_config(&settings)).await?;
     let name = ServerName::try_from(host.to_owned())
@@ -332,7 +336,7 @@ pub(super) async fn dial_tls(
     let connected = timeout(HANDSHAKE_LIMIT, connecting).await;
     let stream = connected
         .map_err(|_| format!("{host} does not answer the TLS handshake"))?
-        .map_err(|error| tls::explain(&error))?;
+        .map_err(|error| tls::explain(&error, side))?;
     let (outer, inner) = Pipe::pair();
     Ok((inner, Translation::of_bytes(stream, outer)))
 }

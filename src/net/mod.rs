@@ -44,6 +44,7 @@ pub use self::cable::event::{
     CableEvent, CableEventHandler, CableEventKind, ConnectionCounter, Observer,
 };
 pub use self::cable::listener::{CableConnector, CableListener, Target};
+pub(crate) use self::cable::shared_cable::Contact;
 pub use self::cable::shared_cable::{CableStatus, SharedCable};
 pub(crate) use self::cable::switchboard::{Ownership, ProgramRoute, Switchboard};
 pub(crate) use self::http::server::AnswerHandler;

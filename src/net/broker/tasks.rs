@@ -20,6 +20,7 @@ use crate::net::join::resume_panic;
 use crate::net::transport::accept::accept;
 use crate::net::transport::dial::dial;
 use crate::net::transport::stream::Stream;
+use crate::net::transport::tls::Side;
 use crate::net::transport::tls_websocket::Translation;
 use crate::os::freeze::FreezeGate;
 
@@ -147,7 +148,8 @@ impl Dial {
         if self.routed.is_none()
             && let Some(tls) = self.tls
         {
-            let (pipe, translation) = dial_tls(stream, &self.address.host, tls).await?;
+            let (pipe, translation) =
+                dial_tls(stream, &self.address.host, tls, Side::Bridge).await?;
             return Ok((Stream::Pipe(pipe), Some(translation)));
         }
         Ok((Stream::Tcp(stream), None))

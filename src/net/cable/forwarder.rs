@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::event::{CableEventKind, Observer};
 use super::proxied_connection::ProxiedConnection;
-use super::shared_cable::{CableStatus, SharedCable};
+use super::shared_cable::{CableStatus, Contact, SharedCable};
 use crate::cable::state::{Decision, PacketOutcome};
 use crate::cable::{
     CLOSED_BY_TARGET, ConnectionTracker, Direction, PacketQueue, QueueOutput, frame,
@@ -56,6 +56,7 @@ pub(super) enum ConnectionError {
 }
 
 /// Forwards packets from `source` to `sink`.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct Forwarder<'a> {
     source: &'a Stream,
     sink: &'a Stream,
@@ -73,6 +74,8 @@ pub(super) struct Forwarder<'a> {
     read_error: Option<io::Error>,
     /// Whether the source has no more bytes.
     ended: bool,
+    /// Whether the source is the target, and its first answer is still to come.
+    awaits_contact: bool,
     /// Whether [`SharedCable::held`] shows packets of this forwarder.
     holding: bool,
     cable: &'a SharedCable,
@@ -111,6 +114,7 @@ impl<'a> Forwarder<'a> {
             tracker,
             read_error: None,
             ended: false,
+            awaits_contact: direction == Direction::In,
             holding: false,
             cable: &connection.connector.cable,
             status: connection.status.clone(),
@@ -189,6 +193,10 @@ impl<'a> Forwarder<'a> {
             }
             read = self.source.read(&mut self.unread), if may_read => read,
         };
+        if std::mem::take(&mut self.awaits_contact) {
+            let contact = self.unread.first().copied().map_or(Contact::Closed, Contact::Answered);
+            self.cable.set_contact(self.number, contact);
+        }
         match read {
             Ok(0) => self.ended = true,
             Ok(_) => {}

@@ -25,13 +25,14 @@ use tokio::time::timeout;
 use super::event::{CableEventKind, Observer};
 use super::forwarder::{ConnectionError, Forwarder, READ_BYTES};
 use super::listener::{CableConnector, Target};
-use super::shared_cable::CableStatus;
+use super::shared_cable::{CableStatus, Contact};
 use super::switchboard::{Routing, Switchboard};
 use crate::cable::{CLOSED_BY_BOTH, CableState, ConnectionTracker, Direction};
 use crate::net::handshakes::{Translator, dial_tls};
 use crate::net::transport::dial::{self, DIAL_LIMIT};
 use crate::net::transport::pipe::ClientInfo;
 use crate::net::transport::stream::{ResettableStream, Stream};
+use crate::net::transport::tls::Side;
 
 /// How long the receiver of the last packet before a cut has to read it.
 const LINGER_LIMIT: Duration = Duration::from_secs(10);
@@ -182,16 +183,17 @@ impl ProxiedConnection {
     /// Opens the stream to the target, or to a stand-in while the cable refuses each CONNECT.
     async fn connect_to_target(&mut self, near: &Stream) -> Result<Stream, ConnectionError> {
         let target = self.connector.target.borrow().clone();
+        self.connector.cable.set_contact(self.number, Contact::Waiting);
         let dialled = match self.dialled.take() {
             Some(dialled) => Ok(dialled),
             None if self.connector.cable.refuses() => Ok(super::refusal::unavailable_broker()),
             None => dial_target(&target, &near.client()).await,
         };
-        self.connector.cable.set_dial_failure(dialled.as_ref().err().cloned());
         let reason = match dialled {
             Ok(stream) => return Ok(stream),
             Err(reason) => reason,
         };
+        self.connector.cable.set_contact(self.number, Contact::Failed(reason.clone()));
         // The dialer cannot learn of the failure while the cable is silent.
         match self.status.wait_for(|status| status.state != CableState::Silent).await {
             Ok(_) => Err(ConnectionError::Unreachable(reason)),
@@ -271,7 +273,8 @@ pub(in crate::net) async fn dial_target(
             Target::Host(address) => dial::dial(address, None).await.map(Stream::Tcp),
             Target::Tls(address, tls) => {
                 let stream = dial::dial(address, None).await?;
-                let dialled = Box::pin(dial_tls(stream, &address.host, Arc::clone(tls)));
+                let dialled =
+                    Box::pin(dial_tls(stream, &address.host, Arc::clone(tls), Side::Client));
                 let (pipe, translation) = dialled.await?;
                 // The task ends soon after the pipe.
                 tokio::spawn(translation.run());

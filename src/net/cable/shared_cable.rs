@@ -29,9 +29,22 @@ struct Inner {
     attempts: Mutex<AttemptCounter>,
     /// Whether each CONNECT is answered with "server unavailable".
     refuses: AtomicBool,
-    /// Why the last connection did not reach its target.
-    dial_failure: Mutex<Option<String>>,
+    /// The number of the newest connection, and how far it has come.
+    contact: Mutex<(u64, Contact)>,
     failed_dials: AtomicU64,
+}
+
+/// How far a connection has come with the target of its cable.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) enum Contact {
+    #[default]
+    Waiting,
+    /// It could not be dialled, for this reason.
+    Failed(String),
+    /// The target has closed it without sending a byte.
+    Closed,
+    /// The first byte from the target.
+    Answered(u8),
 }
 
 /// The totals of an [`AttemptCounter`].
@@ -100,7 +113,7 @@ impl Default for SharedCable {
             held: Mutex::default(),
             attempts: Mutex::default(),
             refuses: AtomicBool::default(),
-            dial_failure: Mutex::default(),
+            contact: Mutex::default(),
             failed_dials: AtomicU64::default(),
         }))
     }
@@ -116,10 +129,9 @@ impl SharedCable {
         self.update_status(&cable);
     }
 
-    /// Why the last connection did not reach its target. Its dialer has seen only that the cable
-    /// closed it.
-    pub(crate) fn dial_failure(&self) -> Option<String> {
-        self.0.dial_failure.lock().clone()
+    /// How far the newest connection has come. Its dialer sees only that the cable closes it.
+    pub(crate) fn contact(&self) -> Contact {
+        self.0.contact.lock().1.clone()
     }
 
     /// How many connections have not reached their target.
@@ -127,11 +139,14 @@ impl SharedCable {
         self.0.failed_dials.load(Ordering::Relaxed)
     }
 
-    pub(super) fn set_dial_failure(&self, failure: Option<String>) {
-        if failure.is_some() {
+    pub(super) fn set_contact(&self, connection: u64, contact: Contact) {
+        if matches!(contact, Contact::Failed(_)) {
             self.0.failed_dials.fetch_add(1, Ordering::Relaxed);
         }
-        *self.0.dial_failure.lock() = failure;
+        let mut newest = self.0.contact.lock();
+        if connection >= newest.0 {
+            *newest = (connection, contact);
+        }
     }
 
     /// Resets all connections, and refuses each CONNECT until the cable is mended.

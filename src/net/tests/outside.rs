@@ -42,6 +42,7 @@ use crate::net::bind;
 use crate::net::cable::event::{CableEventKind, ConnectionCounter};
 use crate::net::handshakes::dial_tls;
 use crate::net::transport::pipe::Pipe;
+use crate::net::transport::tls::Side;
 use crate::net::transport::tls::{client_config, server_config, user_name};
 use crate::net::transport::tls_websocket::Translation;
 use crate::net::{
@@ -450,11 +451,11 @@ async fn a_bridge_checks_the_certificate_of_its_broker() {
     let address = broker.addresses()[0];
     let dial = async |host: &str, settings: BridgeTls| {
         let stream = TcpStream::connect(address).await.expect("a listener");
-        soon(dial_tls(stream, host, Arc::new(settings))).await.map(drop)
+        soon(dial_tls(stream, host, Arc::new(settings), Side::Bridge)).await.map(drop)
     };
     assert_eq!(dial("localhost", authority.client_tls()).await, Ok(()));
     let reason = dial("127.0.0.1", authority.client_tls()).await.expect_err("another name");
-    assert!(reason.contains("is not for 127.0.0.1 but for"), "{reason}");
+    assert!(reason.contains("is not for 127.0.0.1 but for localhost:"), "{reason}");
     assert!(reason.contains("localhost") && reason.contains("`bridge_insecure true`"), "{reason}");
     let any_host = |authority: &Authority| BridgeTls { any_host: true, ..authority.client_tls() };
     assert_eq!(dial("127.0.0.1", any_host(&authority)).await, Ok(()));
@@ -604,4 +605,17 @@ async fn a_translation_ends_with_its_pipe() {
     let translation = tokio::spawn(Translation::of_bytes(outside, outer).run());
     drop(inner);
     soon(translation).await.expect("no panic");
+}
+
+#[tokio::test]
+async fn a_certificate_with_only_a_common_name_is_explained() {
+    let authority = Authority::new();
+    let certificate = authority.sign("plain", |params| params.subject_alt_names.clear());
+    let (broker, _refusals) =
+        start(&[mqtt_over_tls(ListenerTls { certificate, ..authority.listener_tls() })]);
+    let stream = TcpStream::connect(broker.addresses()[0]).await.expect("a listener");
+    let dialled =
+        soon(dial_tls(stream, "plain", Arc::new(authority.client_tls()), Side::Client)).await;
+    let reason = dialled.map(drop).expect_err("no name");
+    assert!(reason.ends_with("make a new one with `subjectAltName=DNS:plain`"), "{reason}");
 }

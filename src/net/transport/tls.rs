@@ -4,6 +4,7 @@
 
 use std::fmt::Write as _;
 use std::io;
+use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -162,26 +163,35 @@ fn escaped(value: &str) -> String {
     text
 }
 
+/// Who gets the advice about a failed handshake. Each has other options.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::net) enum Side {
+    Listener,
+    Bridge,
+    /// Any other client, such as a program or a balancer.
+    Client,
+}
+
 /// Why a TLS connection failed.
-pub(in crate::net) fn explain(error: &io::Error) -> String {
+pub(in crate::net) fn explain(error: &io::Error, side: Side) -> String {
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>());
     match inner {
         None if error.kind() == io::ErrorKind::UnexpectedEof => {
             "the other side closed the connection during the TLS handshake".to_owned()
         }
         None => error.to_string(),
-        Some(Error::InvalidCertificate(error)) => explain_certificate(error),
+        Some(Error::InvalidCertificate(error)) => explain_certificate(error, side),
         Some(Error::NoCertificatesPresented) => {
             "the client sent no certificate: give it one, or remove `require_certificate`"
                 .to_owned()
         }
         Some(Error::InvalidMessage(_)) => "the other side does not speak TLS".to_owned(),
-        Some(Error::AlertReceived(alert)) => explain_alert(*alert),
+        Some(Error::AlertReceived(alert)) => explain_alert(*alert, side),
         Some(other) => format!("no TLS connection: {other}"),
     }
 }
 
-fn explain_certificate(error: &CertificateError) -> String {
+fn explain_certificate(error: &CertificateError, side: Side) -> String {
     let text = match error {
         CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
             "the certificate of the other side has expired: it needs a new one"
@@ -193,17 +203,18 @@ fn explain_certificate(error: &CertificateError) -> String {
         // A signature is wrong if the authority has the same name as a trusted one, but another
         // key.
         CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-            "the certificate of the other side was not signed by an authority in `cafile`, \
-             `capath`, `bridge_cafile` or `bridge_capath`: add the certificate of its authority \
-             there"
+            let options = match side {
+                Side::Listener => "`cafile` or `capath`",
+                Side::Bridge => "`bridge_cafile` or `bridge_capath`",
+                Side::Client => "the `cafile`",
+            };
+            return format!(
+                "the certificate of the other side was not signed by an authority in {options}: \
+                 add the certificate of its authority there"
+            );
         }
         CertificateError::NotValidForNameContext { expected, presented } => {
-            let names = presented.join(", ");
-            return format!(
-                "the certificate of the other side is not for {} but for [{names}]: write one of \
-                 these names in `address`, or `bridge_insecure true`",
-                expected.to_str()
-            );
+            return explain_names(&expected.to_str(), presented, side);
         }
         other => {
             let reason = match other {
@@ -212,14 +223,38 @@ fn explain_certificate(error: &CertificateError) -> String {
             };
             return format!(
                 "the certificate of the other side cannot be used: {reason}. It must be an X.509 \
-                 certificate of version 3 that was signed by an authority"
+                 certificate of version 3 that was signed by an authority, and that of a broker \
+                 needs its host in a `subjectAltName`"
             );
         }
     };
     text.to_owned()
 }
 
-fn explain_alert(alert: AlertDescription) -> String {
+/// Why a certificate with the `presented` names is not valid for `host`.
+fn explain_names(host: &str, presented: &[String], side: Side) -> String {
+    // rustls has only texts such as `DnsName("a.org")` and `IpAddress(10.0.0.1)`.
+    let names = presented.iter().filter_map(|name| {
+        let inner = name.strip_prefix("DnsName(").or_else(|| name.strip_prefix("IpAddress("))?;
+        Some(inner.trim_matches(['"', ')']))
+    });
+    let names = crate::text::joined(names, "and");
+    let or_insecure = if side == Side::Bridge { ", or add `bridge_insecure true`" } else { "" };
+    if names.is_empty() {
+        let kind = if host.parse::<IpAddr>().is_ok() { "IP" } else { "DNS" };
+        return format!(
+            "the certificate of the other side names no host in a `subjectAltName`. Mosquitto's \
+             clients accept its common name instead, but Twinboard does not: make a new one with \
+             `subjectAltName={kind}:{host}`{or_insecure}"
+        );
+    }
+    format!(
+        "the certificate of the other side is not for {host} but for {names}: write a name from \
+         the certificate in `address`{or_insecure}"
+    )
+}
+
+fn explain_alert(alert: AlertDescription, side: Side) -> String {
     match alert {
         AlertDescription::UnknownCA | AlertDescription::BadCertificate => {
             "the other side does not trust this broker's certificate: give it the certificate of \
@@ -228,6 +263,9 @@ fn explain_alert(alert: AlertDescription) -> String {
         }
         AlertDescription::CertificateExpired => {
             "the other side says that this broker's certificate has expired: replace it".to_owned()
+        }
+        AlertDescription::CertificateRequired if side == Side::Client => {
+            "the other side wants a client certificate: use a port that needs none".to_owned()
         }
         AlertDescription::CertificateRequired => {
             "the other side wants a certificate: add `bridge_certfile` and `bridge_keyfile`"

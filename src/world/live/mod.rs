@@ -27,6 +27,7 @@ mod own_programs;
 mod ports;
 mod probe;
 mod program;
+mod remote_client;
 mod reports;
 mod requests;
 mod rumqttd_relay;

@@ -10,11 +10,12 @@ use tokio::sync::watch;
 use super::WorldContext;
 use super::broker::seed;
 use super::cables::{DialledCable, ObserverFactory};
+use super::remote_client::RemoteClient;
 use crate::mqtt::packet::ProtocolLevel;
 use crate::program::driver::ClientKind;
 use crate::program::{ConnectionState, ProgramState, driver};
 use crate::system::NodeName;
-use crate::system::{Program, System};
+use crate::system::{Program, System, Target};
 use crate::text::joined;
 use crate::trace::Endpoint;
 use crate::world::live::reports::WorldReport;
@@ -28,8 +29,6 @@ pub(crate) struct ProgramNode {
     /// What it showed when it last ran.
     state: ProgramState,
     pub cable: DialledCable,
-    /// The addresses of its brokers outside the lab, in words; empty if it has none.
-    remote: String,
 }
 
 impl ProgramNode {
@@ -52,22 +51,13 @@ impl ProgramNode {
         }
         let run = RunState::Stopped;
         let state = ProgramState::default();
-        let remote = joined(system.remote_targets(program), "or");
-        Ok(Self { handle: None, run, state, cable, remote })
+        Ok(Self { handle: None, run, state, cable })
     }
 
     /// What it shows, or showed when it last ran.
     pub(crate) fn state(&self) -> ProgramState {
         let Some(handle) = &self.handle else { return self.state.clone() };
-        let mut state = ProgramState::clone(&handle.state());
-        if let ConnectionState::Offline { reason, .. } = &mut state.connection
-            && !self.remote.is_empty()
-        {
-            // The program sees only its cable. The cable knows why the broker cannot be reached.
-            let failure = self.cable.named.cable.dial_failure();
-            *reason = format!("{}: {}", self.remote, failure.as_ref().unwrap_or(reason));
-        }
-        state
+        ProgramState::clone(&handle.state())
     }
 
     /// Starts the program with an empty memory, unless it runs already.
@@ -96,13 +86,31 @@ impl ProgramNode {
         } else {
             ClientKind::Rumqttc
         };
-        let program = context.system.new_program(program, seed());
+        let program = self.new_process(context.system, program);
         let (_, addresses) = watch::channel(self.cable.addresses().collect());
         let clock = move || clock.now();
         let handle =
             driver::spawn_session(link.limits(), program, session, kind, addresses, clock, report);
         self.handle = Some(handle);
         self.run = RunState::Running;
+    }
+
+    fn new_process(&self, system: &System, program: &Program) -> Box<dyn crate::program::Program> {
+        let process = system.new_program(program, seed());
+        let addresses = system.remote_targets(program);
+        if addresses.is_empty() {
+            return process;
+        }
+        let mut brokers = program.targets().filter_map(|target| match target {
+            Target::Node(name) => system.find(name)?.as_broker(),
+            Target::Outside(_) => None,
+        });
+        Box::new(RemoteClient {
+            program: process,
+            cable: self.cable.named.cable.clone(),
+            address: joined(addresses, "or"),
+            has_tls: brokers.any(|broker| broker.conf.origins.cafile.is_some()),
+        })
     }
 
     /// Stops the program cleanly or kills it.

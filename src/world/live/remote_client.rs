@@ -1,0 +1,69 @@
+//! Tells a program why it cannot connect to a broker outside the lab. The program itself sees only
+//! its cable, which closes each connection that fails.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::net::{Contact, SharedCable};
+use crate::program::{Input, Output, Program, ProgramState, SensorName};
+
+/// The first byte of a CONNACK, and of a TLS alert. [RFC 8446, section 5.1]
+const CONNACK: u8 = 0x20;
+const TLS_ALERT: u8 = 21;
+
+const ADD_CAFILE: &str =
+    "give its board in `scenario.toml` a `cafile`, with the certificate of the broker's authority";
+
+/// A program whose reasons for being offline begin with the address of its broker.
+#[derive(Clone)]
+pub(super) struct RemoteClient {
+    pub program: Box<dyn Program>,
+    pub cable: SharedCable,
+    pub address: String,
+    pub has_tls: bool,
+}
+
+/// `seen` is the reason that the program's MQTT client gives.
+fn explain(contact: Contact, has_tls: bool, seen: String) -> String {
+    let closed = "the connection is closed without an answer";
+    match contact {
+        Contact::Waiting => "no answer".to_owned(),
+        Contact::Failed(reason) => reason,
+        Contact::Closed if has_tls => {
+            format!("{closed}: check that this port is for MQTT, and needs no client certificate")
+        }
+        Contact::Closed => {
+            format!("{closed}. A port with TLS does that: if this is one, {ADD_CAFILE}")
+        }
+        Contact::Answered(CONNACK) => seen,
+        Contact::Answered(TLS_ALERT) => format!("this port expects TLS: {ADD_CAFILE}"),
+        Contact::Answered(_) => "the answer is not MQTT: check the port".to_owned(),
+    }
+}
+
+impl Program for RemoteClient {
+    fn handle(&mut self, now: Duration, mut input: Input) -> Vec<Output> {
+        if let Input::Disconnected { reason } = &mut input {
+            let cause = explain(self.cable.contact(), self.has_tls, std::mem::take(reason));
+            *reason = format!("{}: {cause}", self.address);
+        }
+        self.program.handle(now, input)
+    }
+
+    fn deadline(&self) -> Option<Duration> {
+        self.program.deadline()
+    }
+
+    fn refuses(&self, sensor: &SensorName, value: &Value) -> Option<String> {
+        self.program.refuses(sensor, value)
+    }
+
+    fn is_finished(&self) -> bool {
+        self.program.is_finished()
+    }
+
+    fn state(&self) -> &ProgramState {
+        self.program.state()
+    }
+}
