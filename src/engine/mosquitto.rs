@@ -105,7 +105,24 @@ pub async fn start(options: StartOptions<'_>) -> Result<(Process, Vec<SocketAddr
         addresses: addresses.clone(),
         on_event: options.on_event,
     };
-    Ok((Process::start(process).await?, addresses))
+    Ok((Process::start(process).await.map_err(name_apparmor)?, addresses))
+}
+
+/// Explains why mosquitto may not read a file that this process has just written. Only its log
+/// tells that from other failures. [mosquitto 2.0 and 2.1, `src/conf.c`]
+fn name_apparmor(error: EngineError) -> EngineError {
+    match error {
+        EngineError::Failed(log)
+            if cfg!(target_os = "linux") && log.contains("Unable to open config file") =>
+        {
+            EngineError::Failed(format!(
+                "{log}\n    AppArmor may forbid that: Ubuntu's profile lets mosquitto read only \
+                 the config files in /etc/mosquitto. Allow Twinboard's data folder in \
+                 /etc/apparmor.d/local/mosquitto, or choose another engine"
+            ))
+        }
+        other => other,
+    }
 }
 
 /// The client of a log line that says that the client's queue is full and its messages are dropped.
@@ -221,5 +238,15 @@ mod tests {
             }
             assert!(arrives && !accepts_foreign_login, "{}", program.display());
         }
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn only_an_unreadable_config_file_is_blamed_on_apparmor() {
+        let names = |log: &str| {
+            name_apparmor(EngineError::Failed(log.to_owned())).to_string().contains("AppArmor")
+        };
+        assert!(names("Error: Unable to open config file /home/a/mosquitto.conf."));
+        assert!(!names("Error: Address already in use"));
     }
 }
