@@ -8,6 +8,7 @@
 
 mod one_program;
 mod sensor_pipe;
+mod status_log;
 #[cfg(test)]
 mod tests;
 
@@ -68,10 +69,8 @@ pub(crate) struct Windows {
 
 /// Opens the windows, and waits until the Lab is closed.
 pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<ExitCode> {
-    if let Some(name) = &windows.program
-        && matches!(gui::display_available(), Err(gui::DisplayError::NoDisplay))
-    {
-        return one_program::without_window(windows, &NodeName::new(name), offset);
+    if let Some(name) = &windows.program {
+        return one_program::run(windows, &NodeName::new(name), offset);
     }
     if let Err(no_display) = gui::display_available() {
         // A mistyped command arrives here as the name of a scenario, and that is the more useful
@@ -81,9 +80,6 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
     }
     #[cfg(target_os = "linux")]
     keep_freed_memory();
-    if let Some(name) = &windows.program {
-        return one_program::with_window(windows, &NodeName::new(name), offset);
-    }
     let folder = windows.scenario.folder()?;
     if let Some(status) = ask_and_restart(&folder, &windows.scenario)? {
         return Ok(status);

@@ -13,6 +13,7 @@ use toml::{Spanned, Value};
 
 use super::SensorName;
 use super::kind::{Kind, Source};
+use super::sensors::heartbeat::Heartbeats;
 use super::sensors::{SensorTopic, TileReader};
 use super::{ConnectOptions, KINDS};
 use crate::mqtt::packet::ProtocolLevel;
@@ -56,6 +57,7 @@ pub struct Keys {
     pub(super) tiles: Vec<TileReader>,
     pub(super) sensors: Vec<super::sensors::Sensor>,
     pub(super) sensor_topics: Vec<SensorTopic>,
+    pub(super) heartbeats: Heartbeats,
 }
 
 impl Keys {
@@ -72,6 +74,7 @@ impl Keys {
             sensors: Vec::new(),
             sensor_topics: Vec::new(),
             tiles: Vec::new(),
+            heartbeats: Heartbeats::default(),
         }
     }
 

@@ -17,7 +17,7 @@ use toml::Value;
 use super::console::Line;
 use super::fence::is_internal;
 use super::keys::{Entries, KeyMistake, Keys};
-use super::sensors::TileReader;
+use super::sensors::{TileReader, heartbeat};
 use super::session::Session;
 use super::{ConnectOptions, Input, Link, Output, Program, ProgramState, SensorName, command};
 use crate::mqtt::{Filter, Message, QoS, Topic};
@@ -115,6 +115,7 @@ pub struct Setup {
     pub(crate) sensors: Arc<[super::sensors::Sensor]>,
     /// The topics that carry these sensors.
     pub(crate) sensor_topics: Arc<[super::sensors::SensorTopic]>,
+    pub(crate) heartbeats: Arc<heartbeat::Heartbeats>,
 }
 
 /// Who has written a program.
@@ -145,6 +146,7 @@ impl Setup {
             tiles: Arc::default(),
             sensors: Arc::default(),
             sensor_topics: Arc::default(),
+            heartbeats: Arc::default(),
         }
     }
 
@@ -183,6 +185,9 @@ impl Setup {
     /// The program's end of a new MQTT session.
     pub(crate) fn session(&self, link: Link) -> Session {
         let mut session = Session::new(self.facts.session.clone(), link);
+        if self.heartbeats.are_expected() {
+            session.keep_alive = heartbeat::KEEP_ALIVE;
+        }
         if let Some(line) = self.line() {
             session.keep_alive = line.keep_alive;
             session.expiry_s = line.session_expiry_s.unwrap_or(session.expiry_s);
@@ -208,6 +213,7 @@ impl Setup {
         let tiles = std::mem::take(&mut keys.tiles).into();
         let sensors = std::mem::take(&mut keys.sensors).into();
         let sensor_topics = std::mem::take(&mut keys.sensor_topics).into();
+        let heartbeats = std::mem::take(&mut keys.heartbeats).into();
         let mistakes = keys.into_mistakes();
         if !mistakes.is_empty() {
             return (None, mistakes);
@@ -223,6 +229,7 @@ impl Setup {
             tiles,
             sensors,
             sensor_topics,
+            heartbeats,
         });
         (setup, mistakes)
     }

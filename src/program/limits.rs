@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Link;
 
-/// The keep-alive interval of all programs.
+/// The usual keep-alive interval of programs.
 pub(crate) const KEEP_ALIVE: Duration = Duration::from_mins(1);
 
 /// How many publications of QoS 1 and 2 may be in flight, from PUBLISH to PUBACK or PUBCOMP. The

@@ -151,6 +151,22 @@ pub struct StateMessage {
     pub(crate) kept: Option<Kept>,
     /// Whether the topic's retained message has brought this state too.
     pub(crate) is_retained: bool,
+    /// Whether its publishers can still send another one.
+    pub(crate) liveness: Liveness,
+}
+
+/// What [heartbeats](super::sensors::heartbeat) show of the source of a state, the worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Liveness {
+    /// Its last heartbeat came at this time.
+    Gone {
+        since: Duration,
+    },
+    /// This process has never had a heartbeat from it.
+    NotConfirmed,
+    Alive,
+    /// The program expects no heartbeats, or knows no state.
+    NotWatched,
 }
 
 /// Where a broker had kept a message before a program got it.
@@ -165,6 +181,18 @@ impl SensorState {
     /// A sensor of which nothing is known.
     pub fn unknown(name: SensorName, place: usize) -> Self {
         Self { name, place, ..Self::default() }
+    }
+
+    pub(crate) fn liveness(&self) -> Liveness {
+        self.message.as_ref().map_or(Liveness::NotWatched, |message| message.liveness)
+    }
+
+    pub(crate) fn is_source_gone(&self) -> bool {
+        matches!(self.liveness(), Liveness::Gone { .. })
+    }
+
+    pub(crate) fn is_not_confirmed(&self) -> bool {
+        self.liveness() == Liveness::NotConfirmed
     }
 
     /// What it shows, in words: "OK", "KO", "unknown", "21.5 °C".

@@ -223,6 +223,13 @@ impl ProgramState {
         all.into_iter()
     }
 
+    /// The sensors of other boards that pass a test, such as "sensors 1, 2, 3"; none if none does.
+    pub(crate) fn list_remote(&self, test: impl Fn(&SensorState) -> bool) -> Option<String> {
+        let chosen = self.remote_sensors.iter().filter(|sensor| test(sensor));
+        let names = super::sensor::list(chosen.map(|sensor| &sensor.name));
+        if names.is_empty() { None } else { Some(names) }
+    }
+
     /// How many sensors are OK, KO and unknown.
     pub fn counts(&self) -> (usize, usize, usize) {
         let count = |state| self.sensors().filter(|sensor| sensor.state == state).count();

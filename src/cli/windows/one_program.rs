@@ -1,7 +1,7 @@
 //! `twinboard --program NAME`: runs one client program of a scenario against a broker that runs
 //! elsewhere, so that a scenario can be spread over real machines.
 //!
-//! With a display, the program has its window. Without one, it logs the state of its connection.
+//! With a display, the program has its window. Without one, it has a `status_log`.
 //! In both cases, `sensor_pipe` connects its sensors to standard input and output.
 
 use std::io::{self, IsTerminal};
@@ -11,6 +11,7 @@ use anyhow::{Context, anyhow};
 use time::UtcOffset;
 
 use super::sensor_pipe::SensorPipe;
+use super::status_log::StatusLog;
 use super::{Windows, quit, repaint_callbacks};
 use crate::cli::data::owner::Owner;
 use crate::cli::open;
@@ -18,9 +19,7 @@ use crate::cli::process::output::errln;
 use crate::cli::process::signals;
 use crate::compat;
 use crate::conf::{Engine, EngineOverride};
-use crate::gui;
-use crate::program::sensor::list;
-use crate::program::{ConnectionState, ProgramState};
+use crate::gui::{self, DisplayError};
 use crate::report::jsonl::Header;
 use crate::system::{NodeName, System};
 use crate::trace::{Entry, names};
@@ -28,12 +27,33 @@ use crate::world::RunningWorld;
 use crate::world::live::data::Data;
 use crate::world::live::{self, Options};
 
+pub(super) fn run(args: &Windows, name: &NodeName, offset: UtcOffset) -> anyhow::Result<ExitCode> {
+    match gui::display_available() {
+        Ok(()) => with_window(args, name, offset),
+        Err(DisplayError::NoDisplay) => without_window(args, name, offset),
+        Err(unusable) => Err(display_error(&unusable)),
+    }
+}
+
+/// The error's own advice would start a whole lab.
+fn display_error(error: &DisplayError) -> anyhow::Error {
+    let reason = match error {
+        DisplayError::Unusable(reason) => reason,
+        DisplayError::NoDisplay => "there is none",
+    };
+    let advice = if cfg!(target_os = "linux") {
+        ". To run this program without a window, write `env -u DISPLAY -u WAYLAND_DISPLAY` before \
+         the command"
+    } else {
+        ""
+    };
+    anyhow!("the display could not be used: {reason}{advice}")
+}
+
 /// Runs the program until its window is closed.
-pub(super) fn with_window(
-    args: &Windows,
-    name: &NodeName,
-    offset: UtcOffset,
-) -> anyhow::Result<ExitCode> {
+fn with_window(args: &Windows, name: &NodeName, offset: UtcOffset) -> anyhow::Result<ExitCode> {
+    #[cfg(target_os = "linux")]
+    super::keep_freed_memory();
     let (system, data) = open_system(args, name)?;
     let (index, _, program) = system.programs().next().context("the program is missing")?;
     let window = program.setup.facts.window.clone();
@@ -48,17 +68,14 @@ pub(super) fn with_window(
     start.run(|live| {
         let only = Some((name.clone(), window));
         let private = gui::PrivateOptions { only, data_keeper: None };
-        gui::open_with(options, private, live.snapshots.clone(), live.requests.clone(), ready)?;
+        gui::open_with(options, private, live.snapshots.clone(), live.requests.clone(), ready)
+            .map_err(|error| display_error(&error))?;
         Ok(())
     })
 }
 
-/// Runs the program until a signal, and logs each change of its connection.
-pub(super) fn without_window(
-    args: &Windows,
-    name: &NodeName,
-    offset: UtcOffset,
-) -> anyhow::Result<ExitCode> {
+/// Runs the program until a signal.
+fn without_window(args: &Windows, name: &NodeName, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     let (system, data) = open_system(args, name)?;
     let (.., program) = system.programs().next().context("the program is missing")?;
     let address = crate::text::joined(system.remote_targets(program), "or");
@@ -66,43 +83,18 @@ pub(super) fn without_window(
     let start = Start { args, system, data, offset, changed, reads_input: !is_in_background() };
     start.run(|live| {
         errln!("There is no display, so {name} runs without a window until a signal ends it.");
-        let mut logged = None;
+        let mut log = StatusLog::new(address);
         for snapshot in &live.snapshots {
             let Some((_, program)) = snapshot.program(name) else { continue };
             if let crate::world::snapshot::RunState::Failed(why) = &program.run {
                 return Err(anyhow!("{name} has failed: {why}"));
             }
-            if program.run.is_alive()
-                && let Some(line) = connection_line(&program.state, &address)
-                && logged.as_ref() != Some(&line)
-            {
+            for line in log.changes(&snapshot, program) {
                 errln!("{name} {line}");
-                logged = Some(line);
             }
         }
         Ok(())
     })
-}
-
-/// Describes the program's connection; `None` until its first attempt to connect has ended.
-fn connection_line(state: &ProgramState, address: &str) -> Option<String> {
-    match (&state.connection, state.bridge) {
-        (ConnectionState::Offline { since, .. }, _) if since.is_zero() => None,
-        (ConnectionState::Offline { reason, .. }, _) => {
-            Some(format!("is not connected to {reason}"))
-        }
-        (ConnectionState::Online { .. }, Some((false, _))) => {
-            let bridged = state.remote_sensors.iter().filter(|sensor| sensor.needs_bridge);
-            let sensors = list(bridged.map(|sensor| &sensor.name));
-            let effect = if sensors.is_empty() {
-                String::new()
-            } else {
-                format!(": {sensors} may be out of date")
-            };
-            Some(format!("is connected to {address}, whose bridge is not connected{effect}"))
-        }
-        (ConnectionState::Online { .. }, _) => Some(format!("is connected to {address}")),
-    }
 }
 
 /// Whether this is a background job of a terminal, which the system would stop if it read its

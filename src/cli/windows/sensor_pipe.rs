@@ -10,7 +10,7 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::Context;
-use crossbeam_channel::{Receiver, Sender, after, bounded, never, select, unbounded};
+use crossbeam_channel::{Receiver, Sender, after, never, select, unbounded};
 
 use crate::cli::process::output::{self, errln};
 use crate::cli::script::step_input::read_lines;
@@ -69,7 +69,7 @@ impl SensorPipe {
 
     /// Starts the thread, which ends when the handler from [`Self::new`] is dropped.
     pub(super) fn start(self, world: Sender<Request>, reads_input: bool) -> anyhow::Result<()> {
-        let input = if reads_input { read_lines()? } else { bounded(0).1 };
+        let input = if reads_input { read_lines()? } else { never() };
         let thread = thread::Builder::new().name("sensors".to_owned());
         thread.spawn(move || self.run(input, &world)).context("a thread cannot be started")?;
         Ok(())
@@ -88,9 +88,11 @@ impl SensorPipe {
                     Ok(entry) => self.record(&entry),
                     Err(_) => return self.print_if_changed(),
                 },
-                recv(next_line) -> line => match line {
-                    Ok(line) => self.set_sensors(&line, world),
-                    Err(_) => input = never(),
+                recv(next_line) -> line => if let Ok(line) = line {
+                    self.set_sensors(&line, world);
+                } else {
+                    errln!("The input has ended, and {} goes on without it.", self.program);
+                    input = never();
                 },
                 recv(timeout) -> _ => {
                     if self.changed_at.is_none() {

@@ -461,7 +461,7 @@ fn settings_of_counters_and_tallies_are_read() {
     );
     wrong(
         "kind = 'card1', qos = 2",
-        "help: it belongs to a counter, a tally and a client; card1 has forgets, address",
+        "help: it belongs to a counter, a tally and a client; card1 has forgets, heartbeat, address",
     );
     wrong("kind = 'counter', qos = 3", "`qos` must be 0, 1 or 2, not 3");
     wrong("kind = 'counter', limit = 0", "`limit` must be at least 1");

@@ -256,6 +256,10 @@ pub(super) fn totals(ui: &Ui, window: &ProgramWindow<'_>, rect: Rect) {
 pub(super) fn notes(window: &ProgramWindow<'_>) -> Vec<(String, Level)> {
     let state = &window.program.state;
     let mut notes = Vec::new();
+    if let Some(cause) = window.cx.takeovers(window.program) {
+        let id = crate::text::visible(cause.session.client.as_str());
+        notes.push((format!("The client id {id} is in use elsewhere"), Level::Warn));
+    }
     if let ConnectionState::Offline { reason, .. } = &state.connection {
         let reason = window.broker_trouble().unwrap_or(reason);
         let (words, level) = parts::connection(&window.cx.system, window.program);

@@ -24,7 +24,7 @@ use crate::gui::style::tokens::{ON_STATE, Sizes, bold_family, radius, space};
 use crate::gui::style::{text, theme};
 use crate::gui::texts::names;
 use crate::gui::widgets::symbol;
-use crate::program::sensor::{Kept, StateMessage};
+use crate::program::sensor::{Kept, Liveness, StateMessage};
 use crate::program::{Origin, SensorState};
 
 /// How far a button stands out, in points.
@@ -132,6 +132,19 @@ impl SensorFace<'_> {
     /// Texts that say where the program has the state from, from the longest to the shortest. The first one has the time.
     fn origins(&self) -> Vec<String> {
         let sensor = self.sensor;
+        match sensor.liveness() {
+            Liveness::Gone { since } => {
+                let long = format!("no heartbeat since {}", self.clock.hms(since));
+                return vec![long, "out of date".to_owned(), "stale".to_owned()];
+            }
+            Liveness::Alive | Liveness::NotConfirmed if self.old_since.is_some() => {
+                return ["out of date", "stale"].map(str::to_owned).to_vec();
+            }
+            Liveness::NotConfirmed => {
+                return ["not confirmed", "unsure"].map(str::to_owned).to_vec();
+            }
+            Liveness::Alive | Liveness::NotWatched => {}
+        }
         if let Accuracy::Late(delay) = self.accuracy {
             let late =
                 format!("{} late", text::duration((*delay + Duration::from_millis(500)).as_secs()));
@@ -180,7 +193,11 @@ impl SensorFace<'_> {
             painter.rect_filled(
                 rect,
                 radius::S,
-                if is_old { pale.lerp_to_gamma(palette.card, 0.7) } else { pale },
+                if is_old || self.sensor.is_not_confirmed() {
+                    pale.lerp_to_gamma(palette.card, 0.7)
+                } else {
+                    pale
+                },
             );
             if is_old {
                 symbol::hatch(painter, rect.shrink(2.0), pale);

@@ -101,6 +101,9 @@ fn caption(ui: &mut Ui, window: &ProgramWindow<'_>, board: &str, sensors: &[&Sen
         let old =
             ["Received from", "From"].map(|from| format!("{from} {board}: may be out of date"));
         (old.to_vec(), palette.warn)
+    } else if sensors.iter().all(|sensor| sensor.is_not_confirmed()) {
+        let texts = ["Received from", "From"].map(|from| format!("{from} {board}: not confirmed"));
+        (texts.to_vec(), palette.text)
     } else {
         (vec![format!("Received from {board}")], palette.weak)
     };

@@ -25,6 +25,7 @@ use crate::gui::style::text;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
+use crate::program::SensorState;
 use crate::run::story::{Fate, Subject, Tone};
 use crate::system::CableName;
 use crate::system::NodeName;
@@ -216,16 +217,15 @@ impl Verdict {
 
     /// The verdict if another client at a remote broker has the id of one of the lab's programs.
     fn of_takeovers(snapshot: &Snapshot) -> Option<Self> {
-        let cause =
-            remote::programs(snapshot).find_map(|program| remote::takeovers(snapshot, program))?;
+        let cause = remote::programs(snapshot).find_map(|program| snapshot.takeovers(program))?;
         let id = visible(shortened(cause.session.client.as_str(), MAX_NAME));
         let verdict =
             Self::new(Level::Warn, format!("The client id {id} is in use elsewhere"), "Id in use");
         Some(verdict.leading_to(Evidence::Breach(cause.to_string(), None)))
     }
 
-    /// The verdict if a remote broker is not reached, or says that its bridge is down. If the lab only listens there, it cannot know
-    /// what is lost.
+    /// The verdict if a remote broker is not reached, its bridge is down, or heartbeats are missing.
+    /// If the lab only listens there, it cannot know what is lost.
     fn of_remote(snapshot: &Snapshot, tiles: &[Tile<'_>]) -> Option<Self> {
         let programs: Vec<_> = remote::programs(snapshot).collect();
         let first = programs.first()?;
@@ -237,6 +237,19 @@ impl Verdict {
         }
         if programs.iter().any(|program| matches!(program.state.bridge, Some((false, _)))) {
             return Some(Self::new(Level::Warn, "The bridge is not connected", "Bridge is down"));
+        }
+        let list = |test: fn(&SensorState) -> bool| {
+            programs.iter().find_map(|program| program.state.list_remote(test))
+        };
+        if let Some(gone) = list(SensorState::is_source_gone) {
+            return Some(Self::new(Level::Warn, format!("No heartbeat for {gone}"), "Out of date"));
+        }
+        if let Some(sensors) = list(SensorState::is_not_confirmed) {
+            return Some(Self::new(
+                Level::Normal,
+                format!("Not confirmed: {sensors}"),
+                "Not confirmed",
+            ));
         }
         let only_listens =
             snapshot.programs().all(|(_, program)| program.setup.facts.publishes.is_empty());

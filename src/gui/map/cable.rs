@@ -158,7 +158,9 @@ fn state_words(
     is_remote: bool,
 ) -> (&'static str, Level) {
     match condition {
-        _ if is_remote && let Some(bridge) = bridge => parts::remote::bridge_state(bridge),
+        _ if is_remote && let Some(bridge) = bridge => {
+            parts::remote::bridge_state(snapshot, bridge)
+        }
         Condition::Cut if cable.state == CableState::Silent => {
             (link::silent_cut(snapshot, cable, bridge), Level::Bad)
         }

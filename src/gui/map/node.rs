@@ -360,6 +360,9 @@ impl NodeCard {
                 Level::Warn,
             ));
         }
+        if self.sensors.iter().any(|sensor| sensor.state.is_not_confirmed()) {
+            return Some((["not confirmed", "unsure"].map(str::to_owned).to_vec(), Level::Normal));
+        }
         let with_state =
             |state| self.sensors.iter().filter(move |sensor| sensor.state.state == state);
         let failed: Vec<_> =
@@ -625,6 +628,9 @@ impl NodeCard {
         let now = if self.runs { sensor.words() } else { "nothing" };
         let label = match (&sensor.of, old_since) {
             (None, _) => format!("Click {title} of {}, now {now}", self.name),
+            (Some(_), None) if sensor.is_not_confirmed() => {
+                format!("{} shows {title} as {now}; this is not confirmed", self.name)
+            }
             (Some(_), None) => format!("{} shows {title} as {now}", self.name),
             (Some(_), Some(_)) => {
                 format!("{} shows {title} as {now}; this may be out of date", self.name)

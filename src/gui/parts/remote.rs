@@ -5,8 +5,8 @@
 //! notifications about the broker's bridges. Everything else is shown as "Not known".
 
 use crate::gui::texts::event_text::Level;
-use crate::program::ConnectionState;
-use crate::verdict::{Cause, Diagnosis, TWIN_RETURNS_WITHIN};
+use crate::mqtt::Topic;
+use crate::program::sensor::Liveness;
 use crate::world::Snapshot;
 use crate::world::snapshot::{BridgeState, BridgeView, BrokerView, ProgramView, RunState};
 
@@ -38,12 +38,37 @@ pub(crate) fn unreached(snapshot: &Snapshot, broker: &BrokerView) -> Option<(&'s
 }
 
 /// The state of a bridge that a remote broker runs, as its notification gives it.
-pub(crate) fn bridge_state(bridge: &BridgeView) -> (&'static str, Level) {
+pub(crate) fn bridge_state(snapshot: &Snapshot, bridge: &BridgeView) -> (&'static str, Level) {
     match bridge.state {
+        BridgeState::Connected { .. } if is_silent(snapshot, bridge) => {
+            ("Not confirmed", Level::Normal)
+        }
         BridgeState::Connected { .. } => ("Connected", Level::Good),
         BridgeState::Waiting { .. } => ("Not connected", Level::Warn),
         BridgeState::Connecting | BridgeState::Stopped => ("Not known", Level::Normal),
     }
+}
+
+/// Whether states depend on heartbeats over this bridge, and none of them is confirmed. The
+/// bridge's notification may be wrong then.
+fn is_silent(snapshot: &Snapshot, bridge: &BridgeView) -> bool {
+    let brokers = snapshot.system.brokers();
+    let mut all =
+        brokers.flat_map(|(.., broker)| broker.bridges.iter().zip(&broker.settings.bridges));
+    let Some((_, settings)) = all.find(|(other, _)| other.name == bridge.name) else {
+        return false;
+    };
+    let is_forwarded =
+        |topic: &Topic| settings.rules.iter().any(|rule| rule.local_filter().matches(topic));
+    let mut best = None;
+    for program in programs(snapshot) {
+        for sensor in program.state.remote_sensors.iter().filter(|sensor| sensor.state.is_some()) {
+            if program.setup.heartbeats.topics_for(&sensor.name).any(is_forwarded) {
+                best = best.max(Some(sensor.liveness()));
+            }
+        }
+    }
+    matches!(best, Some(Liveness::Gone { .. } | Liveness::NotConfirmed))
 }
 
 /// The running programs whose broker is remote.
@@ -53,19 +78,4 @@ pub(crate) fn programs(snapshot: &Snapshot) -> impl Iterator<Item = &ProgramView
         program.run == RunState::Running
             && broker.is_some_and(|board| snapshot.system.remote_address(board.as_str()).is_some())
     })
-}
-
-/// The diagnosis of a shared client id, while another client with the same id keeps taking over the program's connection.
-pub(crate) fn takeovers<'a>(
-    snapshot: &'a Snapshot,
-    program: &ProgramView,
-) -> Option<&'a Diagnosis> {
-    let (ConnectionState::Online { since, .. } | ConnectionState::Offline { since, .. }) =
-        program.state.connection;
-    if snapshot.now > since + TWIN_RETURNS_WITHIN {
-        return None;
-    }
-    let id = &program.setup.facts.session.client_id;
-    let mut causes = snapshot.lab.causes.iter();
-    causes.find(|found| found.cause == Cause::SameId && found.session.client == *id)
 }

@@ -31,6 +31,7 @@
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
 
 use rumqttc::{
     AsyncClient, ConnectionError, EventLoop, LastWill, MqttOptions, Outgoing, Packet, PubRel,
@@ -42,7 +43,7 @@ use super::Connection;
 use super::outbox::{Outbox, to_rumqttc};
 use crate::mqtt::Reason;
 use crate::mqtt::Topic;
-use crate::program::limits::{KEEP_ALIVE, MAX_IN_FLIGHT};
+use crate::program::limits::MAX_IN_FLIGHT;
 use crate::program::unreleased::Unreleased;
 use crate::program::{ConnectOptions, Input, Link};
 
@@ -67,6 +68,7 @@ pub(super) enum ClientEvent {
 pub(super) struct Client {
     connect_options: ConnectOptions,
     link: Link,
+    keep_alive: Duration,
     address: SocketAddr,
     events: EventLoop,
     outbox: Outbox,
@@ -82,6 +84,7 @@ impl Connection for Client {
     fn dial(&mut self, address: SocketAddr) {
         self.address = address;
         self.events.mqtt_options = options(&self.connect_options, &self.link, address);
+        self.events.mqtt_options.set_keep_alive(self.keep_alive);
         if self.releases_old_ids {
             // Completes what an earlier process left open. rumqttc drops this for a new session.
             let pubrels = (1..=MAX_IN_FLIGHT).map(|id| Request::PubRel(PubRel::new(id)));
@@ -122,7 +125,7 @@ impl Connection for Client {
 }
 
 impl Client {
-    pub(super) fn new(connect_options: ConnectOptions, link: Link) -> Self {
+    pub(super) fn new(connect_options: ConnectOptions, link: Link, keep_alive: Duration) -> Self {
         // A placeholder: `dial` sets the address before the first poll.
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let mut options = options(&connect_options, &link, address);
@@ -131,7 +134,16 @@ impl Client {
         events.network_options.set_tcp_nodelay(true);
         let outbox = Outbox::new(requests);
         let unreleased = Unreleased::default();
-        Self { connect_options, link, address, events, outbox, unreleased, releases_old_ids: true }
+        Self {
+            connect_options,
+            link,
+            keep_alive,
+            address,
+            events,
+            outbox,
+            unreleased,
+            releases_old_ids: true,
+        }
     }
 
     fn event(&mut self, event: rumqttc::Event) -> Option<ClientEvent> {
@@ -262,7 +274,6 @@ fn options(connect_options: &ConnectOptions, link: &Link, address: SocketAddr) -
     options.set_clean_session(
         connect_options.clean_session || connect_options.client_id.as_str().is_empty(),
     );
-    options.set_keep_alive(KEEP_ALIVE);
     options.set_max_packet_size(MAX_PACKET_BYTES, MAX_PACKET_BYTES);
     if let Some(name) = &link.username {
         options.set_credentials(name, link.password.as_deref().unwrap_or_default());

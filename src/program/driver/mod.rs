@@ -97,7 +97,7 @@ pub fn spawn(
     spawn_session(limits, program, Session::new(session, link), kind, addresses, clock, report)
 }
 
-/// As [`spawn`]. A client that does not use rumqttc also takes its keep-alive interval and its expiry from `session`.
+/// As [`spawn`], with the keep-alive interval and the expiry of `session`.
 pub(crate) fn spawn_session(
     limits: Limits,
     program: Box<dyn Program>,
@@ -137,7 +137,7 @@ pub(crate) fn spawn_session(
     } else {
         let reads_retained_as =
             (kind == ClientKind::RumqttcAtRumqttd).then(|| session.options.client_id.clone());
-        let mut client = Client::new(session.options, session.link);
+        let mut client = Client::new(session.options, session.link, session.keep_alive);
         // rumqttd keeps no open handshake, and closes the connection at a PUBREL without one.
         client.releases_old_ids = kind == ClientKind::Rumqttc;
         let task = Task { limits, host, client, reads_retained_as, addresses, commands };

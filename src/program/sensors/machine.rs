@@ -28,6 +28,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde_json::Value;
 
+use super::heartbeat::Heartbeats;
 use super::payload::{self, Unread};
 use super::remote::Remote;
 use super::values::next_value;
@@ -36,7 +37,7 @@ use crate::defect::{self, Defect};
 use crate::mqtt::{Filter, Message, QoS, Topic};
 use crate::program::clicks::Clicks;
 use crate::program::fence::Fence;
-use crate::program::sensor::{self, Kept, Origin, SensorName, SensorState, StateMessage};
+use crate::program::sensor::{self, Kept, Liveness, Origin, SensorName, SensorState, StateMessage};
 use crate::program::{ConnectionState, Input, Output, Program, ProgramState, Token};
 
 /// How many of its own payloads a board recognizes when they come back. Only one is on its way at a time; the rest are
@@ -56,6 +57,7 @@ pub struct Sensors {
     values: Vec<Option<Value>>,
     topics: Vec<TopicState>,
     fence: Fence,
+    heartbeats: Heartbeats,
     backlog: Backlog,
     /// Where the broker reports whether its bridge is connected.
     bridge_topic: Option<Topic>,
@@ -132,6 +134,7 @@ impl Sensors {
             topics: vec![TopicState::default(); settings.topics.len()],
             fence: Fence::new(settings.client_id.as_str(), seed),
             bridge_topic: if settings.hears_bridge { bridge_topic } else { None },
+            heartbeats: Heartbeats::default(),
             backlog: Backlog::Over,
             bridge: None,
             clicks: Clicks::default(),
@@ -144,9 +147,14 @@ impl Sensors {
         }
     }
 
-    /// The same board with topics that set its sensors, and with a message that says that it is online.
-    pub(super) fn described(self, remote: Arc<Remote>, is_built_in: bool) -> Self {
-        Self { remote, is_built_in, ..self }
+    /// The same board with topics that set its sensors, and with the messages that say who is online.
+    pub(super) fn described(
+        self,
+        remote: Arc<Remote>,
+        heartbeats: Heartbeats,
+        is_built_in: bool,
+    ) -> Self {
+        Self { remote, is_built_in, heartbeats, ..self }
     }
 
     fn has_own(&self) -> bool {
@@ -237,8 +245,11 @@ impl Sensors {
         Some(Kept::Session)
     }
 
-    /// Handles a message by its topic: the fence, the bridge's state, a command, or sensor values.
+    /// Handles a message by its topic: a heartbeat, the fence, the bridge's state, a command, or sensor values.
     fn receive(&mut self, now: Duration, topic: &Topic, payload: &Bytes, retain: bool) {
+        if self.heartbeats.receive(now, topic, retain) {
+            return;
+        }
         let kept = self.where_kept(retain);
         if *topic == self.fence.topic {
             if self.fence.receive(payload) {
@@ -317,8 +328,9 @@ impl Sensors {
                 Some((old, message)) if old == value => message.is_retained |= is_retained,
                 _ => {
                     let topic = self.settings.topics[at].topic.clone();
-                    known
-                        .insert(*place, (value.clone(), StateMessage { topic, kept, is_retained }));
+                    let liveness = Liveness::NotWatched;
+                    let message = StateMessage { topic, kept, is_retained, liveness };
+                    known.insert(*place, (value.clone(), message));
                 }
             }
         }
@@ -461,11 +473,17 @@ impl Sensors {
             self.settings.subscriptions().into_iter().chain(self.remote.subscriptions());
         let others = self.bridge_topic.iter().chain([&self.fence.topic]);
         let others = others.map(|topic| (Filter::from(topic), QoS::ExactlyOnce));
-        Output::Subscribe(of_sensors.chain(others).collect())
+        Output::Subscribe(of_sensors.chain(self.heartbeats.subscriptions()).chain(others).collect())
     }
 
-    /// Updates the note, which changes are not sent, and when sensors change by themselves.
+    /// Updates the note, which sources are alive, which changes are not sent, and when
+    /// sensors change by themselves.
     fn update_state(&mut self, now: Duration) {
+        for sensor in &mut self.state.remote_sensors {
+            if let Some(message) = &mut sensor.message {
+                message.liveness = self.heartbeats.liveness(&sensor.name);
+            }
+        }
         for sensor in &mut self.state.own_sensors {
             sensor.unsent = self.clicks.waits(sensor.place);
         }
@@ -557,7 +575,16 @@ impl Program for Sensors {
             Input::Acknowledged(token) => self.clicks.sent(token),
             Input::Toggle(name) => self.change(now, &name, None),
             Input::Set(name, value) => self.change(now, &name, Some(&value)),
-            Input::Time => self.measure(now),
+            Input::Time => {
+                self.measure(now);
+                // Before the fence is back, its states may not be published yet.
+                if let Some(heartbeat) = self.heartbeats.tick(now)
+                    && self.fence.is_back
+                {
+                    self.published += 1;
+                    output = Some(Output::Publish(Token(self.published), heartbeat));
+                }
+            }
             Input::PublishNumbers(_) => self.publish_soon(|_| true),
         }
         let outputs = self.publications().into_iter().chain(output).chain(online).collect();
@@ -566,7 +593,7 @@ impl Program for Sensors {
     }
 
     fn deadline(&self) -> Option<Duration> {
-        self.due.iter().flatten().min().copied()
+        self.due.iter().flatten().copied().chain(self.heartbeats.deadline()).min()
     }
 
     fn refuses(&self, name: &SensorName, value: &Value) -> Option<String> {

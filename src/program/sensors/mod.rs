@@ -7,6 +7,7 @@
 //!                           payload: JSON or plain text <--- MQTT
 //! ```
 
+pub(crate) mod heartbeat;
 #[cfg(feature = "live")]
 pub(crate) mod lines;
 mod machine;
@@ -27,6 +28,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use self::heartbeat::{CONFIRMED_BY, HEARTBEAT};
 use super::kind::{Kind, Window};
 use super::sensor::{SensorName, plain_text};
 use crate::mqtt::{ClientId, QoS, Topic};
@@ -46,6 +48,8 @@ pub static SENSORS: Kind = Kind {
         "forgets",
         "bridge_state",
         "will",
+        HEARTBEAT,
+        CONFIRMED_BY,
     ],
     words: &["republish"],
     http: false,
@@ -67,7 +71,7 @@ pub static CARD1: Kind = Kind {
     name: "card1",
     title: "card1",
     about: "sensors 1 to 3 of `dual-board`",
-    keys: &["forgets"],
+    keys: &["forgets", HEARTBEAT],
     words: &["republish"],
     http: false,
     read: |keys| read::built_in(keys, CARD1_KEYS, "sensors 1 to 3"),
@@ -78,7 +82,7 @@ pub static CARD2: Kind = Kind {
     name: "card2",
     title: "card2",
     about: "sensors 4 to 6 of `dual-board`; it shows the others, too",
-    keys: &["forgets"],
+    keys: &["forgets", HEARTBEAT, CONFIRMED_BY],
     words: &["republish"],
     http: false,
     read: |keys| read::built_in(keys, CARD2_KEYS, "sensors 4 to 6"),
@@ -89,7 +93,7 @@ pub static DISPLAY: Kind = Kind {
     name: "display",
     title: "the display",
     about: "shows all sensors of `dual-board`",
-    keys: &[],
+    keys: &[CONFIRMED_BY],
     words: &[],
     http: false,
     read: |keys| read::built_in(keys, DISPLAY_KEYS, "display"),
@@ -168,13 +172,13 @@ pub struct SensorTopic {
 }
 
 impl SensorTopic {
-    pub(super) fn has(&self, place: usize) -> bool {
+    pub(crate) fn has(&self, place: usize) -> bool {
         self.keys.iter().any(|(_, known)| *known == Some(place))
     }
 }
 
 impl Sensor {
-    pub(super) fn is_own(&self) -> bool {
+    pub(crate) fn is_own(&self) -> bool {
         self.of.is_none()
     }
 

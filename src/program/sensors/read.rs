@@ -20,6 +20,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use toml::Table;
 
+use super::heartbeat::Heartbeats;
 use super::remote::Remote;
 use super::{Sensor, SensorSettings, SensorTopic, Sensors, TileReader, Values};
 use crate::mqtt::{ClientId, Filter, QoS, Topic};
@@ -147,12 +148,13 @@ pub(super) fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     keys.tiles = TileReader::all(&settings.sensors, &settings.topics, &keys.own_topics);
     keys.sensors.clone_from(&settings.sensors);
     keys.sensor_topics.clone_from(&settings.topics);
-    let (mut facts, start) = facts(settings, remote, &about, false);
+    keys.heartbeats = Heartbeats::read(keys, &settings.sensors, &settings.topics)?;
+    let (mut facts, start) = facts(settings, remote, keys.heartbeats.clone(), &about, false);
     facts.session.clean_session = keys.flag("clean_session");
     Some((facts, start))
 }
 
-/// A kind whose settings are in the text `built_in`. The user can only set `forgets`.
+/// A kind whose settings are in the text `built_in`. The user can only set `forgets` and the heartbeats.
 pub(super) fn built_in(keys: &mut Keys, built_in: &str, about: &str) -> Option<(Facts, Start)> {
     let forgets = keys.flag("forgets");
     let entries: Entries = toml::from_str(built_in).ok()?;
@@ -162,13 +164,21 @@ pub(super) fn built_in(keys: &mut Keys, built_in: &str, about: &str) -> Option<(
     let (settings, remote) = settings?;
     keys.sensors.clone_from(&settings.sensors);
     keys.sensor_topics.clone_from(&settings.topics);
-    Some(facts(SensorSettings { forgets, ..settings }, remote, about, true))
+    keys.heartbeats = Heartbeats::read(keys, &settings.sensors, &settings.topics)?;
+    Some(facts(
+        SensorSettings { forgets, ..settings },
+        remote,
+        keys.heartbeats.clone(),
+        about,
+        true,
+    ))
 }
 
 /// What is known of the program before it runs, and the function that starts it.
 fn facts(
     settings: SensorSettings,
     remote: Remote,
+    heartbeats: Heartbeats,
     about: &str,
     is_built_in: bool,
 ) -> (Facts, Start) {
@@ -188,8 +198,11 @@ fn facts(
     facts.window = settings.window.clone();
     let remote = Arc::new(remote);
     let start = start(move |seed, bridge_topic| {
-        Sensors::new(settings.clone(), seed, bridge_topic)
-            .described(Arc::clone(&remote), is_built_in)
+        Sensors::new(settings.clone(), seed, bridge_topic).described(
+            Arc::clone(&remote),
+            heartbeats.clone(),
+            is_built_in,
+        )
     });
     (facts, start)
 }

@@ -14,4 +14,5 @@ pub(crate) mod follower;
 pub(crate) mod lost_states;
 pub(crate) mod pending;
 mod stale_states;
+mod takeovers;
 pub(crate) mod truth;

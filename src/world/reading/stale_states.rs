@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use super::crossing::{Crossings, Sources, sources};
 use crate::mqtt::Topic;
+use crate::program::sensor::Liveness;
 use crate::program::{ConnectionState, SensorState};
 use crate::world::snapshot::{CableState, ProgramView, RunState};
 
@@ -34,6 +35,9 @@ impl Crossings<'_> {
         let is_own_sensor = sensor.of.is_none();
         if is_own_sensor || sensor.state.is_none() {
             return None;
+        }
+        if let Liveness::Gone { since } = sensor.liveness() {
+            return Some(since);
         }
         if let ConnectionState::Offline { since, .. } = state.connection {
             return Some(since);

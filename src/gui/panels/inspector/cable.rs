@@ -67,7 +67,7 @@ pub(super) fn show(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Out
     super::heading(ui, cx.name_of(name.as_str()));
     if let Some((host, bridge)) = cx.bridge_of(name) {
         if cx.system.is_remote_bridge(name.as_str()) {
-            let (words, level) = parts::remote::bridge_state(bridge);
+            let (words, level) = parts::remote::bridge_state(cx, bridge);
             controls::status(ui, level, words);
             controls::remark(
                 ui,
