@@ -22,6 +22,7 @@ use crate::mqtt::{
     BridgeRule, BridgeRules, ClientId, Direction, Filter, Message, Packet, PacketId, QoS, Topic,
     TopicSet,
 };
+use crate::program::sensors::heartbeat;
 
 const TOPIC: &str = "t";
 /// The indexes of a bridge's two brokers in its [`Net`].
@@ -110,7 +111,10 @@ pub(crate) fn of_bridge(
     for direction in [Direction::Out, Direction::In] {
         let mut by_qos: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (at, rule) in bridge.rules.subscribing(direction) {
-            by_qos.entry(rule.qos()).or_default().push(at);
+            // A heartbeat is meant to be lost in a failure.
+            if !rule.pattern().contains(heartbeat::TOPICS) {
+                by_qos.entry(rule.qos()).or_default().push(at);
+            }
         }
         for (qos, rules) in by_qos {
             let goes_back = rules.iter().any(|at| goes_back(&bridge.rules, *at, direction));

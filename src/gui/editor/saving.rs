@@ -21,7 +21,7 @@ use crate::files::discover::listed;
 use crate::files::folder::Folder;
 use crate::files::folder::transaction::Transaction;
 use crate::files::save::in_place::contents;
-use crate::files::save::machines::{README, is_readme_without_programs};
+use crate::files::save::machines::{README, is_earlier_readme};
 use crate::files::save::origin::Origin;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::widgets::button::Button;
@@ -160,16 +160,18 @@ impl Saving {
         old.retain(|path, _| {
             place.join(path).exists() && (new.contains_key(path) || !edited.machines().is_empty())
         });
+        let mut may_differ = old == new;
         // The README of an older release differs from today's, but that is no conflict.
         if let Some(text) = old.get_mut(Path::new(README))
             && let Ok(on_disk) = std::fs::read_to_string(place.join(README))
-            && is_readme_without_programs(&on_disk)
+            && is_earlier_readme(&on_disk)
         {
             *text = on_disk;
+            may_differ = true;
         }
-        if old == new {
-            // A text editor may have changed a board's file, so that the file for its machine is out of date on the disk.
-            // Leaving that file out of `old` makes it a conflict, and the user is asked.
+        if may_differ {
+            // A machine's file may be from an older release, or a text editor has changed it or its
+            // board's file. Leaving it out of `old` makes it a conflict, and the user is asked.
             old.retain(|path, text| {
                 !path.starts_with(crate::files::save::machines::FOLDER)
                     || std::fs::read_to_string(place.join(path))
@@ -240,7 +242,10 @@ impl Saving {
     }
 
     /// Notes that the present files are saved, and says so with `message`.
-    fn done(&mut self, message: String, files: &mut Files) {
+    fn done(&mut self, mut message: String, files: &mut Files) {
+        if (self.place.is_some() || IN_BROWSER) && !files.source.folder.machine_confs().is_empty() {
+            message = format!("For the real machines, read {README}. {message}");
+        }
         self.saved = files.source.folder.clone();
         files.message = Some(Message { text: message, suggestion: None });
         files.origin = Origin::saved(self.place.clone(), &self.saved);
@@ -367,6 +372,7 @@ fn conflict_text(names: &[String]) -> String {
     }
     if !generated.is_empty() {
         text += &format!("The boards' files no longer match {}. ", listed(generated));
+        text += "After an update of Twinboard, overwrite them, unless you have edited them. ";
     }
     text + "Nothing is saved yet."
 }

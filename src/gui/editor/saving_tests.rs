@@ -162,6 +162,32 @@ fn a_folder_without_programs_gets_them_at_the_next_save() {
 }
 
 #[test]
+fn a_folder_without_heartbeats_is_written_anew_after_a_question() {
+    let root = tempfile::tempdir().expect("a folder");
+    let mut builder = Builder::new(Folder::builtin("dual-board").expect("built in"));
+    builder.save_in_dialog(Some(&root.path().join("new")), |_| {});
+    let files = ["README.md", "board1/programs/scenario.toml", "laptop/scenario.toml"]
+        .map(|file| format!("new/machines/{file}"));
+    let texts = || files.each_ref().map(|file| read(&root, file));
+    let complete = texts();
+    for (file, text) in files.iter().zip(&complete) {
+        let lines = text.split_inclusive('\n');
+        let earlier: String =
+            lines.filter(|line| !line.contains("heartbeat") && !line.contains("edition")).collect();
+        std::fs::write(root.path().join(file), earlier).expect("a file");
+    }
+
+    let mut builder = Builder::open(&root.path().join("new"));
+    builder.save_in_dialog(None, |_| {});
+    let (changes, names) = builder.saving.conflict.take().expect("a question");
+    assert_eq!(names.len(), 2, "{names:?}");
+    builder.saving.write(&changes, &mut builder.files);
+    assert_eq!(texts(), complete);
+    let message = builder.files.message.take().expect("a confirmation").text;
+    assert!(message.contains("read machines/README.md"), "{message}");
+}
+
+#[test]
 fn saving_names_the_files_that_it_removes() {
     let root = tempfile::tempdir().expect("a folder");
     let mut builder = Builder::garden();

@@ -10,8 +10,16 @@ use crate::conf::scenario::Condition;
 use crate::system::CableName;
 use crate::world::condition::holds;
 
-/// The system that *Save as…* writes for a laptop.
+/// The system for a laptop as earlier releases have saved it.
 fn laptop(real: &LiveLab) -> Folder {
+    let mut folder = laptop_with_heartbeats(real);
+    let scenario = folder.files.get_mut("scenario.toml").expect("a file");
+    *scenario = scenario.replace("confirmed_by", "# confirmed_by");
+    folder
+}
+
+/// The system that *Save as…* writes for a laptop.
+fn laptop_with_heartbeats(real: &LiveLab) -> Folder {
     let mut folder = dual_board();
     for (host, broker) in real.snapshot.brokers() {
         folder
@@ -94,4 +102,25 @@ fn a_client_id_of_the_real_system_is_named() {
     *scenario = scenario.replace("global_display_watcher", "global_display");
     let mut lab = LiveLab::start(&files);
     lab.wait_until(|lab| lab.app.shows("The client id global_display is in use elsewhere"));
+}
+
+#[test]
+fn a_laptop_tells_a_silent_source_from_one_that_is_gone() {
+    // Board 1 has the files of an earlier release.
+    let mut folder = dual_board();
+    let scenario = folder.files.get_mut("scenario.toml").expect("a file");
+    let kind = "kind = \"card2\"";
+    *scenario =
+        scenario.replace(kind, &format!("{kind}\nheartbeat = 'twinboard/heartbeat/card2_monitor'"));
+    let mut real = LiveLab::start(&folder);
+    real.wait_until(|lab| lab.app.shows("The displays show the truth"));
+    let mut lab = LiveLab::start(&laptop_with_heartbeats(&real));
+    lab.wait_until(|lab| lab.app.shows("Not confirmed: sensors 1, 2, 3"));
+    lab.app.expect(&["bridge_to_broker1: Not confirmed", "sensor 2 as OK; this is not confirmed"]);
+    assert!(lab.app.shows("Global display shows sensor 5 as OK"));
+
+    let kill = Command::Node { node: program("card2_monitor"), action: Action::Kill };
+    real.world().commands.send(kill).expect("it runs");
+    lab.wait_until(|lab| lab.app.shows("No heartbeat for sensors 1, 2, 3, 4, 5, 6"));
+    lab.app.expect(&["sensor 5 as OK; this may be out of date"]);
 }

@@ -10,6 +10,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Instant;
 
 use crossbeam_channel::{Receiver, unbounded};
+use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::Value;
 
 use super::terminal::{TIMEOUT, in_own_network};
@@ -22,7 +23,7 @@ const PRELUDE: &str = r#"
     twinboard() { exec "$TWINBOARD" "$@"; }
     sudo() { "$@"; }
     chown() { :; }
-    systemctl() { exec mosquitto -c /etc/mosquitto/mosquitto.conf; }
+    systemctl() { test "$1" = stop || exec mosquitto -c /etc/mosquitto/mosquitto.conf; }
 "#;
 
 /// A process that ends like one whose machine loses its power.
@@ -33,6 +34,18 @@ struct Process {
 }
 
 impl Process {
+    fn signal(&self, signal: Signal) {
+        kill_process_group(Pid::from_child(&self.child), signal).expect("it runs");
+    }
+
+    /// Waits until all processes that share its log have ended.
+    #[track_caller]
+    fn ends(&self) {
+        let until = Instant::now() + TIMEOUT;
+        while self.log.recv_deadline(until).is_ok() {}
+        assert!(self.log.try_recv().is_err_and(|error| error.is_disconnected()), "one still runs");
+    }
+
     fn type_line(&mut self, line: &str) {
         writeln!(self.child.stdin.as_mut().expect("a pipe"), "{line}").expect("it runs");
     }
@@ -73,7 +86,10 @@ fn wait_for(lines: &Receiver<String>, what: &str, fits: impl Fn(&String) -> bool
 
 impl Drop for Process {
     fn drop(&mut self) {
-        self.child.kill().and_then(|()| self.child.wait()).expect("it ends");
+        if self.child.try_wait().expect("a process").is_none() {
+            self.signal(Signal::KILL);
+            self.child.wait().expect("it ends");
+        }
     }
 }
 
@@ -188,6 +204,7 @@ fn no_state_is_lost(is_secure: bool) {
     }
     card1.type_line(r#"{"sensor_2": true}"#);
     drop(card1.child.stdin.take());
+    card1.logs("The input has ended");
     let _broker2 = two.broker();
     let card2 = two.program("card2_monitor");
     let display = two.program("global_display");
@@ -226,5 +243,113 @@ fn a_program_says_why_it_cannot_connect() {
         std::fs::copy(certificate(&one), certificate(&stranger)).expect("a file");
         let wrong_password = stranger.program("card1_monitor");
         wrong_password.logs("localhost:2883: the broker refused the connection: not authorized");
+
+        let scenario = one.folder.join("programs/scenario.toml");
+        let text = std::fs::read_to_string(&scenario).expect("a file");
+        for (old, new, words) in [
+            ("cafile =", "# cafile =", "give its board in `scenario.toml` a `cafile`"),
+            ("localhost:", "127.0.0.9:", "is not for 127.0.0.9 but for 127.0.0.2"),
+        ] {
+            std::fs::write(&scenario, text.replace(old, new)).expect("a file");
+            wait_for(&one.program("card1_monitor").log, words, |line| {
+                assert!(!line.contains("was cut") && !line.contains("bridge_"), "{line}");
+                line.contains(words)
+            });
+        }
+
+        for machine in [&one, &stranger] {
+            std::fs::write(machine.folder.join("programs/scenario.toml"), &text).expect("a file");
+        }
+        drop(wrong_password);
+        let twins = [&one, &stranger].map(|machine| machine.program("card1_monitor"));
+        twins[0].logs("another client seems to use the client id `card1_monitor`");
     });
+}
+
+#[test]
+#[ignore = "needs user namespaces and mosquitto"]
+fn states_are_marked_while_their_source_is_frozen() {
+    const HEALTHY: &str = "reports: sensors 1, 2, 3, 4, 5, 6 up to date";
+    in_own_network(|| {
+        let root = tempfile::tempdir().expect("a folder");
+        let [one, two] = save(root.path(), true);
+        let brokers = [one.broker(), two.broker()];
+        let _card1 = one.program("card1_monitor");
+        let card2 = two.program("card2_monitor");
+        let display = two.program("global_display");
+        display.logs(HEALTHY);
+        for (process, marks) in [
+            (&brokers[0], "sensors 1, 2, 3 may be out of date; sensors 4, 5, 6 up to date"),
+            (&card2, "sensors 1, 2, 3, 4, 5, 6 may be out of date"),
+        ] {
+            process.signal(Signal::STOP);
+            display.logs(marks);
+            process.signal(Signal::CONT);
+            display.logs(HEALTHY);
+        }
+        card2.logs("sensors 1, 2, 3 may be out of date");
+        card2.logs("sensors 1, 2, 3 up to date");
+    });
+}
+
+#[test]
+#[ignore = "needs user namespaces and mosquitto"]
+fn the_unit_ends_with_its_script_and_with_its_program() {
+    in_own_network(|| {
+        let root = tempfile::tempdir().expect("a folder");
+        let [one, _] = save(root.path(), false);
+        let readme = std::fs::read_to_string(root.path().join("saved/machines/README.md"))
+            .expect("a README");
+        let line = readme.lines().find_map(|line| line.strip_prefix("ExecStart=")).expect("a unit");
+        let line =
+            line.replace("%i", "card1_monitor").replace("$(command -v twinboard)", "./program");
+        // Both ends write down their process ids.
+        one.run(r#"
+            mkdir pins
+            echo 'echo $$ >script.id; echo {\"sensor_2\": false}; exec sleep 600' >pins/card1_monitor
+            echo 'echo $$ >program.id; exec "$TWINBOARD" "$@"' >program
+            chmod +x program pins/*
+        "#).ends();
+        for end in ["script", "program"] {
+            let unit = one.run(&format!("exec {line}"));
+            unit.shows("?x?");
+            one.run(&format!("kill -9 $(cat {end}.id)")).ends();
+            unit.ends();
+        }
+    });
+}
+
+#[test]
+#[ignore = "needs user namespaces and mosquitto"]
+fn a_machine_in_use_gets_its_files_back() {
+    in_own_network(|| {
+        let root = tempfile::tempdir().expect("a folder");
+        let [one, _] = save(root.path(), true);
+        let path = |name: &str| root.path().join("board1").join(name);
+        let read = |name: &str| std::fs::read_to_string(path(name)).expect("a file");
+        let run =
+            |block: usize| one.run(&format!("systemctl() {{ :; }}\n{}", one.blocks[block])).ends();
+        let own = ["etc/mosquitto.conf", "etc/passwords", "etc/server.key", "lib/mosquitto.db"];
+        for name in own.into_iter().chain(["lib/board1.db"]) {
+            std::fs::write(path(name), name).expect("a file");
+        }
+        for _ in 0..2 {
+            run(0);
+            assert_eq!(read("etc/mosquitto.conf"), read("copy/mosquitto.conf"));
+            assert_eq!(read("lib/mosquitto.db"), "lib/board1.db");
+        }
+        run(2);
+        assert_eq!(own.map(read), own);
+    });
+}
+
+#[test]
+fn an_unusable_display_leads_to_the_program_without_a_window() {
+    let root = tempfile::tempdir().expect("a folder");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_twinboard"));
+    command.args(["--program", "card1_monitor", "--engine", "remote:127.0.0.1:1"]);
+    command.env("TWINBOARD_DATA", root.path()).env("DISPLAY", root.path().join("none:0"));
+    let output = command.env_remove("WAYLAND_DISPLAY").output().expect("it starts");
+    let log = String::from_utf8_lossy(&output.stderr);
+    assert!(log.contains("env -u DISPLAY") && !log.contains("twinboard run"), "{log}");
 }

@@ -13,40 +13,33 @@
 //! with the user's changes. Each other broker can get passwords and TLS, and its machine also gets
 //! a scenario with the board's programs.
 
+mod heartbeats;
 mod programs;
 mod readme;
+mod writer;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use self::programs::{PROGRAMS, Systems};
-pub(crate) use self::readme::{README, is_readme_without_programs};
+pub(crate) use self::readme::{README, is_earlier_readme};
 use self::readme::{Readme, Section};
+use self::writer::Writer;
 use crate::broker::{Address, is_loopback};
-use crate::conf::advice::bugs::{STALLED_BRIDGE, WIDE_WINDOW};
-use crate::conf::mosquitto::{
-    Config, DEFAULT_PORT, Document, Entry, HOST, TLS_PORT, bridge_address, is_own_option,
-};
+use crate::conf::mosquitto::{Config, DEFAULT_PORT, Document, HOST, TLS_PORT};
 use crate::conf::scenario::{Board, SCENARIO_FILE, Scenario};
 use crate::files::discover::tree::Tree;
 use crate::files::discover::{Choices, Project};
 use crate::files::folder::Folder;
 use crate::files::folder::home::LOGINS_FILE;
-use crate::files::folder::security::{Security, TLS_FILES, Tls};
-use crate::files::localize::conf_copy::LEFT_OUT;
-use crate::files::localize::originals::{Original, WITHOUT_TEXT};
+use crate::files::folder::security::{Security, Tls};
+use crate::files::localize::originals::Original;
 use crate::mqtt::{Direction, QoS};
 
 /// The folder of these files, beside `scenario.toml`.
 pub const FOLDER: &str = crate::files::folder::home::MACHINES;
-/// Where Debian keeps the state of mosquitto.
-const PERSISTENCE_LOCATION: &str = "persistence_location /var/lib/mosquitto/";
-
-/// This comment replaces the password of a bridge whose real address and TLS are not known.
-const PASSWORD_REMOVED: &str =
-    "# This bridge is a copy. Check its address and its TLS, then add `remote_password`.";
 
 /// Texts by their file names.
 type Files = BTreeMap<String, String>;
@@ -93,6 +86,11 @@ impl<'a> Machine<'a> {
             && self.original.is_none_or(|original| !original.files.is_empty())
     }
 
+    /// Whether its broker has this address in the lab.
+    fn is_at(&self, address: &Address) -> bool {
+        address.is_loopback() && self.config.listens_on(address.port)
+    }
+
     /// The real address of the listener that has this port in the lab.
     fn address_of(&self, port: u16) -> Address {
         let is_first = self.config.ports()[0] == port;
@@ -109,6 +107,10 @@ impl<'a> Machine<'a> {
     /// The real address of its first listener.
     fn main_address(&self) -> Address {
         self.address_of(self.config.ports()[0])
+    }
+
+    fn acl_files(&self) -> Vec<String> {
+        Document::new(self.text).all("acl_file").map(|entry| entry.text().to_owned()).collect()
     }
 
     /// Whether a bridge sends with QoS 2, and has none of the options for notifications.
@@ -140,16 +142,6 @@ fn default_address(board: &str, config: &Config, original: Option<&Original>) ->
         (None, None) => DEFAULT_PORT,
     };
     Address { host, port }
-}
-
-/// Makes the config files of the machines, and collects the users that their brokers must know.
-struct Writer<'a> {
-    machines: &'a [Machine<'a>],
-    security: &'a Security,
-    /// The passwords at each board, by their users.
-    users: BTreeMap<&'a str, BTreeMap<String, String>>,
-    /// Whether a new bridge leads to a machine whose address no file has.
-    has_guessed: bool,
 }
 
 impl Folder {
@@ -262,23 +254,19 @@ impl Folder {
         let mut writer = Writer::new(&machines, security);
         let wanted =
             machines.iter().filter(|machine| machine.belongs_to_user() && is_wanted(machine));
-        let confs: Vec<_> = wanted.map(|machine| (machine, writer.files(machine))).collect();
+        let new: Vec<_> = wanted.clone().filter(|machine| machine.original.is_none()).collect();
+        writer.heartbeats = heartbeats::Plan::new(&new);
+        let confs: Vec<_> = wanted.map(|machine| (machine, writer.files(machine, self))).collect();
         writer.add_client_users(&boards);
         let systems = Systems::new(&boards, &confs, &writer);
 
         let mut all = BTreeMap::new();
         let mut logins = String::new();
-        let mut readme = Readme::default();
+        let mut readme =
+            Readme { has_heartbeats: !writer.heartbeats.is_empty(), ..Readme::default() };
         for (machine, mut files) in confs.iter().cloned() {
             let board = machine.board.name.as_str();
             let address = machine.main_address();
-            let mut place = None;
-            if machine.original.is_none() {
-                place = Some(security.path(board, ""));
-                for (name, text) in self.files_named_in(machine.text) {
-                    files.insert(name, without_test_users(&text));
-                }
-            }
             files.extend(writer.security_files(machine));
             for (user, password) in writer.users.get(board).into_iter().flatten() {
                 logins += &format!("{address}\t{user}\t{password}\n");
@@ -288,7 +276,7 @@ impl Folder {
                 board: board.to_owned(),
                 address,
                 files: files.keys().cloned().collect(),
-                place,
+                installation: writer.installation(machine, &files),
                 programs,
             });
             insert_below(&mut all, board, files);
@@ -343,250 +331,10 @@ fn insert_below(all: &mut Files, folder: &str, files: Files) {
     all.extend(files.into_iter().map(|(name, text)| (format!("{FOLDER}/{folder}/{name}"), text)));
 }
 
-/// Removes the lab's test clients from a password file, because everybody knows their password. A
-/// pasted board may have brought them along.
-fn without_test_users(text: &str) -> String {
-    let hash = crate::files::localize::probes::hash();
-    text.split_inclusive('\n').filter(|line| !line.contains(&hash)).collect()
-}
-
-impl<'a> Writer<'a> {
-    fn new(machines: &'a [Machine<'a>], security: &'a Security) -> Self {
-        Self { machines, security, users: BTreeMap::new(), has_guessed: false }
-    }
-
-    /// The machine whose broker has this address in the lab.
-    fn machine_at(&self, address: &Address) -> Option<&'a Machine<'a>> {
-        self.machines
-            .iter()
-            .find(|machine| address.is_loopback() && machine.config.listens_on(address.port))
-    }
-
-    /// The conf files of a machine.
-    fn files(&mut self, machine: &Machine<'_>) -> BTreeMap<String, String> {
-        match machine.original {
-            Some(original) => original
-                .files
-                .iter()
-                .map(|file| file.name.clone())
-                .zip(self.merged(machine, original))
-                .collect(),
-            None => [("mosquitto.conf".to_owned(), self.conf(machine))].into(),
-        }
-    }
-
-    /// The password file and the new certificates of a machine. Each machine gets the certificate
-    /// of the authority, which its bridges may need.
-    fn security_files(&self, machine: &Machine<'_>) -> Files {
-        let security = self.security;
-        let mut files = Files::new();
-        if let Some(users) = self.users.get(machine.board.name.as_str()) {
-            let lines = users.iter().map(|(user, password)| security.user_line(user, password));
-            files.insert("passwords".to_owned(), lines.collect());
-        }
-        if security.tls == Tls::New
-            && let Some(authority) = &security.authority
-        {
-            let [cafile, certfile, keyfile] = TLS_FILES.map(str::to_owned);
-            files.insert(cafile, authority.certificate.clone());
-            if machine.gets_tls
-                && let Some(pem) = security.certificates.get(&machine.address.host)
-            {
-                files.insert(certfile, pem.certificate.clone());
-                files.insert(keyfile, pem.key.clone());
-            }
-        }
-        files
-    }
-
-    /// The texts of a broker's original files, with the changes that were made in the lab.
-    fn merged(&mut self, machine: &Machine<'_>, original: &Original) -> Vec<String> {
-        let mut moved = BTreeMap::new();
-        for other in self.machines.iter().filter(|other| other.is_moved) {
-            for port in other.config.ports() {
-                moved.insert(port, other.address_of(port));
-            }
-        }
-        let mut real = |bridge: &str, line: &str| {
-            Document::new(line)
-                .entries()
-                .flat_map(|entry| self.address_lines(machine, bridge, &entry))
-                .collect()
-        };
-        original.merge(machine.text, &mut real, &moved)
-    }
-
-    /// An `address` line with the real addresses, and the lines for TLS and for a login that the
-    /// bridge needs there.
-    fn address_lines(
-        &mut self,
-        machine: &Machine<'_>,
-        bridge: &str,
-        entry: &Entry<'_>,
-    ) -> Vec<String> {
-        let settings =
-            machine.config.settings.bridges.iter().find(|settings| settings.name == bridge);
-        let user = settings.and_then(|settings| settings.remote_username.as_deref());
-        let password = settings.and_then(|settings| settings.remote_password.as_ref());
-        let mut tls = Vec::new();
-        let mut login = BTreeSet::new();
-        let line = entry.with_words(|_, word| {
-            let address = bridge_address(word)?;
-            let to = self
-                .machine_at(&address)
-                .filter(|to| to.belongs_to_user() || to.original.is_some())?;
-            let real = to.original.and_then(|original| original.ports.get(&address.port));
-            self.has_guessed |= real.is_none_or(|real| real.host.is_none());
-            if tls.is_empty() && settings.is_none_or(|settings| settings.tls.is_none()) {
-                if let Some(real) = real {
-                    tls.clone_from(&real.tls);
-                }
-                if to.gets_tls {
-                    let [cafile, ..] = self.security.tls_paths(&machine.board.name);
-                    tls.push(format!("bridge_cafile {cafile}"));
-                }
-            }
-            if to.gets_passwords {
-                let name = user.unwrap_or(bridge);
-                let new_password = self.add_user(to, name, password);
-                if user.is_none() {
-                    login.insert(format!("remote_username {name}"));
-                }
-                if password.is_none() {
-                    login.insert(format!("remote_password {new_password}"));
-                }
-            }
-            Some(to.address_of(address.port).to_string())
-        });
-        // In reverse alphabetical order, the user name comes before the password.
-        [line].into_iter().chain(tls).chain(login.into_iter().rev()).collect()
-    }
-
-    /// Adds a user at a broker. Returns the password: the given one, or else a new one.
-    fn add_user(&mut self, at: &'a Machine<'a>, user: &str, password: Option<&String>) -> String {
-        let password = password.cloned().unwrap_or_else(|| self.security.password(user));
-        self.users
-            .entry(&at.board.name)
-            .or_default()
-            .insert(user.replace(char::is_control, " "), password.clone());
-        password
-    }
-
-    /// Adds a user for each program, and one for the owner's own clients.
-    fn add_client_users(&mut self, boards: &[Board]) {
-        for machine in self.machines.iter().filter(|machine| machine.gets_passwords) {
-            self.add_user(machine, &format!("{}_owner", machine.board.name), None);
-            for board in boards {
-                for program in &board.programs {
-                    let mut addresses = program.address.iter().chain(&program.second_address);
-                    // An address of no broker may be a balancer, which can lead to any of them.
-                    let may_connect = addresses.any(|address| {
-                        address.is_loopback()
-                            && self
-                                .machine_at(address)
-                                .is_none_or(|to| to.board.name == machine.board.name)
-                    });
-                    let is_local = program.address.is_none() && board.name == machine.board.name;
-                    if may_connect || is_local {
-                        let user = program.link.username.as_ref().unwrap_or(&program.name);
-                        self.add_user(machine, user, program.link.password.as_ref());
-                    }
-                }
-            }
-        }
-    }
-
-    /// The conf file of a broker that has no original.
-    fn conf(&mut self, machine: &Machine<'_>) -> String {
-        let mut document = Document::without_marks(machine.text);
-        if machine.config.listeners.is_empty() && !document.has("include_dir") {
-            document.insert(0, [format!("listener {DEFAULT_PORT}")]);
-        }
-        let first_lines = self.first_lines(machine, &document);
-        // A pasted copy of the lab does not say where its bridges with TLS really lead.
-        let has_lost_tls = machine.text.contains(&format!("{LEFT_OUT}bridge_"));
-        let mut bridge = String::new();
-        document.edit(|entry| match entry.name() {
-            "listener" | "port" => self.listener_lines(machine, entry),
-            "bind_address" if is_loopback(entry.text()) => {
-                Some(vec![format!("# Only in the lab: {}", entry.line.text)])
-            }
-            "allow_anonymous" | "listener_allow_anonymous" if machine.gets_passwords => {
-                Some(vec![entry.with_value("false")])
-            }
-            "connection" => {
-                entry.word().clone_into(&mut bridge);
-                if !machine.needs_local_notifications(&bridge) {
-                    return None;
-                }
-                Some([entry.raw.to_owned()].into_iter().chain(WIDE_WINDOW.lines()).collect())
-            }
-            "address" => Some(self.address_lines(machine, &bridge, entry)),
-            "remote_password" if has_lost_tls => Some(vec![PASSWORD_REMOVED.to_owned()]),
-            "protocol" if entry.line.is_text_protocol() => Some(vec![WITHOUT_TEXT.to_owned()]),
-            option if is_own_option(option) => {
-                Some(vec![format!("# Only in Twinboard: {}", entry.line.text)])
-            }
-            _ => None,
-        });
-        document.insert(0, first_lines);
-        document.to_string()
-    }
-
-    /// Whether a bridge with a rule of QoS 2 begins or ends at this machine.
-    fn has_qos2_bridge(&self, machine: &Machine<'_>) -> bool {
-        let is_this = |other: &Machine<'_>| other.board.name == machine.board.name;
-        for owner in self.machines {
-            for bridge in &owner.config.settings.bridges {
-                let mut targets = bridge.addresses.iter().filter_map(|to| self.machine_at(to));
-                if bridge.rules.iter().any(|rule| rule.qos() == QoS::ExactlyOnce)
-                    && (is_this(owner) || targets.any(is_this))
-                {
-                    return true;
-                }
-            }
-        }
-        false
-    }
-
-    /// The lines that are added at the top of a config file: a title, paths on the machine, and
-    /// what a bridge needs in mosquitto.
-    fn first_lines(&self, machine: &Machine<'_>, document: &Document) -> Vec<String> {
-        let Board { name, title, .. } = &machine.board;
-        let mut lines = vec![format!("# The broker of {title}, at {}.", machine.main_address())];
-        if document.has("persistence") && !document.has("persistence_location") {
-            let comment = "# The folder of Debian's package. Other systems may have another one.";
-            lines.extend([comment, PERSISTENCE_LOCATION].map(str::to_owned));
-        }
-        if machine.gets_passwords {
-            lines.push(format!("password_file {}", self.security.path(name, "passwords")));
-        }
-        if self.has_qos2_bridge(machine) && !document.has(STALLED_BRIDGE.cure.option) {
-            lines.extend(STALLED_BRIDGE.lines());
-        }
-        lines
-    }
-
-    /// A `listener` or `port` line with the real port and no loopback address, and its TLS lines.
-    fn listener_lines(&self, machine: &Machine<'_>, entry: &Entry<'_>) -> Option<Vec<String>> {
-        let port = machine.address_of(entry.port()?).port;
-        let line = entry.with_words(|at, word| match at {
-            0 => Some(port.to_string()),
-            _ if is_loopback(word) => Some(String::new()),
-            _ => None,
-        });
-        let mut lines = vec![line];
-        if machine.gets_tls {
-            let [_, certificate, key] = self.security.tls_paths(&machine.board.name);
-            lines.extend([format!("certfile {certificate}"), format!("keyfile {key}")]);
-        }
-        Some(lines)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::files::localize::originals::WITHOUT_TEXT;
 
     #[test]
     fn mosquitto_gets_no_text_protocol() {
@@ -633,7 +381,8 @@ mod tests {
         let confs = folder.machine_confs();
         let green = &confs["machines/greenhouse/mosquitto.conf"];
         assert!(
-            green.contains("\nlistener 8883\n") && green.contains(PERSISTENCE_LOCATION),
+            green.contains("\nlistener 8883\n")
+                && green.contains("persistence_location /var/lib/mosquitto/"),
             "{green}"
         );
         let house = &confs["machines/house/mosquitto.conf"];
@@ -646,6 +395,38 @@ mod tests {
             "topic greenhouse/+ in 2",
         ] {
             assert!(house.lines().any(|found| found == line), "{line}: {house}");
+        }
+    }
+
+    #[test]
+    fn only_brokers_on_one_machine_keep_their_own_stores() {
+        for (second, is_shared) in [("two.local", false), ("one.local:1884", true)] {
+            let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
+            folder.set_machine("board1", "one.local").expect("a board");
+            folder.set_machine("board2", second).expect("a board");
+            let files = folder.machine_files();
+            assert_eq!(
+                files["machines/board1/mosquitto.conf"].contains("persistence_file"),
+                is_shared
+            );
+            assert_eq!(files[README].contains("board1.db"), !is_shared);
+        }
+    }
+
+    #[test]
+    fn the_service_finds_its_files_in_another_config_folder() {
+        let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
+        let mut security = Security::default();
+        security.has_passwords = true;
+        security.folder = "/opt/my {board}".to_owned();
+        folder.secure(security).expect("secrets");
+        let readme = &folder.all_machine_files()[README];
+        for words in [
+            "mosquitto.conf /etc/mosquitto/mosquitto.conf",
+            "passwords '/opt/my board1/passwords'",
+            "AppArmor",
+        ] {
+            assert!(readme.contains(words), "{words}: {readme}");
         }
     }
 }

@@ -108,17 +108,9 @@ impl<'a> Systems<'a> {
             .find(|machine| machine.board.name == board)
     }
 
-    /// The machines to which a program connects; none if one of its addresses is a balancer, or
-    /// another port of the lab.
-    fn targets(&self, from: &Machine<'_>, program: &Program) -> Option<Vec<&'a Machine<'a>>> {
-        let machine_at = |address: &Address| {
-            let mut machines = self.machines.iter().map(|(machine, _)| *machine);
-            machines
-                .find(|machine| address.is_loopback() && machine.config.ports()[0] == address.port)
-        };
-        let first =
-            program.address.as_ref().map_or_else(|| self.machine(&from.board.name), machine_at);
-        [first].into_iter().chain(program.second_address.as_ref().map(machine_at)).collect()
+    fn targets(&self, from: &'a Machine<'a>, program: &Program) -> Option<Vec<&'a Machine<'a>>> {
+        let machines: Vec<_> = self.machines.iter().map(|(machine, _)| *machine).collect();
+        targets(&machines, from, program)
     }
 
     /// Where a client on the machine `from` reaches a broker. `localhost` works while the network
@@ -140,6 +132,7 @@ impl<'a> Systems<'a> {
         let mut keys: Table = program.setup.written_keys().collect();
         keys.insert("name".to_owned(), program.name.as_str().into());
         keys.insert("kind".to_owned(), program.setup.kind.name.into());
+        keys.extend(self.writer.heartbeats.keys(program));
         if let Some(limit) = program.link.answer_within {
             keys.insert("answer_within".to_owned(), limit.as_secs_f64().into());
         }
@@ -167,6 +160,7 @@ impl<'a> Systems<'a> {
             keys.insert("kind".to_owned(), SENSORS.name.into());
             keys.insert("client_id".to_owned(), id.into());
         }
+        keys.extend(self.writer.heartbeats.keys(display));
         keys.insert("clean_session".to_owned(), true.into());
         self.add_login(&mut keys, display, broker, &format!("{}_owner", broker.board.name));
         keys
@@ -260,6 +254,21 @@ impl<'a> Systems<'a> {
     }
 }
 
+/// The machines to which a program of the machine `from` connects; none if one of its addresses is
+/// a balancer, or another port of the lab.
+pub(super) fn targets<'a>(
+    machines: &[&'a Machine<'a>],
+    from: &'a Machine<'a>,
+    program: &Program,
+) -> Option<Vec<&'a Machine<'a>>> {
+    let machine_at = |address: &Address| {
+        let mut machines = machines.iter().copied();
+        machines.find(|machine| address.is_loopback() && machine.config.ports()[0] == address.port)
+    };
+    let first = program.address.as_ref().map_or(Some(from), machine_at);
+    [first].into_iter().chain(program.second_address.as_ref().map(machine_at)).collect()
+}
+
 /// Whether a program shows the sensors or the messages of others, and publishes nothing.
 fn is_display(program: &Program) -> bool {
     let facts = &program.setup.facts;
@@ -313,7 +322,11 @@ mod tests {
                 };
                 for (_, name, program) in system.programs() {
                     let in_lab = board.programs.iter().find(|in_lab| in_lab.name == name.as_str());
-                    assert_eq!(program.setup, in_lab.expect("a program of this board").setup);
+                    let in_lab = &in_lab.expect("a program of this board").setup;
+                    let keys = program.setup.written_keys();
+                    let keys = keys.filter(|(key, _)| key != "heartbeat" && key != "confirmed_by");
+                    assert!(keys.eq(in_lab.written_keys()), "{name}");
+                    assert_eq!(program.setup.facts, in_lab.facts);
                     assert!(!system.remote_targets(program).is_empty(), "{name}");
                     count += 1;
                 }

@@ -10,12 +10,17 @@ use crate::broker::Address;
 
 pub(crate) const README: &str = "machines/README.md";
 const TITLE: &str = "# Which file goes where";
+/// The last line. Its number grows when the files of a system change with a release.
+const EDITION: &str = "<!-- edition 3 -->";
+/// Where the service of mosquitto's packages finds its `mosquitto.conf`.
+const SERVICE_FOLDER: &str = "/etc/mosquitto/";
 
 #[derive(Debug, Default)]
 pub(super) struct Readme {
     pub sections: Vec<Section>,
     /// The folder of the scenario with which a laptop watches the machines, if there is one.
     pub watch: Option<String>,
+    pub has_heartbeats: bool,
 }
 
 /// The instructions for the real machine that takes the place of one simulated board.
@@ -25,14 +30,90 @@ pub(super) struct Section {
     pub address: Address,
     /// The files of its broker.
     pub files: Vec<String>,
-    /// Their folder on the machine; none if they replace the user's own files.
-    pub place: Option<String>,
+    /// None if they replace the user's own files.
+    pub installation: Option<Installation>,
     pub programs: Vec<String>,
 }
 
-/// Whether this page is from a release that wrote only the files of brokers.
-pub(crate) fn is_readme_without_programs(text: &str) -> bool {
-    text.starts_with(TITLE) && text.contains("\n1. Copy only its own files there.")
+#[derive(Debug)]
+pub(super) struct Installation {
+    /// The folder that its `mosquitto.conf` names for the other files. It ends with a slash.
+    pub folder: String,
+    /// Whether the machine has another broker, so that the one service cannot run them all.
+    pub is_shared: bool,
+    /// The path of the store that an earlier release's files have used, and today's.
+    pub renamed_store: Option<[String; 2]>,
+    /// The lines for an ACL that is not among the files.
+    pub missing_rights: String,
+}
+
+/// Whether this page, and so the other files for the machines, are from an earlier release.
+pub(crate) fn is_earlier_readme(text: &str) -> bool {
+    text.starts_with(TITLE) && !text.contains(EDITION)
+}
+
+fn quoted(word: &str) -> String {
+    shlex::try_quote(word).unwrap_or_default().into_owned()
+}
+
+impl Installation {
+    /// The path of a file on the machine, as a word for the shell.
+    fn path(&self, name: &str) -> String {
+        let is_for_service = name == "mosquitto.conf" && !self.is_shared;
+        quoted(&format!("{}{name}", if is_for_service { SERVICE_FOLDER } else { &self.folder }))
+    }
+
+    fn write_steps(&self, f: &mut fmt::Formatter<'_>, files: &[String]) -> fmt::Result {
+        let mut commands = Vec::new();
+        let paths: Vec<_> = files.iter().map(|name| self.path(name)).collect();
+        let mut folders: Vec<_> = files
+            .iter()
+            .map(|name| self.path(name.rsplit_once('/').map_or("", |(folder, _)| folder)))
+            .collect();
+        folders.dedup();
+        commands.push(format!("sudo mkdir -p {}", folders.join(" ")));
+        for (name, path) in files.iter().zip(&paths) {
+            commands.push(format!("sudo cp --backup=numbered {} {path}", quoted(name)));
+        }
+        commands.push(format!("sudo chown mosquitto: {}", paths.join(" ")));
+        if let Some(stores) = &self.renamed_store {
+            let [old, new] = stores.each_ref().map(|path| quoted(path));
+            // Mosquitto writes its store when it stops.
+            commands.push("sudo systemctl stop mosquitto".to_owned());
+            commands.push(format!(
+                "if sudo test -e {old}; then sudo mv --backup=numbered {old} {new}; fi"
+            ));
+        }
+        if self.is_shared {
+            writeln!(f, "{}", include_str!("../../../../assets/machines/shared.md"))?;
+            commands.push(format!("sudo mosquitto -d -c {}", self.path("mosquitto.conf")));
+        } else {
+            commands.push("sudo systemctl restart mosquitto".to_owned());
+        }
+        let commands = commands.join(" &&\n");
+        writeln!(f, "In that folder on the machine, give mosquitto its files, and start it:\n")?;
+        writeln!(f, "```sh\n{commands}\n```")?;
+        if self.folder != SERVICE_FOLDER {
+            let page = include_str!("../../../../assets/machines/other-folder.md");
+            write!(f, "\n{}", page.replace("FOLDER", &self.folder))?;
+        }
+        if !self.missing_rights.is_empty() {
+            writeln!(
+                f,
+                "\nFor the heartbeats, add these lines to its ACL, directly above the first `user` \
+                 line, and restart mosquitto:\n\n```text\n{}\n```",
+                self.missing_rights.trim()
+            )?;
+        }
+        Ok(())
+    }
+
+    fn write_way_back(&self, f: &mut fmt::Formatter<'_>, files: &[String]) -> fmt::Result {
+        let mut paths: Vec<_> = files.iter().map(|name| self.path(name)).collect();
+        paths.extend(self.renamed_store.iter().map(|[_, new]| quoted(new)));
+        let page = include_str!("../../../../assets/machines/way-back.md");
+        write!(f, "\n{}", page.replace("FILES", &paths.join(" ")))
+    }
 }
 
 impl fmt::Display for Readme {
@@ -42,8 +123,14 @@ impl fmt::Display for Readme {
             "{TITLE}\n\nEach machine needs mosquitto, and Twinboard if it has programs. Copy only \
              its own folder there."
         )?;
+        if self.sections.iter().any(|section| section.installation.is_some()) {
+            write!(f, "\n{}", include_str!("../../../../assets/machines/changes.md"))?;
+        }
         for section in &self.sections {
             write!(f, "\n{section}")?;
+        }
+        if self.has_heartbeats {
+            write!(f, "\n{}", include_str!("../../../../assets/machines/heartbeats.md"))?;
         }
         if let Some(program) = self.sections.iter().find_map(|section| section.programs.first()) {
             let page = include_str!("../../../../assets/machines/no-screen.md");
@@ -53,40 +140,34 @@ impl fmt::Display for Readme {
             let page = include_str!("../../../../assets/machines/watch.md");
             write!(f, "\n{}", page.replace("FOLDER", folder))?;
         }
-        write!(f, "\n{}", include_str!("../../../../assets/machines/secrets.md"))
+        writeln!(f, "\n{}\n{EDITION}", include_str!("../../../../assets/machines/secrets.md"))
     }
 }
 
 impl fmt::Display for Section {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { board, address, files, place, programs } = self;
+        let Self { board, address, files, installation, programs } = self;
         writeln!(f, "## `{board}/`, for the machine at {address}\n")?;
-        let Some(place) = place else {
+        let Some(installation) = installation else {
             let names: Vec<_> = files.iter().map(|name| format!("`{name}`")).collect();
             return writeln!(
                 f,
-                "Copy {} to the places of the old ones, and run `sudo systemctl restart mosquitto`.",
+                "Copy {} to the places of the old ones with `sudo cp --backup=numbered`, and run \
+                 `sudo systemctl restart mosquitto`.",
                 names.join(", ")
             );
         };
-        let quoted = |word: &str| shlex::try_quote(word).unwrap_or_default().into_owned();
-        let names = files.iter().map(|name| quoted(name)).collect::<Vec<_>>().join(" ");
-        let place = quoted(place);
-        writeln!(
-            f,
-            "In that folder on the machine, give mosquitto its files, and start it again:\n\n```sh\n\
-             sudo mkdir -p {place}\n\
-             sudo cp {names} {place}\n\
-             (cd {place} && sudo chown mosquitto: {names})\n\
-             sudo systemctl restart mosquitto\n```"
-        )?;
-        if programs.is_empty() {
-            return Ok(());
+        installation.write_steps(f, files)?;
+        if !programs.is_empty() {
+            writeln!(
+                f,
+                "\nThen start each program in its own terminal, in the same folder:\n\n```sh"
+            )?;
+            for program in programs {
+                writeln!(f, "twinboard ./{PROGRAMS} --program {program}")?;
+            }
+            writeln!(f, "```")?;
         }
-        writeln!(f, "\nThen start each program in its own terminal, in the same folder:\n\n```sh")?;
-        for program in programs {
-            writeln!(f, "twinboard {PROGRAMS} --program {program}")?;
-        }
-        writeln!(f, "```")
+        installation.write_way_back(f, files)
     }
 }
