@@ -14,8 +14,9 @@ use crate::lint::{self, Counts, Depth, Edit, Finding, Fix, NewFindings, Proof, S
 
 /// The budget for all tries together, in lines of config files.
 const MAX_WORK: usize = 10_000;
-/// What one try costs besides its lines, in the same unit.
-const CHECK_WORK: usize = 200;
+/// What one try and each of its brokers cost besides their lines, in the same unit.
+const CHECK_WORK: usize = 150;
+const BROKER_WORK: usize = 40;
 
 pub(super) struct Review<'a> {
     pub check: &'a Check,
@@ -28,8 +29,10 @@ pub(super) struct Review<'a> {
 impl<'a> Review<'a> {
     pub(super) fn new(check: &'a Check, checked: &'a Checked) -> Self {
         let lines = checked.texts.values().flat_map(|file| file.text.lines());
-        let work =
-            CHECK_WORK + lines.filter(|line| !line.is_empty() && !line.starts_with('#')).count();
+        let brokers: usize = checked.systems.iter().map(|system| system.nodes.len()).sum();
+        let work = CHECK_WORK
+            + BROKER_WORK * brokers
+            + lines.filter(|line| !line.is_empty() && !line.starts_with('#')).count();
         Self { check, checked, before: OnceCell::new(), tries_left: Cell::new(MAX_WORK / work) }
     }
 

@@ -83,14 +83,25 @@ pub(super) fn begin<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) {
 
 /// Adds a remark if an `address` line has a space in place of the colon.
 fn check_port_after_space(reader: &mut ConfReader<'_>, line: &Line<'_>) {
-    let words: Vec<_> = line.words().collect();
-    if let [host, port, others @ ..] = &words[..]
-        && port.parse::<u16>().is_ok()
-    {
-        let what = format!("`{port}` is read as a second host, and not as the port of `{host}`");
-        let meant = format!("address {host}:{port} {}", others.join(" "));
-        let help =
-            reader.config.advise(line.number, Correction::write(line.number, meant.trim_end()));
+    let mut meant: Vec<String> = Vec::new();
+    let mut what = None;
+    for word in line.words() {
+        let Some(last) = meant.last().filter(|_| word.parse::<u16>().is_ok()).cloned() else {
+            meant.push(word.to_owned());
+            continue;
+        };
+        let host = last.rsplit_once(':').map_or(last.as_str(), |(host, _)| host);
+        what.get_or_insert_with(|| {
+            format!("`{word}` is read as a second host, and not as the port of `{host}`")
+        });
+        if host == last {
+            meant.pop();
+        }
+        meant.push(format!("{host}:{word}"));
+    }
+    if let Some(what) = what {
+        let correction = Correction::write(line.number, &format!("address {}", meant.join(" ")));
+        let help = reader.config.advise(line.number, correction);
         reader.remarks.push(Mistake::misleading(what, help));
     }
 }

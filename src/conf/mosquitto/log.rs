@@ -123,7 +123,10 @@ impl LogReader {
             }
             other => {
                 return Err(Mistake::new(format!("`log_dest` does not accept `{other}`"))
-                    .with_help("it takes stdout, stderr, none, or file and a path; in mosquitto, also syslog or topic"));
+                    .with_help(
+                        "it takes stdout, stderr, none, or file and a path; in mosquitto, \
+                     also syslog or topic",
+                    ));
             }
         };
         if !self.destinations_given || destination.is_none() {

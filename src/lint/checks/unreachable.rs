@@ -224,8 +224,8 @@ fn how_to_open(conf: &Config, reach: &Reach) -> Correction {
     } else {
         actions.push((0, Action::AddBelow("allow_anonymous true".to_owned())));
         format!(
-            "`{listener}` and `allow_anonymous true`, which lets everybody in, or else that listener and a \
-             `password_file`; then each client needs a login"
+            "`{listener}` and `allow_anonymous true`, which lets everybody in, or else that \
+             listener and a `password_file`; then each client needs a login"
         )
     };
     let words = match conf.site().map(|site| site.source) {

@@ -242,6 +242,7 @@ fn advice_keeps_what_a_line_means() {
         ("persistence_dir /mosquitto/data".to_owned(), "did you mean `persistence_location`?"),
         ("listener 9001 websockets".to_owned(), "`protocol websockets`"),
         ("listener 1884 8883".to_owned(), "its own `listener` line"),
+        ("connection a\naddress b 1 c:2 3\ntopic t".to_owned(), "write `address b:1 c:2 c:3`"),
         ("log_type error warning".to_owned(), "its own `log_type` line"),
         (format!("{saves}mosquitto.db"), "write `persistence_location /mosquitto/data/`"),
         (
