@@ -178,6 +178,7 @@ fn a_folder_without_heartbeats_is_written_anew_after_a_question() {
     }
 
     let mut builder = Builder::open(&root.path().join("new"));
+    builder.type_in("scenario.toml", "\n", "\n# Another change is saved with it.\n");
     builder.save_in_dialog(None, |_| {});
     let (changes, names) = builder.saving.conflict.take().expect("a question");
     assert_eq!(names.len(), 2, "{names:?}");

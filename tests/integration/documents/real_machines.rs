@@ -330,16 +330,19 @@ fn a_machine_in_use_gets_its_files_back() {
         let run =
             |block: usize| one.run(&format!("systemctl() {{ :; }}\n{}", one.blocks[block])).ends();
         let own = ["etc/mosquitto.conf", "etc/passwords", "etc/server.key", "lib/mosquitto.db"];
+        let content = |name: &str| format!("# {name}\npersistence_file board1.db\n");
         for name in own.into_iter().chain(["lib/board1.db"]) {
-            std::fs::write(path(name), name).expect("a file");
+            std::fs::write(path(name), content(name)).expect("a file");
         }
         for _ in 0..2 {
             run(0);
             assert_eq!(read("etc/mosquitto.conf"), read("copy/mosquitto.conf"));
-            assert_eq!(read("lib/mosquitto.db"), "lib/board1.db");
+            assert_eq!(read("lib/mosquitto.db"), content("lib/board1.db"));
         }
+        assert_eq!(read("lib/mosquitto.db.~2~"), content("lib/board1.db"));
         run(2);
-        assert_eq!(own.map(read), own);
+        assert_eq!(own.map(read), own.map(content));
+        assert_eq!(read("lib/board1.db"), content("lib/board1.db"));
     });
 }
 

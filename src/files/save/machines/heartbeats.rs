@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use toml::{Table, Value};
 
 use super::{Machine, programs};
-use crate::broker::BridgeSettings;
 use crate::broker::settings::StartType;
+use crate::broker::{BridgeSettings, Settings};
 use crate::conf::mosquitto::rule_line;
 use crate::conf::scenario::Program;
 use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
@@ -21,7 +21,7 @@ use crate::program::sensors::heartbeat::{CONFIRMED_BY, HEARTBEAT, TOPICS};
 pub(super) struct Plan {
     /// The topics of the heartbeats, by the programs that send them.
     senders: BTreeMap<String, Topic>,
-    /// By the name of a program: the heartbeats that it receives, each with the sensors that it confirms.
+    /// For each program, the heartbeats that it receives, with the sensors that they confirm.
     receivers: BTreeMap<String, BTreeMap<Topic, BTreeSet<SensorName>>>,
     /// The new `topic` lines of each bridge that carries a heartbeat, by its board and its name.
     rules: BTreeMap<(String, String), BTreeSet<String>>,
@@ -49,7 +49,25 @@ struct Hop<'a> {
 #[derive(Clone)]
 struct Way<'a> {
     publisher: Client<'a>,
+    /// The topic as it is published.
+    published: &'a Topic,
     hops: Vec<Hop<'a>>,
+}
+
+impl Way<'_> {
+    /// The place of the publisher's sensor whose value these messages have under this key.
+    fn place_of(&self, key: &str) -> Option<usize> {
+        let topics = self.publisher.program.setup.sensor_topics.iter();
+        let mut topics = topics.filter(|topic| topic.publish && topic.topic == *self.published);
+        topics.find_map(|topic| {
+            topic.keys.iter().find(|(known, _)| topic.is_plain || known == key)?.1
+        })
+    }
+
+    fn is_of_will(&self) -> bool {
+        let will = &self.publisher.program.setup.facts.session.will;
+        will.as_ref().is_some_and(|will| will.topic == *self.published)
+    }
 }
 
 /// The shortest way from each publisher, by the broker and the topic at which it ends.
@@ -58,18 +76,18 @@ type Ways<'a> = BTreeMap<(&'a str, Topic), Vec<Way<'a>>>;
 impl Plan {
     /// `machines` are those whose config files Twinboard makes.
     pub(super) fn new(machines: &[&Machine<'_>]) -> Self {
-        // There, heartbeats would fill the queues of the states.
-        let mut machines = machines.to_vec();
-        machines.retain(|machine| !machine.config.settings.limits.queue_qos0_messages);
+        if machines.iter().any(|machine| may_queue_heartbeats(&machine.config.settings)) {
+            return Self::default();
+        }
         let mut clients = Vec::new();
-        for machine in &machines {
+        for machine in machines {
             for program in &machine.board.programs {
-                if let Some(&[broker]) = programs::targets(&machines, machine, program).as_deref() {
+                if let Some(&[broker]) = programs::targets(machines, machine, program).as_deref() {
                     clients.push(Client { program, broker: &broker.board.name });
                 }
             }
         }
-        let ways = ways(&clients, &hops(&machines));
+        let ways = ways(&clients, &hops(machines));
         let mut plan = Self::default();
         for viewer in clients.iter().filter(|client| has_key(client.program, CONFIRMED_BY)) {
             for (place, sensor) in viewer.program.setup.sensors.iter().enumerate() {
@@ -90,7 +108,7 @@ impl Plan {
     }
 
     /// Lets a publisher's heartbeat take this way. Returns its topic at the end.
-    fn send(&mut self, Way { publisher, hops }: &Way<'_>) -> Option<Topic> {
+    fn send(&mut self, Way { publisher, hops, .. }: &Way<'_>) -> Option<Topic> {
         let Program { name, link, .. } = publisher.program;
         let mut topic = Topic::parse(&format!("{TOPICS}{name}")).ok()?;
         self.senders.insert(name.clone(), topic.clone());
@@ -118,10 +136,6 @@ impl Plan {
     fn allow(&mut self, board: &str, user: Option<&String>, access: &str, topic: &Topic) {
         let users = self.rights.entry(board.to_owned()).or_default();
         users.entry(user.cloned()).or_default().insert(format!("topic {access} {topic}"));
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.senders.is_empty()
     }
 
     /// The keys that a program gets in its `scenario.toml`.
@@ -164,16 +178,23 @@ impl Plan {
     }
 }
 
+/// Heartbeats could fill the queues of such a broker, so that it drops states. Any rule with a
+/// wildcard may bring them there.
+fn may_queue_heartbeats(Settings { limits, bridges, .. }: &Settings) -> bool {
+    limits.queue_qos0_messages
+        || limits.upgrade_outgoing_qos
+        || bridges.iter().any(|bridge| bridge.start == StartType::Lazy)
+}
+
 fn has_key(program: &Program, key: &str) -> bool {
     program.setup.kind.keys.contains(&key)
 }
 
-/// Both directions of each bridge between these machines. A lazy bridge would queue heartbeats.
+/// Both directions of each bridge between these machines.
 fn hops<'a>(machines: &[&'a Machine<'_>]) -> Vec<Hop<'a>> {
     let mut hops = Vec::new();
     for owner in machines {
-        let bridges = &owner.config.settings.bridges;
-        for bridge in bridges.iter().filter(|bridge| bridge.start != StartType::Lazy) {
+        for bridge in &owner.config.settings.bridges {
             for remote in machines {
                 if bridge.addresses.iter().any(|address| remote.is_at(address)) {
                     let [here, there] = [owner, remote].map(|machine| machine.board.name.as_str());
@@ -189,9 +210,9 @@ fn hops<'a>(machines: &[&'a Machine<'_>]) -> Vec<Hop<'a>> {
 fn ways<'a>(clients: &[Client<'a>], all_hops: &[Hop<'a>]) -> Ways<'a> {
     let mut ways = Ways::new();
     for &publisher in clients {
-        for (topic, _) in &publisher.program.setup.facts.publishes {
+        for (published, _) in &publisher.program.setup.facts.publishes {
             let mut reached = BTreeSet::from([publisher.broker]);
-            let mut next = VecDeque::from([(publisher.broker, topic.clone(), Vec::new())]);
+            let mut next = VecDeque::from([(publisher.broker, published.clone(), Vec::new())]);
             while let Some((broker, topic, hops)) = next.pop_front() {
                 for hop in all_hops.iter().filter(|hop| hop.from == broker) {
                     if let Some((_, renamed)) = hop.bridge.rules.forward(hop.direction, &topic)
@@ -200,7 +221,7 @@ fn ways<'a>(clients: &[Client<'a>], all_hops: &[Hop<'a>]) -> Ways<'a> {
                         next.push_back((hop.to, renamed, [&hops[..], &[*hop]].concat()));
                     }
                 }
-                ways.entry((broker, topic)).or_default().push(Way { publisher, hops });
+                ways.entry((broker, topic)).or_default().push(Way { publisher, published, hops });
             }
         }
     }
@@ -214,23 +235,19 @@ fn sources<'a>(ways: &Ways<'a>, mut viewer: Client<'a>, mut place: usize) -> Opt
     while !viewer.program.setup.sensors[place].is_own() {
         let setup = &viewer.program.setup;
         let topic = setup.sensor_topics.iter().find(|topic| topic.has(place))?;
-        let place_at = |publisher: Client<'_>| {
-            let sensors = &publisher.program.setup.sensors;
-            sensors.iter().position(|sensor| sensor.key == setup.sensors[place].key)
-        };
+        let key = &setup.sensors[place].key;
         let mut candidates = ways.get(&(viewer.broker, topic.topic.clone()))?.clone();
-        if candidates.len() > 1 {
-            candidates.retain(|way| place_at(way.publisher).is_some());
-        }
-        let [Way { publisher, mut hops }] = candidates.try_into().ok()?;
-        let is_loop = found.iter().any(|way| way.publisher.program.name == publisher.program.name);
-        if is_loop || !has_key(publisher.program, HEARTBEAT) {
+        candidates.retain(|way| way.place_of(key).is_some() || way.is_of_will());
+        let [mut way] = candidates.try_into().ok()?;
+        viewer = way.publisher;
+        let is_loop = found.iter().any(|later| later.publisher.program.name == viewer.program.name);
+        if is_loop || !has_key(viewer.program, HEARTBEAT) {
             return None;
         }
-        hops.extend(found.last().into_iter().flat_map(|later| &later.hops));
-        found.push(Way { publisher, hops: without_detours(hops) });
-        let Some(next_place) = place_at(publisher) else { break };
-        viewer = publisher;
+        let next_place = way.place_of(key);
+        way.hops.extend(found.last().into_iter().flat_map(|later| &later.hops));
+        found.push(Way { hops: without_detours(way.hops), ..way });
+        let Some(next_place) = next_place else { break };
         place = next_place;
     }
     Some(found)
@@ -298,7 +315,11 @@ mod tests {
 
     #[test]
     fn no_heartbeat_goes_where_it_would_be_queued() {
-        for more in [["queue_qos0_messages true", ""], ["", "start_type lazy"]] {
+        for more in [
+            ["queue_qos0_messages true", ""],
+            ["upgrade_outgoing_qos true", ""],
+            ["", "start_type lazy"],
+        ] {
             assert!(saved(more).values().all(|text| !text.contains(ONE)), "{more:?}");
         }
     }
@@ -326,5 +347,38 @@ mod tests {
             panel.contains(r#"water" = ["level", "pump"]"#) && !panel.contains("alarm"),
             "{panel}"
         );
+    }
+
+    #[test]
+    fn a_state_that_is_published_again_needs_its_owner() {
+        let scenario = "title = 'T'
+            [[board]]
+            name = 'b'
+            conf = 'b.conf'
+            [[board.program]]
+            name = 'garden'
+            kind = 'sensors'
+            sensors = [{ name = 'air', key = 't', topic = 'air' }]
+            [[board.program]]
+            name = 'house'
+            kind = 'sensors'
+            sensors = [
+                { name = 'inside', key = 't', topic = 'inside' },
+                { name = 'outside', of = 'garden', key = 't', topic = 'air' },
+            ]
+            topics = [{ topic = 'copy', publish = true, sensors = ['outside'], payload = 'plain' }]
+            [[board.program]]
+            name = 'panel'
+            kind = 'sensors'
+            sensors = [
+                { name = 'near', of = 'house', key = 't', topic = 'inside' },
+                { name = 'far', of = 'house', topic = 'copy' },
+            ]";
+        let files = [("scenario.toml", scenario), ("b.conf", "")];
+        let files = files.map(|(name, text)| (name.to_owned(), text.to_owned()));
+        let files = Folder::of("test", files.into()).all_machine_files();
+        let panel = lines(&files, "laptop/scenario.toml", "confirmed_by = ")[0]
+            .replace("twinboard/heartbeat/", "");
+        assert_eq!(panel, r#"{ "garden" = ["far"], "house" = ["far", "near"] }"#);
     }
 }

@@ -262,8 +262,7 @@ impl Folder {
 
         let mut all = BTreeMap::new();
         let mut logins = String::new();
-        let mut readme =
-            Readme { has_heartbeats: !writer.heartbeats.is_empty(), ..Readme::default() };
+        let mut readme = Readme::default();
         for (machine, mut files) in confs.iter().cloned() {
             let board = machine.board.name.as_str();
             let address = machine.main_address();

@@ -7,6 +7,7 @@ use std::fmt;
 
 use super::programs::PROGRAMS;
 use crate::broker::Address;
+use crate::conf::paths::name;
 
 pub(crate) const README: &str = "machines/README.md";
 const TITLE: &str = "# Which file goes where";
@@ -20,7 +21,6 @@ pub(super) struct Readme {
     pub sections: Vec<Section>,
     /// The folder of the scenario with which a laptop watches the machines, if there is one.
     pub watch: Option<String>,
-    pub has_heartbeats: bool,
 }
 
 /// The instructions for the real machine that takes the place of one simulated board.
@@ -81,7 +81,8 @@ impl Installation {
             // Mosquitto writes its store when it stops.
             commands.push("sudo systemctl stop mosquitto".to_owned());
             commands.push(format!(
-                "if sudo test -e {old}; then sudo mv --backup=numbered {old} {new}; fi"
+                "if sudo test -e {old}; then sudo mv --backup=numbered {old} {new}\n\
+                 elif sudo test -e {new}; then sudo cp -pf --backup=numbered {new} {new}; fi"
             ));
         }
         if self.is_shared {
@@ -110,9 +111,18 @@ impl Installation {
 
     fn write_way_back(&self, f: &mut fmt::Formatter<'_>, files: &[String]) -> fmt::Result {
         let mut paths: Vec<_> = files.iter().map(|name| self.path(name)).collect();
-        paths.extend(self.renamed_store.iter().map(|[_, new]| quoted(new)));
+        let mut stop = "sudo systemctl stop mosquitto".to_owned();
+        if let Some(stores) = &self.renamed_store {
+            let [old, new] = stores.each_ref().map(|path| quoted(path));
+            let line = quoted(&format!("persistence_file {}", name(stores[0].as_ref())));
+            let backup = self.path("mosquitto.conf") + ".~1~";
+            // An earlier release's config file looks for the states under the old name.
+            stop +=
+                &format!("\nif sudo grep -qsF {line} {backup}; then sudo cp -an {new} {old}; fi");
+            paths.push(new);
+        }
         let page = include_str!("../../../../assets/machines/way-back.md");
-        write!(f, "\n{}", page.replace("FILES", &paths.join(" ")))
+        write!(f, "\n{}", page.replace("FILES", &paths.join(" ")).replacen("STOP", &stop, 1))
     }
 }
 
@@ -129,10 +139,8 @@ impl fmt::Display for Readme {
         for section in &self.sections {
             write!(f, "\n{section}")?;
         }
-        if self.has_heartbeats {
-            write!(f, "\n{}", include_str!("../../../../assets/machines/heartbeats.md"))?;
-        }
         if let Some(program) = self.sections.iter().find_map(|section| section.programs.first()) {
+            write!(f, "\n{}", include_str!("../../../../assets/machines/heartbeats.md"))?;
             let page = include_str!("../../../../assets/machines/no-screen.md");
             write!(f, "\n{}", page.replace("PROGRAM", program))?;
         }

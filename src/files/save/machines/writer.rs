@@ -293,7 +293,8 @@ impl<'a> Writer<'a> {
                 || document.entries().filter(|entry| entry.section == Some(start.line.number));
             let mut lines = Vec::new();
             if !rules.is_empty() {
-                lines.extend(["", "# Heartbeats show that a program is alive. With QoS 0, they are not queued or saved."].map(str::to_owned));
+                let comment = "# Heartbeats show that a program is alive. They are not queued.";
+                lines.extend(["", comment].map(str::to_owned));
                 lines.extend(rules.iter().cloned());
             }
             if entries().all(|entry| entry.name() != "keepalive_interval") {
