@@ -22,7 +22,7 @@ use crate::mqtt::{
     BridgeRule, BridgeRules, ClientId, Direction, Filter, Message, Packet, PacketId, QoS, Topic,
     TopicSet,
 };
-use crate::program::sensors::heartbeat;
+use crate::program::sensors::heartbeat::is_heartbeat;
 
 const TOPIC: &str = "t";
 /// The indexes of a bridge's two brokers in its [`Net`].
@@ -112,7 +112,7 @@ pub(crate) fn of_bridge(
         let mut by_qos: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (at, rule) in bridge.rules.subscribing(direction) {
             // A heartbeat is meant to be lost in a failure.
-            if !rule.pattern().contains(heartbeat::TOPICS) {
+            if !is_heartbeat(rule.pattern()) {
                 by_qos.entry(rule.qos()).or_default().push(at);
             }
         }

@@ -12,6 +12,7 @@ use serde::Deserialize;
 use super::keys::{Keys, parse_qos, parse_seconds};
 use super::kind::{Facts, Kind, Start, start};
 use super::resubscribe::Resubscribe;
+use super::sensors::heartbeat::is_heartbeat;
 use super::state::ReceivedMessage;
 use super::{ConnectOptions, ConnectionState, Input, Output, Program, ProgramState, Token};
 use crate::mqtt::packet::ProtocolLevel;
@@ -183,6 +184,8 @@ impl Program for Client {
             }
             Input::Disconnected { reason } => self.state.connection.set_offline(now, reason),
             Input::Subscribed => self.state.shown.subscribed = true,
+            // Heartbeats would push all other messages out of its list.
+            Input::Message { topic, .. } if is_heartbeat(topic.as_str()) => {}
             Input::Message { topic, payload, retain } => {
                 self.state.updated = Some(now);
                 self.received += 1;

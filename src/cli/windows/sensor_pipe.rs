@@ -91,7 +91,7 @@ impl SensorPipe {
                 recv(next_line) -> line => if let Ok(line) = line {
                     self.set_sensors(&line, world);
                 } else {
-                    errln!("The input has ended, and {} goes on without it.", self.program);
+                    errln!("The input has ended, so it no longer sets the sensors of {}.", self.program);
                     input = never();
                 },
                 recv(timeout) -> _ => {

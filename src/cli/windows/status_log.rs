@@ -27,7 +27,7 @@ impl StatusLog {
         let connection = match takeovers {
             Some(cause) => Some(format!(
                 "keeps losing its connection to {}: another client seems to use the client id `{}`. \
-                 End that one, for example a second copy of this program",
+                 End that one, or give one of them another client id",
                 self.address,
                 visible(cause.session.client.as_str())
             )),

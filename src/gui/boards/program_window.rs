@@ -240,7 +240,9 @@ pub(super) fn totals(ui: &Ui, window: &ProgramWindow<'_>, rect: Rect) {
         }
         left = place.right() + space::M;
     }
+    let gone = state.remote_sensors.iter().filter(|sensor| sensor.is_source_gone()).count();
     let texts = match state.updated.map(|at| window.cx.clock.hms(at)) {
+        _ if gone > 0 => vec![format!("{gone} out of date"), format!("{gone} stale")],
         Some(time) => vec![format!("Updated: {time}"), time],
         None => vec!["Not updated yet".to_owned()],
     };

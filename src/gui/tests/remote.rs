@@ -123,4 +123,11 @@ fn a_laptop_tells_a_silent_source_from_one_that_is_gone() {
     real.world().commands.send(kill).expect("it runs");
     lab.wait_until(|lab| lab.app.shows("No heartbeat for sensors 1, 2, 3, 4, 5, 6"));
     lab.app.expect(&["sensor 5 as OK; this may be out of date"]);
+    assert!(lab.app.painted().contains(&"no heartbeat"), "the timeline shows it, too");
+    let mut topics = lab.snapshot.entries.iter().filter_map(|entry| match &entry.event {
+        crate::trace::Event::Packet(packet) => packet.topic(),
+        _ => None,
+    });
+    assert!(topics.any(|topic| topic.as_str() == "sensors/all"));
+    assert!(topics.all(|topic| !topic.as_str().contains("heartbeat")));
 }

@@ -224,7 +224,8 @@ fn explain_certificate(error: &CertificateError, side: Side) -> String {
             return format!(
                 "the certificate of the other side cannot be used: {reason}. It must be an X.509 \
                  certificate of version 3 that was signed by an authority, and that of a broker \
-                 needs its host in a `subjectAltName`"
+                 needs its host in a `subjectAltName`: sign it with \
+                 `openssl x509 -req … -extfile <(echo subjectAltName=DNS:HOST)`"
             );
         }
     };

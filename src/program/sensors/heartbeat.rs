@@ -30,6 +30,11 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// long before its first one, so that a service that keeps crashing does not look alive.
 const PATIENCE: u32 = 5;
 
+/// Whether a topic or a pattern is one of [`TOPICS`]. A bridge may have added a prefix.
+pub(crate) fn is_heartbeat(topic: &str) -> bool {
+    topic.contains(TOPICS)
+}
+
 /// Time is counted in ticks. A process that was held up has only one tick for that time, and so it
 /// reads the heartbeats that wait for it before it misses them.
 #[derive(Debug, Clone, Default)]
@@ -254,6 +259,15 @@ mod tests {
         assert_eq!(monitor.run(10, &[]), vec![beat; 5]);
         monitor.handle(Input::Disconnected { reason: String::new() });
         assert_eq!(monitor.run(10, &[]), []);
+    }
+
+    #[test]
+    fn a_reader_of_all_topics_lists_no_heartbeats() {
+        let setup = Setup::parse(&crate::program::client::CLIENT, "name", "topics = ['#']");
+        let program = setup.expect("valid keys").start(1, None);
+        let mut reader = Running { program, now: Duration::ZERO };
+        reader.run(1, &["door", "twinboard/heartbeat/a"]);
+        assert_eq!(reader.program.state().shown.messages.len(), 1);
     }
 
     #[test]

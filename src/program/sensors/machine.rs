@@ -245,7 +245,8 @@ impl Sensors {
         Some(Kept::Session)
     }
 
-    /// Handles a message by its topic: a heartbeat, the fence, the bridge's state, a command, or sensor values.
+    /// Handles a message by its topic: a heartbeat, the fence, the bridge's state, a command, or
+    /// sensor values.
     fn receive(&mut self, now: Duration, topic: &Topic, payload: &Bytes, retain: bool) {
         if self.heartbeats.receive(now, topic, retain) {
             return;

@@ -20,11 +20,13 @@ use crate::conf::Engine;
 use crate::engine;
 use crate::engine::{RunningBroker, mosquitto};
 use crate::mqtt::ClientId;
+use crate::mqtt::QoS;
 use crate::net::{CableEvent, CableEventKind, DiskState};
+use crate::program::sensors::heartbeat::is_heartbeat;
 use crate::system::DiskFault;
 use crate::system::{Broker, HostName, NodeIndex, Role};
 use crate::trace::fact::Fact;
-use crate::trace::{CableEnds, Event};
+use crate::trace::{CableEnds, Endpoint, Event};
 use crate::world::backend::WorldBackend;
 use crate::world::commands::cut_looping_bridge;
 use crate::world::lab_view::{LiveView, NetworkView};
@@ -73,8 +75,26 @@ impl World {
             self.report_sender.release(bytes);
         }
         for event in cable_events::events(&mut self.record.trace_builder, ends, event) {
-            self.add(at, event);
+            if !self.is_remote_heartbeat(ends, &event) {
+                self.add(at, event);
+            }
         }
+    }
+
+    /// Whether this is a heartbeat between a built-in program and a remote broker. In a day, these
+    /// would fill the trace, and with it 100 MB of a small machine.
+    fn is_remote_heartbeat(&self, ends: &CableEnds, event: &Event) -> bool {
+        let (Event::Packet(packet), Some(Endpoint::Program(dialer))) = (event, &ends.dialer) else {
+            return false;
+        };
+        let Some(message) = packet.publish() else { return false };
+        message.qos == QoS::AtMostOnce
+            && is_heartbeat(message.topic.as_str())
+            && self.system.programs().any(|(_, name, program)| {
+                name == dialer
+                    && program.setup.is_built_in()
+                    && !self.system.remote_targets(program).is_empty()
+            })
     }
 
     /// Adds an event to the trace, and tells all that follow it: the topic tables of brokers

@@ -14,6 +14,7 @@ use crate::gui::context::view::ViewContext;
 use crate::gui::parts::{self, http::Listener};
 use crate::gui::style::text;
 use crate::gui::texts::names;
+use crate::program::sensor::Liveness;
 use crate::program::{SensorName, SensorState};
 use crate::run::story::Subject;
 use crate::system::{Action, BridgeName};
@@ -267,9 +268,10 @@ impl<'a> Source<'a> {
         match self {
             Self::Truth(owner, sensor) => states(snapshot, owner, sensor, now),
             Self::Shown(program, sensor, tile) => {
-                let shown = states(snapshot, Owner::Program(program), sensor, now);
+                let mut shown = states(snapshot, Owner::Program(program), sensor, now);
                 let truth = tile.map(|tile| states(snapshot, tile.owner, &tile.truth.name, now));
                 let wrong = truth.map(|truth| differences(&shown, &truth)).unwrap_or_default();
+                mark_silence(&mut shown, program, sensor);
                 [shown, wrong].concat()
             }
             Self::Node(host, node) => {
@@ -340,6 +342,18 @@ fn states(snapshot: &Snapshot, owner: Owner<'_>, sensor: &SensorName, now: Durat
         })
     });
     spans.collect()
+}
+
+/// While the source of a sensor is gone, its last state ends at the last heartbeat.
+fn mark_silence(shown: &mut Vec<Span>, program: &ProgramView, name: &SensorName) {
+    if let Some(sensor) = program.state.remote_sensors.iter().find(|sensor| sensor.name == *name)
+        && let Liveness::Gone { since } = sensor.liveness()
+        && let Some(last) = shown.last_mut()
+    {
+        let from = since.max(last.from).min(last.to);
+        let to = std::mem::replace(&mut last.to, from);
+        shown.push(Span { from, to, kind: SpanKind::Doubtful, text: "no heartbeat".to_owned() });
+    }
 }
 
 /// The times in which a tile differs from its sensor for longer than usual.
