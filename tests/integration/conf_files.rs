@@ -16,6 +16,7 @@ const HASH: &str = "$7$101$M8a+R6Ba63xhHPcY$4OeBtmMf/Dh9hS7SIGFKaJERsgIDM+PGw+tX
 /// A conf file, the file `f` beside it, and what `check` says. `L` begins a listener, `B` a bridge, and `H` is a hash.
 #[rustfmt::skip]
 const FILES: &[(&str, &str, &str, &str)] = &[
+    ("listener 1998 8883", "", "error", "is not a valid address"),
     ("L", "", "no mistake", "found"),
     ("\u{feff}L", "", "error", "column 1 has a byte order mark"),
     ("\u{feff}# a comment\nL", "", "error", "byte order mark"),
@@ -193,7 +194,9 @@ fn mosquitto_reads_the_same_lines() {
         VALUES.map(|value| format!("{ABOVE}{option} {value}\n")).into_iter().chain(placed)
     });
     // Only a real start binds an address.
-    let texts: Vec<_> = texts.filter(|text| !text.ends_with("listener 1\nlistener 1\n")).collect();
+    let unbound = ["\nlistener 1\nlistener 1\n", "\nlistener 5 9 3\n"];
+    let texts: Vec<_> =
+        texts.filter(|text| !unbound.iter().any(|end| text.ends_with(end))).collect();
     assert!(texts.len() > 2000);
     let folder = tempfile::tempdir().expect("a folder");
     let wrong = crate::sample::of(texts).filter(|text| {
