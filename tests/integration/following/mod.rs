@@ -178,7 +178,7 @@ fn all_advice_for_random_systems_holds() {
     let mut outcome = Outcome::default();
     // In these systems, fixes depend on each other or on MQTT 5, or a corrected line reveals more.
     let rare = crate::sample::of([28, 48, 49, 114, 120]);
-    for seed in (0..u64::from(crate::sample::count(7))).chain(rare) {
+    for seed in (0..u64::from(crate::sample::count(9))).chain(rare) {
         let texts = systems::random(seed);
         let folder = folder(&texts.iter().map(|(name, text)| (*name, &**text)).collect::<Vec<_>>());
         let files = texts

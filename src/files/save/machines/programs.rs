@@ -327,6 +327,8 @@ mod tests {
                     let keys = keys.filter(|(key, _)| key != "heartbeat" && key != "confirmed_by");
                     assert!(keys.eq(in_lab.written_keys()), "{name}");
                     assert_eq!(program.setup.facts, in_lab.facts);
+                    assert_eq!(program.setup.kind.name, in_lab.kind.name);
+                    assert_eq!(program.setup.sends_text, in_lab.sends_text);
                     assert!(!system.remote_targets(program).is_empty(), "{name}");
                     count += 1;
                 }
