@@ -33,8 +33,9 @@ impl StatusLog {
             )),
             None => self.connection_line(program),
         };
+        let crossings = snapshot.crossings();
         let is_old = |sensor: &SensorState| {
-            takeovers.is_some() || snapshot.crossings().old_since(program, sensor).is_some()
+            takeovers.is_some() || crossings.old_since(program, sensor).is_some()
         };
         let states = states_line(&program.state, is_old);
         let mut changes = Vec::new();

@@ -24,7 +24,7 @@ pub(crate) enum Action {
 pub(crate) struct Correction {
     /// Each with a line number of its [`Config`]. Empty if the user must choose what to write.
     pub actions: Vec<(usize, Action)>,
-    /// If they offer several ways, the actions are the first.
+    /// The advice. If it offers alternatives, `actions` carry out the first one.
     pub words: String,
 }
 

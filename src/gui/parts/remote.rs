@@ -37,7 +37,7 @@ pub(crate) fn unreached(snapshot: &Snapshot, broker: &BrokerView) -> Option<(&'s
     }
 }
 
-/// The state of a bridge that a remote broker runs, as its notification gives it.
+/// The state of a bridge that a remote broker runs, from its notification and the heartbeats.
 pub(crate) fn bridge_state(snapshot: &Snapshot, bridge: &BridgeView) -> (&'static str, Level) {
     match bridge.state {
         BridgeState::Connected { .. } if is_silent(snapshot, bridge) => {

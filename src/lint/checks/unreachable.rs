@@ -123,7 +123,7 @@ fn check_container_loopback(
             _ if port.published.is_none() && conf.listeners.len() > 1 => continue,
             _ => (
                 "the listener's address is the container's own loopback address",
-                without_bind_address(conf, line).unwrap_or_else(|| {
+                open_bind_address(conf, line).unwrap_or_else(|| {
                     Correction::write(line, &format!("listener {number}"))
                         .followed_by(", which opens the port to others")
                 }),
@@ -191,7 +191,7 @@ fn check_bind_addresses(conf: &Config, container: &Container, found: &mut Findin
 }
 
 /// Opens the listener that begins in this line, if it has its address from the old `bind_address`.
-fn without_bind_address(conf: &Config, line: usize) -> Option<Correction> {
+fn open_bind_address(conf: &Config, line: usize) -> Option<Correction> {
     let address = *conf.lines.options.get("bind_address")?;
     if line != address && conf.lines.options.get("port") != Some(&line) {
         return None;
@@ -205,7 +205,7 @@ fn without_bind_address(conf: &Config, line: usize) -> Option<Correction> {
 /// What opens a port that only the broker's own machine can reach.
 fn how_to_open(conf: &Config, reach: &Reach) -> Correction {
     let Listener { port, line, .. } = reach.listener;
-    if let Some(correction) = without_bind_address(conf, line) {
+    if let Some(correction) = open_bind_address(conf, line) {
         return correction;
     }
     let listener = format!("listener {port}");

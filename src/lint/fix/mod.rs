@@ -52,7 +52,7 @@ pub(crate) struct Fix {
     /// The words of a [`Correction`](crate::conf::advice::correction::Correction), which has edits
     /// but no changes.
     correction: Option<String>,
-    /// Whether it trades its finding for another one, so that `check --fix` does not consider it.
+    /// Whether `check --fix` ignores it: it is a correction, or trades its finding for another one.
     is_only_advice: bool,
     approval: Approval,
 }

@@ -3,11 +3,12 @@
 //!
 //! Neither a will nor a bridge's notification can show that. A frozen broker publishes neither, and
 //! mosquitto 2.0.11 never reports a lost bridge while the remote name does not resolve. A heartbeat
-//! has QoS 0 and no retain flag, so no broker queues it, or writes to its disk for it.
+//! has QoS 0 and no retain flag, so by default a broker neither queues nor saves it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::remote::refuse_state_topic;
 use super::{Sensor, SensorTopic};
 use crate::mqtt::{Filter, Message, QoS, Topic};
 use crate::program::keys::Keys;
@@ -28,7 +29,7 @@ pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(10);
 const INTERVAL: Duration = Duration::from_secs(2);
 /// A source is gone after this many whole intervals without a heartbeat. A new process waits as
 /// long before its first one, so that a service that keeps crashing does not look alive.
-const PATIENCE: u32 = 5;
+const TIMEOUT_TICKS: u32 = 5;
 
 /// Whether a topic or a pattern is one of [`TOPICS`]. A bridge may have added a prefix.
 pub(crate) fn is_heartbeat(topic: &str) -> bool {
@@ -63,10 +64,7 @@ impl Heartbeats {
     ) -> Option<Self> {
         let parse_topic = |keys: &mut Keys, key: &str, text: &str| {
             let topic = keys.ok_or_mistake(key, Topic::parse(text))?;
-            if topics.iter().any(|used| used.topic == topic) {
-                let what = format!("the topic `{topic}` is already used for the state of sensors");
-                keys.refuse(key, what, Some("choose another topic"));
-            }
+            refuse_state_topic(keys, key, &topic, topics);
             Some(topic)
         };
         let mut heartbeats = Self::default();
@@ -119,7 +117,7 @@ impl Heartbeats {
         }
         self.next_tick = now + INTERVAL;
         self.ticks += 1;
-        if self.ticks <= PATIENCE {
+        if self.ticks <= TIMEOUT_TICKS {
             return None;
         }
         Some(Message::new(self.own.clone()?, "1", QoS::AtMostOnce, false))
@@ -142,7 +140,7 @@ impl Heartbeats {
         }
         let each = self.sources_of(sensor).map(|source| match source.last {
             None => Liveness::NotConfirmed,
-            Some((tick, since)) if self.ticks - tick > PATIENCE => Liveness::Gone { since },
+            Some((tick, since)) if self.ticks - tick > TIMEOUT_TICKS => Liveness::Gone { since },
             Some(_) => Liveness::Alive,
         });
         each.min().unwrap_or(Liveness::NotConfirmed)

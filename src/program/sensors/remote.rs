@@ -45,14 +45,8 @@ impl Remote {
         sensors: &[Sensor],
         topics: &[SensorTopic],
     ) -> Option<Self> {
-        let check_topic = |keys: &mut Keys, key: &str, topic: &Topic| {
-            if topics.iter().any(|used| used.topic == *topic) {
-                let what = format!("the topic `{topic}` is already used for the state of sensors");
-                keys.refuse(key, what, Some("choose another topic"));
-            }
-        };
         for command in &commands {
-            check_topic(keys, "topics", &command.topic);
+            refuse_state_topic(keys, "topics", &command.topic, topics);
             if command.publish || command.from.is_some() {
                 keys.refuse(
                     "topics",
@@ -73,7 +67,7 @@ impl Remote {
             return Some(Self { commands, ..Self::default() });
         };
         let topic = keys.ok_or_mistake("will", Topic::parse(&raw.topic))?;
-        check_topic(keys, "will", &topic);
+        refuse_state_topic(keys, "will", &topic, topics);
         let qos = keys.ok_or_mistake("will", parse_qos(raw.qos))?;
         let message = |payload: String| Message::new(topic.clone(), payload, qos, raw.retain);
         Some(Self { commands, will: Some(message(raw.payload)), online: raw.online.map(message) })
@@ -103,5 +97,18 @@ impl Remote {
         };
         let found = payload::values(payload, command, false).map_err(|why| why.reason);
         Some(found.and_then(|found| found.into_iter().filter_map(checked).collect()))
+    }
+}
+
+/// Adds a mistake at `key` if its topic is one of those that carry the states.
+pub(super) fn refuse_state_topic(
+    keys: &mut Keys,
+    key: &str,
+    topic: &Topic,
+    states: &[SensorTopic],
+) {
+    if states.iter().any(|used| used.topic == *topic) {
+        let what = format!("the topic `{topic}` is already used for the state of sensors");
+        keys.refuse(key, what, Some("choose another topic"));
     }
 }

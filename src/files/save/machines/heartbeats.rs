@@ -89,7 +89,7 @@ impl Plan {
         }
         let ways = ways(&clients, &hops(machines));
         let mut plan = Self::default();
-        for viewer in clients.iter().filter(|client| has_key(client.program, CONFIRMED_BY)) {
+        for viewer in clients.iter().filter(|client| accepts_key(client.program, CONFIRMED_BY)) {
             for (place, sensor) in viewer.program.setup.sensors.iter().enumerate() {
                 for way in sources(&ways, *viewer, place).unwrap_or_default() {
                     let Some(topic) = plan.send(&way) else { continue };
@@ -144,7 +144,7 @@ impl Plan {
         if let Some(topic) = self.senders.get(&program.name) {
             keys.insert(HEARTBEAT.to_owned(), topic.as_str().into());
         }
-        if has_key(program, CONFIRMED_BY)
+        if accepts_key(program, CONFIRMED_BY)
             && program.setup.sensors.iter().any(|sensor| !sensor.is_own())
         {
             let value =
@@ -186,7 +186,7 @@ fn may_queue_heartbeats(Settings { limits, bridges, .. }: &Settings) -> bool {
         || bridges.iter().any(|bridge| bridge.start == StartType::Lazy)
 }
 
-fn has_key(program: &Program, key: &str) -> bool {
+fn accepts_key(program: &Program, key: &str) -> bool {
     program.setup.kind.keys.contains(&key)
 }
 
@@ -241,7 +241,7 @@ fn sources<'a>(ways: &Ways<'a>, mut viewer: Client<'a>, mut place: usize) -> Opt
         let [mut way] = candidates.try_into().ok()?;
         viewer = way.publisher;
         let is_loop = found.iter().any(|later| later.publisher.program.name == viewer.program.name);
-        if is_loop || !has_key(viewer.program, HEARTBEAT) {
+        if is_loop || !accepts_key(viewer.program, HEARTBEAT) {
             return None;
         }
         let next_place = way.place_of(key);
