@@ -68,7 +68,8 @@ pub(crate) struct Test {
     /// Leave these trials out
     #[arg(long, value_name = "TRIAL", value_delimiter = ',', hide_possible_values = true)]
     skip: Vec<Trial>,
-    /// A command that the program answers, such as lamp/set=ON. It is sent again after each failure
+    /// A command that the program answers, such as lamp/set=ON. It is sent again after each failure, and its topic
+    /// gets the bad payloads
     #[arg(long, value_name = "TOPIC=PAYLOAD", value_parser = message)]
     send: Option<Message>,
     /// Wait at least this long for a program that retries, wakes up or publishes rarely
@@ -82,6 +83,10 @@ const AFTER_HELP: &str = "\
 Twinboard starts a broker and your program, learns what the program does, and then plays a fixed set of
 trials. The program finds the broker by the environment variables MQTT_HOST and MQTT_PORT, or at
 localhost:1883. Any login is accepted. The exit status is 1 if a trial has failed, and 3 if none was decided.
+
+The trial `payloads` publishes unexpected messages on the topics to which your program subscribes, and the
+program will act on them. The test names these topics before its first trial. If a message there can do
+harm, such as shutting down the computer, use `--skip payloads`.
 
 Examples:
   twinboard test -- python3 lamp.py
@@ -229,7 +234,8 @@ impl Test {
             );
         }
         Ok(Plan {
-            is_thorough: self.only.is_empty() && self.skip.is_empty(),
+            is_thorough: self.only.is_empty()
+                && self.skip.iter().all(|trial| *trial == Trial::Payloads),
             is_supervised: self.restart,
             patience: Duration::from_secs(self.patience.unwrap_or(0)),
             command: self.send.clone(),

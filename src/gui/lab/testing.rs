@@ -58,7 +58,7 @@ impl Testing {
             }
         } else {
             let hint = "Cut its cable, restart its broker, and see whether it recovers. \
-                        That takes a few minutes.";
+                        A program also gets unexpected messages. That takes a few minutes.";
             let test = Button::new("Test").icon(Icon::FlaskConical);
             let test = test.of(&format!("the client {}", part.name())).hint(hint);
             if test.enabled(!is_playing).clicked(ui) {

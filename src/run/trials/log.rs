@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::Subject;
-use super::series::{BEAT, Series, differing_ids};
+use super::series::{BEAT, CHANGING_TOPICS, Series, differing_ids};
 use crate::broker::inventory::PayloadDigest;
 use crate::broker::{self, StateChange};
 use crate::cable::Direction;
@@ -321,7 +321,7 @@ impl Log {
         let Some((last, since)) = self.newest_topic.replace((topic.clone(), at)) else { return };
         // New topics in a quick burst are not counted.
         if at >= since + BEAT / 4 && differing_ids(last.as_str(), topic.as_str()).is_some() {
-            let name = Topic::parse("topics that change").expect("a topic");
+            let name = Topic::parse(CHANGING_TOPICS).expect("a topic");
             if let Some(index) = self.indexes.get(&name).copied().or_else(|| self.add_topic(&name))
             {
                 self.series[index].add(at);

@@ -29,6 +29,7 @@ mod series;
 mod status;
 mod step;
 mod subject;
+mod targets;
 mod tester;
 #[cfg(test)]
 mod tests;
@@ -91,6 +92,11 @@ impl Plan {
             language: None,
             port: None,
         }
+    }
+
+    /// These words about a command-line option, or nothing in the Lab, which has no such options.
+    fn option_hint(&self, words: &'static str) -> &'static str {
+        if self.is_in_lab { "" } else { words }
     }
 }
 

@@ -20,8 +20,10 @@ pub(super) const BEAT: Duration = Duration::from_millis(200);
 /// What a client publishes within this time after it has connected may be a backlog, or come from
 /// its connect callback.
 pub(super) const GREETING: Duration = Duration::from_secs(1);
-/// Only this many bytes of a payload are kept, which is enough for a status such as `online`.
-const MAX_PAYLOAD: usize = 1_024;
+/// Only this many bytes of a payload are kept, which is enough for a status or a discovery message.
+const MAX_PAYLOAD: usize = 16 * 1_024;
+/// The name of the series that counts the topics with a new id for each message.
+pub(super) const CHANGING_TOPICS: &str = "topics that change";
 
 /// The messages that the client has published on one topic.
 #[derive(Debug, Clone)]
@@ -51,6 +53,10 @@ impl Series {
             qos: QoS::AtMostOnce,
             payload: Bytes::new(),
         }
+    }
+
+    pub(super) fn is_one_topic(&self) -> bool {
+        self.topic.as_str() != CHANGING_TOPICS
     }
 
     pub(super) fn add_message(&mut self, at: Duration, publish: &Publish) {

@@ -62,6 +62,7 @@ impl Player {
         if minutes >= 2 {
             self.report(Update::Sentence(format!("The trials take about {minutes} minutes.")));
         }
+        self.announce_payloads();
         Ok(())
     }
 
@@ -190,14 +191,16 @@ impl Player {
         let irregular = listed(irregular.map(|series| &series.topic), 3);
         let watched =
             if plan.is_thorough { Duration::from_mins(1).max(plan.patience) } else { SHORT_WATCH };
-        let cli_hint = |words: &'static str| if plan.is_in_lab { "" } else { words };
-        let longer =
-            cli_hint(if plan.is_thorough { " (`--patience`)" } else { " (a full test does that)" });
+        let longer = plan.option_hint(if plan.is_thorough {
+            " (`--patience`)"
+        } else {
+            " (a full test does that)"
+        });
         let cannot_see_attempts =
             !plan.sees_closed_ports && plan.trials.iter().any(|trial| trial.stops_broker());
         let mut unchecked = Vec::new();
         if self.answers.is_empty() && log.subscribes > 0 {
-            let hint = if plan.command.is_some() { "" } else { cli_hint(" (`--send`)") };
+            let hint = if plan.command.is_some() { "" } else { plan.option_hint(" (`--send`)") };
             unchecked.push(format!("whether it acts on messages{hint}"));
         }
         if keeps_running && log.subscribes == 0 {

@@ -5,6 +5,7 @@
 //! The [`Player`] does no I/O. The `Tester` polls it, gives it [`Look`]s at the running system, and
 //! gets [`Update`]s back. Each submodule adds the methods for one part of the test.
 
+mod announcement;
 mod command;
 mod endings;
 mod errors;
@@ -22,12 +23,14 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender};
 
+use self::announcement::Announcement;
 use self::command::Answer;
 use self::recovery::Greeting;
 use super::log::Log;
 use super::problem::Problem;
 use super::profile::{Profile, Style};
 use super::results::Outcome;
+use super::targets::can_be_reached;
 use super::tracebacks::Tracebacks;
 use super::{Grade, Plan, Step, Trial, advice};
 use crate::text::joined;
@@ -105,6 +108,7 @@ pub(super) struct Player {
     profile: Profile,
     /// How the client answers the message of `--send`.
     answers: Vec<Answer>,
+    announcement: Announcement,
     /// The client's longest pause before an attempt to connect; none until it has come back from an
     /// outage.
     longest_pause: Option<Duration>,
@@ -133,6 +137,7 @@ impl Player {
             calm: Vec::new(),
             profile: Profile::default(),
             answers: Vec::new(),
+            announcement: Announcement::default(),
             longest_pause: None,
             greetings: Vec::new(),
             is_broken: false,
@@ -235,7 +240,7 @@ impl Player {
             (_, Style::ComesAndGoes) => "it does not stay connected",
             // The program would be killed, and its will would hide a mistake in how it ends.
             (Trial::Stop, _) if cfg!(windows) => "Windows has no signal that asks a program to end",
-            (Trial::Payloads, _) if self.subscribed_topics().is_empty() => {
+            (Trial::Payloads, _) if !self.profile.subscriptions.keys().any(can_be_reached) => {
                 "it subscribes to nothing"
             }
             (Trial::Restore, _) if self.answers.iter().any(|answer| answer.rhythm.is_some()) => {

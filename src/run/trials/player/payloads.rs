@@ -10,22 +10,19 @@
 //! client that needs a new process, which only a program can get, and not a device.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::recovery::STEADY_TIME;
 use super::waits::{SHORT_SLACK, SLACK};
 use super::{Findings, Player, Update};
+use crate::mqtt::QoS;
 use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{QoS, Topic};
 use crate::run::trials::payload::Payload;
 use crate::run::trials::problem::Problem;
 use crate::run::trials::series::GREETING;
 use crate::run::trials::{Step, Trial};
+use crate::text::listed;
 use crate::world::printed_error::ErrorKind;
-
-/// Subscriptions beyond this number get no payloads.
-const MAX_FILTERS: usize = 200;
 
 /// What has shown at once while the client got each payload.
 struct FirstPass {
@@ -36,30 +33,33 @@ struct FirstPass {
 }
 
 impl Player {
-    /// A matching topic for each of the client's subscriptions: `lamp/test` for `lamp/+`.
-    pub(super) fn subscribed_topics(&self) -> Vec<Topic> {
-        let topics = self.profile.subscriptions.keys().filter_map(|filter| {
-            let levels = filter
-                .levels()
-                .map(|level| if matches!(level, "+" | "#") { "test" } else { level });
-            Topic::parse(&levels.collect::<Vec<_>>().join("/")).ok()
-        });
-        let topics = topics.filter(|topic| !topic.as_str().starts_with("$SYS"));
-        topics.collect::<BTreeSet<_>>().into_iter().collect()
-    }
-
-    /// Plays the trial: sends all payloads, and looks for hidden harm if none has shown at once.
     pub(super) async fn play_payloads(&mut self) -> Findings {
-        if self.subscribed_topics().len() > MAX_FILTERS {
+        self.report_spared_topics();
+        if self.announced_topics().is_empty() {
+            return Findings::undecided("it did not have these subscriptions before the trials");
+        }
+        let guessed = listed(self.targets().guessed, 3);
+        let mut findings = self.look_for_harm().await;
+        if let Some(success) = &mut findings.success
+            && !guessed.is_empty()
+        {
+            let option = self.plan.option_hint(" (name a real one with `--send`)");
+            *success = format!("{success}; the topic for {guessed} was guessed{option}");
             self.report(Update::Unchecked(format!(
-                "payloads for its subscriptions after the first {MAX_FILTERS}"
+                "whether the payloads reached its handler for {guessed}"
             )));
         }
+        findings
+    }
+
+    /// Sends all payloads, and looks for hidden harm if none has shown at once.
+    async fn look_for_harm(&mut self) -> Findings {
         // Nothing acknowledges QoS 0. So an answer, or else a reset, must show that its network
         // loop still runs.
         let needs_reset = self.answers.is_empty()
             && self.profile.subscriptions.values().any(|qos| *qos == QoS::AtMostOnce);
         let probes_with_reset = needs_reset && self.survives_a_reset().await;
+        self.leave_time_to_stop().await;
         let received_before = self.log.received;
         let FirstPass { mut first_harm, mut harmful, mut suspects } = self.deliver_all().await;
         if self.log.received == received_before {
@@ -202,8 +202,7 @@ impl Player {
     ) -> Option<Problem> {
         let slack =
             if earlier_harm.is_none() { SLACK.max(self.plan.patience) } else { SHORT_SLACK };
-        let topics = self.subscribed_topics();
-        let messages = payload.messages(&topics[..topics.len().min(MAX_FILTERS)]);
+        let messages = payload.messages(&self.announced_topics());
         let sent = self.now;
         let exits_before = self.log.exits;
         let expected = self.log.received + messages.len();

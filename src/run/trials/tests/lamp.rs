@@ -126,6 +126,12 @@ pub(super) enum Habit {
     LossEndsThread,
     /// Like `LossEndsThread`, but it starts a new thread after 20 s.
     RestartsThread,
+    /// It subscribes to `lamp/+`, and obeys only `lamp/set`.
+    Wildcard,
+    /// Like `Wildcard`, and it dies of an empty command.
+    DiesBehindWildcard,
+    /// After a reconnect, it also subscribes to `lamp/poweroff`, and ends at any message there.
+    SubscribesLater,
 }
 
 /// What Python prints after its heading, for an error in a callback of paho.
@@ -336,7 +342,12 @@ impl Lamp {
                 })
                 .expect("the broker is there");
         }
-        let filter = Filter::parse("lamp/set").expect("a filter");
+        let filter = match self.model.habit {
+            Habit::Wildcard | Habit::DiesBehindWildcard => "lamp/+",
+            Habit::SubscribesLater if self.connections > 1 => "lamp/poweroff",
+            _ => "lamp/set",
+        };
+        let filter = Filter::parse(filter).expect("a filter");
         for _ in 0..self.times(Habit::AddsSubscriptions, Habit::SubscribesOnce) {
             self.send(
                 network,
@@ -397,6 +408,9 @@ impl Lamp {
         let is_request =
             properties().any(|property| matches!(property, Property::ResponseTopic(_)));
         match self.model.habit {
+            _ if publish.topic.as_str() == "lamp/poweroff" => return Err(()),
+            _ if publish.topic.as_str() != "lamp/set" => {}
+            Habit::DiesBehindWildcard if payload.is_empty() => return Err(()),
             Habit::DiesOfBrokenRequest if is_request && payload == b"{\"" => return Err(()),
             Habit::NeedsCorrelationData
                 if is_request
@@ -424,7 +438,9 @@ impl Lamp {
             Habit::HandlerDies => self.is_deaf |= payload == b"null",
             _ => {}
         }
-        self.send(network, Packet::PubAck(publish.packet_id.expect("QoS 1").into()));
+        // Behind a wildcard, it also receives its own messages, which have QoS 0.
+        let Some(id) = publish.packet_id else { return Ok(()) };
+        self.send(network, Packet::PubAck(id.into()));
         if payload == b"ON" && !self.is_deaf {
             self.is_on = true;
             (0..self.times(Habit::AddsHandlers, Habit::AnswersOnOldConnection))

@@ -9,6 +9,7 @@
 mod advice;
 mod lamp;
 mod network;
+mod targets;
 
 use std::time::Duration;
 
@@ -65,6 +66,15 @@ fn play(plan: Plan, model: Model) -> Results {
 
 /// Plays a test, and returns its results and the simulated time that it has taken.
 fn play_timed(plan: Plan, model: Model) -> (Results, Duration) {
+    play_watched(plan, model, |_, _, _| {})
+}
+
+/// Like `play_timed`. `watch` sees each answer of the tester, the results so far, and the time.
+fn play_watched(
+    plan: Plan,
+    model: Model,
+    mut watch: impl FnMut(&Next, &Results, Duration),
+) -> (Results, Duration) {
     let program = plan.subject.program().expect("a program").clone();
     let mut network = Network::new(plan.subject.clone());
     let mut tester = Tester::new(plan);
@@ -85,7 +95,9 @@ fn play_timed(plan: Plan, model: Model) -> (Results, Duration) {
             program: Some(view),
         };
         let ended = |action| Event::Node { node: program.clone(), action };
-        let end = match tester.advance(look) {
+        let next = tester.advance(look);
+        watch(&next, &tester.results, network.now);
+        let end = match next {
             Next::Done => return (tester.results, network.now),
             Next::Send(Step::StartProgram) => {
                 process = Some(Lamp::start(model, network.now, was_on));

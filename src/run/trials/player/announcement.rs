@@ -1,0 +1,95 @@
+//! Tells the user, before the first trial, on which topics the trial `payloads` will publish, and
+//! keeps that trial to those topics.
+//!
+//! The program runs on the user's computer, and may shut it down at any message on a command topic.
+
+use std::time::Duration;
+
+use super::{Player, Update};
+use crate::mqtt::Topic;
+use crate::run::trials::Trial;
+use crate::run::trials::series::differing_ids;
+use crate::run::trials::targets::{Clues, MAX_TARGETS, Targets, declared_commands};
+use crate::text::listed;
+
+/// The user has at least this time to read the announcement, and to stop the test.
+const TIME_TO_STOP: Duration = Duration::from_secs(6);
+const TOPICS_PER_LINE: usize = 3;
+
+#[derive(Default)]
+pub(super) struct Announcement {
+    at: Duration,
+    topics: Vec<Topic>,
+    /// How many series the log had then. Later ones suggest no topics, because they may be answers
+    /// to the payloads.
+    series_count: usize,
+}
+
+impl Player {
+    pub(super) fn announce_payloads(&mut self) {
+        if !self.plan.trials.contains(&Trial::Payloads) || !self.is_played(Trial::Payloads) {
+            return;
+        }
+        self.announcement.at = self.now;
+        self.announcement.series_count = self.log.series.len();
+        self.announcement.topics = self.targets().topics;
+        self.report(Update::Sentence(
+            "The trial `payloads` will publish unexpected messages on:".to_owned(),
+        ));
+        for line in self.announcement.topics.chunks(TOPICS_PER_LINE) {
+            self.report(Update::Sentence(format!("    {}", listed(line, TOPICS_PER_LINE))));
+        }
+        let client = if self.is_program() { "program" } else { "device" };
+        let option = if self.plan.is_in_lab { "" } else { ", and run it with `--skip payloads`" };
+        self.report(Update::Sentence(format!(
+            "The {client} will act on them. If that can do harm, stop the test now{option}."
+        )));
+    }
+
+    pub(super) async fn leave_time_to_stop(&mut self) {
+        let time = (self.announcement.at + TIME_TO_STOP).saturating_sub(self.now);
+        self.pause("you have had the time to stop the test", time).await;
+    }
+
+    /// The targets for the present process, whose topics may have a new random id.
+    pub(super) fn targets(&self) -> Targets {
+        let mut clues = Clues::default();
+        clues.commands.extend(self.plan.command.iter().map(|command| command.topic.clone()));
+        for series in &self.log.series[..self.announcement.series_count] {
+            if series.is_one_topic() {
+                clues.published.push(series.topic.clone());
+                clues.commands.extend(declared_commands(&series.payload));
+            }
+        }
+        Targets::new(self.profile.subscriptions.keys(), &clues)
+    }
+
+    /// Those of the present targets that were announced, or have replaced an announced one that
+    /// differs only in a random id.
+    pub(super) fn announced_topics(&self) -> Vec<Topic> {
+        let announced = &self.announcement.topics;
+        let mut topics = self.targets().topics;
+        let gone: Vec<_> = announced.iter().filter(|old| !topics.contains(old)).collect();
+        topics.retain(|topic| {
+            announced.contains(topic)
+                || gone.iter().any(|old| differing_ids(old.as_str(), topic.as_str()).is_some())
+        });
+        topics
+    }
+
+    /// Reports the topics that get no payloads.
+    pub(super) fn report_spared_topics(&self) {
+        let Targets { topics: mut late, is_incomplete, .. } = self.targets();
+        let announced = self.announced_topics();
+        late.retain(|topic| !announced.contains(topic));
+        if !late.is_empty() {
+            self.report(Update::Unchecked(format!(
+                "payloads on {}, which the test had not announced",
+                listed(late, 3)
+            )));
+        }
+        if is_incomplete {
+            self.report(Update::Unchecked(format!("payloads on more than {MAX_TARGETS} topics")));
+        }
+    }
+}
