@@ -25,10 +25,8 @@ pub(crate) fn lines(results: &Results) -> Vec<String> {
         let trial = outcome.trial.to_string();
         lines.push(format!("  {grade:4}  {trial:width$}  {}", brief(&outcome.text)));
         if !outcome.is_listed() {
-            if let Some(error) = &outcome.error {
-                lines.push(format!("        it printed: {error}"));
-            }
             lines.extend(outcome.fixes.iter().map(|fix| format!("        fix: {fix}")));
+            lines.extend(outcome.error().map(|error| format!("        it printed: {error}")));
         }
     }
     if let Some(why) = &results.failure {
@@ -52,8 +50,10 @@ pub(crate) fn last_lines(report: &Report, results: &Results) -> Vec<String> {
         let trials =
             if trials.is_empty() { "seen in its packets".to_owned() } else { trials.join(", ") };
         lines.push(format!("{number:3}. {} ({trials})", brief(&problem.text)));
-        lines.extend(problem.errors.iter().map(|error| format!("     it printed: {error}")));
+        let printed = |error| format!("     it printed: {error}");
+        lines.extend(problem.crashes.iter().map(printed));
         lines.extend(problem.fix.iter().map(|fix| format!("     fix: {fix}")));
+        lines.extend(problem.handled_errors.iter().map(printed));
     }
     let choices = results.choices();
     if !choices.is_empty() {
@@ -65,7 +65,7 @@ pub(crate) fn last_lines(report: &Report, results: &Results) -> Vec<String> {
 
 /// All that is known about a trial, in one line.
 fn described(outcome: &Outcome) -> String {
-    let error = outcome.error.iter().map(|error| format!(". It printed: {error}"));
+    let error = outcome.error().map(|error| format!(". It printed: {error}"));
     let fixes = outcome.fixes.iter().map(|fix| format!(". Fix: {fix}"));
     [outcome.text.clone()].into_iter().chain(error).chain(fixes).collect()
 }

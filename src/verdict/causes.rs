@@ -485,8 +485,7 @@ impl Cause {
                  cannot, as PubSubClient, retain the message"
             }
             Self::NoPubrel => {
-                "keep the library's network loop running until each message is complete (in paho: \
-                 `wait_for_publish`)"
+                "keep the library's network loop running until each message is complete"
             }
             Self::PublishAfterPubrel => {
                 "give each message an id by which its subscribers recognize a repeat; paho for \

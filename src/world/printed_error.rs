@@ -65,6 +65,15 @@ pub(crate) enum ErrorKind {
     EndedNetworkThread,
 }
 
+impl PrintedError {
+    /// Whether the two errors differ at most in their numbers, such as the time of a log line.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        let words =
+            |error: &Self| error.message.replace(|letter: char| !letter.is_alphabetic(), "");
+        self.place == other.place && words(self) == words(other)
+    }
+}
+
 impl fmt::Display for PrintedError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)?;

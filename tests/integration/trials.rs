@@ -94,13 +94,14 @@ fn the_report_ends_with_the_problems_and_the_place_of_the_error() {
     let line = 1 + source.lines().position(|line| line.contains("json.loads")).expect("its parser");
     let expected = format!(
         "…
-2 problems:
+3 problems:
   1. After an empty payload, an error ended its network thread; also harmful: … (payloads)
      it printed: json.decoder.JSONDecodeError: … (at lamp.py:{line})
      fix: check each payload …
   2. Its status on lamp/status still says `online` after its end, … (kill)
      fix: give CONNECT a retained will …
-Perhaps intended: it ends if there is no broker at the start.
+  3. It ended with exit status 1: ConnectionRefusedError: … (late-broker)
+     fix: repeat the first connection …
 FAILED: 1 of 3 trials, 2 warnings, in …"
     );
     assert!(crate::manual::matches(&expected, &text), "{text}");

@@ -5,6 +5,7 @@
 //! its plan, starts a temporary broker and the program, passes snapshots of that system to the
 //! tester and its steps back, and prints the results.
 
+mod scripts;
 mod temp_folder;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,7 +35,7 @@ use crate::mqtt::{Message, QoS, Topic};
 use crate::net::{self, BindError};
 use crate::report::{self, Report, trials};
 use crate::run::player::{ScriptTarget, WaitFor};
-use crate::run::trials::{Language, Next, PROGRAM, Plan, Subject, TestRuling, Tester, Trial, Who};
+use crate::run::trials::{Next, PROGRAM, Plan, Subject, TestRuling, Tester, Trial, Who};
 use crate::system::{HostName, NodeName};
 use crate::world::live::data::Data;
 use crate::world::live::{self, LabOptions, Options};
@@ -239,7 +240,7 @@ impl Test {
             is_supervised: self.restart,
             patience: Duration::from_secs(self.patience.unwrap_or(0)),
             command: self.send.clone(),
-            language: Language::of(&self.command),
+            library: scripts::library_of(&self.command),
             port: Some(self.listen.map_or(self.port, |address| address.port())),
             ..plan
         })

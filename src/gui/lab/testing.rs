@@ -121,7 +121,7 @@ fn show_results(ui: &mut Ui, tester: &Tester, cx: &ViewContext) {
         };
         let trial = capitalized(&outcome.trial.to_string());
         controls::status(ui, level, &visible(format!("{trial}: {}.", outcome.text)));
-        if let Some(error) = &outcome.error {
+        if let Some(error) = outcome.error() {
             controls::remark(ui, format!("It printed: {error}"));
         }
         for fix in &outcome.fixes {

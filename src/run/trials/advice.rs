@@ -5,40 +5,27 @@
 //! each connection (paho: in `on_connect`)". A fix asks for nothing that the program was seen to do
 //! already.
 
-use super::Plan;
 use super::problem::{Need, Problem, WhyOffline, WhyOnline};
+use super::{Library, Plan};
 use crate::mqtt::QoS;
 use crate::text::joined;
 use crate::verdict::Cause;
 use crate::world::reading::conduct::Attempts;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Language {
-    Python,
-    JavaScript,
-}
-
-impl Language {
-    /// Guesses the language from the interpreter or the script in a command line.
-    #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only a live world has commands"))]
-    pub(crate) fn of(command: &[String]) -> Option<Self> {
-        command.iter().take(3).find_map(|word| {
-            let file = word.rsplit(['/', '\\']).next()?.to_ascii_lowercase();
-            let name = file
-                .trim_end_matches(".exe")
-                .trim_end_matches(|letter: char| letter.is_ascii_digit() || letter == '.');
-            match name.rsplit('.').next()? {
-                "python" | "py" | "uv" | "poetry" => Some(Self::Python),
-                "node" | "npm" | "npx" | "js" | "mjs" | "cjs" | "ts" => Some(Self::JavaScript),
-                _ => None,
-            }
-        })
-    }
+/// What a fix depends on, besides its problem.
+pub(super) struct Circumstances<'a> {
+    pub plan: &'a Plan,
+    pub library: Option<Library>,
+    /// Whether an error has ended the program's network thread.
+    pub has_lost_network_thread: bool,
+    /// Whether the client has given up in the same way on another occasion, such as its start.
+    pub gives_up_elsewhere: bool,
 }
 
 /// The fix for a problem, or None if the problem only says that a trial was not decided.
-/// `has_lost_network_thread` says that an error has ended the program's network thread.
-pub(super) fn fix(problem: &Problem, plan: &Plan, has_lost_network_thread: bool) -> Option<String> {
+pub(super) fn fix(problem: &Problem, circumstances: &Circumstances<'_>) -> Option<String> {
+    let Circumstances { plan, library, has_lost_network_thread, gives_up_elsewhere } =
+        *circumstances;
     let needs_network_thread = problem.is_timeout()
         || matches!(problem, Problem::GaveUp(_) | Problem::StillOffline { .. });
     if has_lost_network_thread && needs_network_thread && !matches!(problem, Problem::NoAttempt(_))
@@ -48,21 +35,28 @@ pub(super) fn fix(problem: &Problem, plan: &Plan, has_lost_network_thread: bool)
                 .to_owned(),
         );
     }
-    let library = plan.language.and_then(|language| in_library(problem, language));
-    let option = match problem {
-        // A test that runs in the Lab window has no command-line options.
-        _ if plan.is_in_lab => "",
-        Problem::Ended(_) | Problem::EndedWithoutBroker(_) if !plan.is_supervised => {
+    let (what, how) = if gives_up_elsewhere {
+        let what = "after each lost connection and each failed attempt, also the first one, pause \
+                    and connect again";
+        (what.to_owned(), library.and_then(always_retrying))
+    } else {
+        (in_mqtt(problem)?, library.and_then(|library| in_library(problem, library)))
+    };
+    let option = plan.option_hint(match problem {
+        _ if problem.is_ending() && !plan.is_supervised => {
             "; if a supervisor starts it again, test it with `--restart`"
         }
         _ if problem.is_timeout() && !plan.patience.is_zero() => {
             "; if it is only slow, raise `--patience`"
         }
         _ if problem.is_timeout() => "; if it is only slow, test it with `--patience SECONDS`",
+        Problem::StillOffline { why: WhyOffline::NotPublished, .. } if !plan.is_thorough => {
+            "; if it repeats its status about once a minute, only a full test sees that"
+        }
         _ => "",
-    };
-    let library = library.map(|words| format!(" ({words})")).unwrap_or_default();
-    Some(format!("{}{library}{option}", in_mqtt(problem)?))
+    });
+    let how = how.map(|words| format!(" ({words})")).unwrap_or_default();
+    Some(format!("{what}{how}{option}"))
 }
 
 /// What to do, in terms of MQTT.
@@ -141,9 +135,17 @@ fn in_mqtt(problem: &Problem) -> Option<String> {
         P::NoWill { .. } => {
             "retain the status, and give CONNECT a retained will such as `offline` on that topic"
         }
-        P::NotStopped(_) => "end within ten seconds after SIGTERM",
+        P::OtherStatuses(_) => {
+            "a connection has only one will: publish the status only on its topic, or let the \
+             subscribers read that topic, too"
+        }
+        P::NotStopped(_) => {
+            "end within ten seconds after SIGTERM; check that its shutdown does not wait for ever \
+             for a thread, a lock or an acknowledgement"
+        }
         P::BadPayload(..) if !problem.is_failure() => {
-            "raise the library's limit on packets, or set `max_packet_size` in the broker"
+            "let the library and the message callback cope with a large payload, or set \
+             `max_packet_size` in the broker"
         }
         P::BadPayload(..)
         | P::LostConnection
@@ -160,6 +162,7 @@ fn in_mqtt(problem: &Problem) -> Option<String> {
 fn session_steps(needs: &[Need]) -> String {
     let steps = needs.iter().map(|need| match need {
         Need::FixedId => "give it a fixed client id",
+        Need::IdKnownToBeFixed => "make sure that it has a fixed client id",
         Need::IdOutsideTest => "set `MQTT_CLIENT_ID` also outside this test",
         Need::PersistentSession => "turn Clean Session off",
         Need::NoCleanStart => "turn Clean Start off",
@@ -169,34 +172,59 @@ fn session_steps(needs: &[Need]) -> String {
     joined(steps, "and")
 }
 
-/// How to do it with the usual library of the language.
-fn in_library(problem: &Problem, language: Language) -> Option<&'static str> {
-    use Language::{JavaScript, Python};
+/// How a program with this library never gives up connecting.
+fn always_retrying(library: Library) -> Option<&'static str> {
+    Some(match library {
+        Library::PahoPython => {
+            "paho: call `connect` in a loop that catches `OSError` and sleeps; then `loop_start` \
+             or `loop_forever` reconnects, unless a callback raises an error or ends it"
+        }
+        Library::Aiomqtt => {
+            "aiomqtt: put `async with Client(…)` into a loop that catches `MqttError` and sleeps"
+        }
+        Library::MqttJs => {
+            "MQTT.js: listen for `error`, do not call `end` or exit at `error` or `close`, and \
+             keep `reconnectPeriod` above 0; version 5 needs `reconnectOnConnackError: true`"
+        }
+        Library::OtherWrapper => return None,
+    })
+}
+
+/// How to fix a problem with this library.
+fn in_library(problem: &Problem, library: Library) -> Option<&'static str> {
+    use Library::{Aiomqtt, MqttJs, PahoPython};
     use Problem as P;
-    Some(match (problem, language) {
-        (P::EndedWithoutBroker(_) | P::NoFirstConnection(_), Python) => {
+    Some(match (problem, library) {
+        (P::EndedWithoutBroker(_) | P::NoFirstConnection(_), PahoPython) => {
             "paho: call `connect` in a loop that catches `OSError` and sleeps"
         }
-        (P::Ended(_) | P::EndedWithoutBroker(_), JavaScript) => {
-            "MQTT.js: listen for `error` without ending, and keep `reconnectPeriod` above 0"
-        }
-        (P::NotBack(_), Python) => {
+        (P::NotBack(_), PahoPython) => {
             "paho: `loop_start` and `loop_forever` do that, but `loop` does not"
         }
-        (P::NotBack(_), JavaScript) => {
-            "MQTT.js: keep `reconnectPeriod` above 0, and do not call `end`"
+        (P::NotBack(_), Aiomqtt) => {
+            "aiomqtt: put `async with Client(…)` into a loop that catches `MqttError` and sleeps; \
+             only reading `client.messages` or publishing raises that error"
         }
-        (P::GaveUp(_), JavaScript) => {
+        (P::GaveUp(_), MqttJs) => {
             "MQTT.js: listen for `error`; version 5 needs `reconnectOnConnackError: true`"
         }
-        (P::NotNoticed { .. }, JavaScript) => {
+        (
+            P::Ended(_)
+            | P::EndedWithoutBroker(_)
+            | P::NoFirstConnection(_)
+            | P::NotBack(_)
+            | P::GaveUp(_),
+            Aiomqtt | MqttJs,
+        ) => always_retrying(library)?,
+        (P::NotNoticed { .. }, MqttJs) => {
             "MQTT.js 4 notices a silent link only with `reschedulePings: false`"
         }
-        (P::NoExpiry(_), Python) => {
+        (P::NoExpiry(_), PahoPython) => {
             "paho: `SessionExpiryInterval` in the `properties` of `connect`"
         }
-        (P::NotSubscribed(_), Python) => "paho: in `on_connect`",
-        (P::NoWill { .. }, Python) => "paho: `will_set` with `retain=True`, before `connect`",
+        (P::NotSubscribed(_), PahoPython) => "paho: in `on_connect`",
+        (P::NoWill { .. }, PahoPython) => "paho: `will_set` with `retain=True`, before `connect`",
+        (P::NoWill { .. }, Aiomqtt) => "aiomqtt: `will=Will(…, retain=True)` in `Client`",
         _ => return None,
     })
 }

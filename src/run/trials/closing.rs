@@ -7,88 +7,126 @@
 use std::cmp::Reverse;
 
 use super::problem::{Problem, Severity};
-use super::results::Outcome;
+use super::results::{Outcome, RatedProblem};
 use super::{Grade, Results, Trial};
 use crate::text::capitalized;
 use crate::verdict::{Cause, Diagnosis};
+use crate::world::printed_error::PrintedError;
 
 /// A failure or a likely mistake.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct ListedProblem {
     /// A sentence without its full stop.
     pub text: String,
     /// The trials that have shown it; none for a mistake that only its packets show.
     pub trials: Vec<Trial>,
-    /// What the program has printed in those trials.
-    pub errors: Vec<String>,
+    /// The errors with which the program or its threads have crashed in those trials.
+    pub crashes: Vec<PrintedError>,
     pub fix: Option<String>,
+    /// The errors that the program has printed and survived. They often have no part in the problem.
+    pub handled_errors: Vec<PrintedError>,
 }
 
-impl ListedProblem {
-    fn new(text: &str, fix: Option<String>) -> Self {
-        Self { text: capitalized(text), trials: Vec::new(), errors: Vec::new(), fix }
+/// A problem, and the outcome of the trial that has shown it.
+type Sighting<'a> = (&'a RatedProblem, &'a Outcome);
+
+/// All sightings of one problem, in the order of the trials.
+struct Group<'a>(Vec<Sighting<'a>>);
+
+impl Group<'_> {
+    fn accepts(&self, new: &RatedProblem) -> bool {
+        self.0.iter().any(|(old, _)| {
+            new.problem.is_same_as(&old.problem)
+                || new.covers_earlier && new.problem.gives_up_like(&old.problem)
+        })
+    }
+
+    /// The sighting that speaks for the group: the first of the worst ones.
+    fn worst(&self) -> &RatedProblem {
+        let all = self.0.iter().map(|(rated, _)| *rated);
+        all.min_by_key(|rated| Reverse((&rated.severity, rated.covers_earlier)))
+            .expect("a group begins with a sighting")
+    }
+
+    /// Its entry in the list. `quoted` collects the errors that the list has shown so far.
+    fn listed(&self, quoted: &mut Vec<PrintedError>) -> ListedProblem {
+        let worst = self.worst();
+        let widest = self.0.iter().map(|(rated, _)| *rated).find(|rated| rated.covers_earlier);
+        let mut listed = ListedProblem {
+            text: capitalized(&worst.problem.to_string()),
+            trials: self.0.iter().map(|(_, outcome)| outcome.trial).collect(),
+            fix: widest.unwrap_or(worst).fix.clone(),
+            ..ListedProblem::default()
+        };
+        listed.trials.dedup();
+        for (rated, outcome) in &self.0 {
+            let Some(error) = &outcome.printed else { continue };
+            // The error belongs to the worst problem of its trial.
+            if outcome.problems[0] != **rated || quoted.iter().any(|old| old.is_like(error)) {
+                continue;
+            }
+            quoted.push(error.clone());
+            if listed.text.contains(&error.message) {
+                continue;
+            }
+            if outcome.has_crashed {
+                listed.crashes.push(error.clone());
+            } else {
+                listed.handled_errors.push(error.clone());
+            }
+        }
+        listed
     }
 }
 
 impl Outcome {
-    /// Whether one of its problems is among [`Results::listed_problems`].
+    /// Whether one of its problems is bad enough for [`Results::listed_problems`].
     pub(crate) fn is_listed(&self) -> bool {
-        self.problems.iter().any(|(problem, _)| problem.severity(self.trial).is_listed())
+        self.problems.iter().any(|rated| rated.severity.is_listed())
     }
 }
 
 impl Results {
     /// The failures, and then the likely mistakes.
     pub(crate) fn listed_problems(&self) -> Vec<ListedProblem> {
-        let mut listed = self.problems_of_trials();
+        let mut groups = self.groups();
+        groups.retain(|group| group.worst().severity.is_listed());
+        groups.sort_by_key(|group| Reverse(group.worst().severity.clone()));
+        let mut quoted = Vec::new();
+        let mut listed: Vec<_> = groups.iter().map(|group| group.listed(&mut quoted)).collect();
         for diagnosis in self.other_causes() {
             if diagnosis.cause.is_client_mistake() {
-                listed.push(ListedProblem::new(&diagnosis.what, diagnosis.fix.map(str::to_owned)));
+                listed.push(ListedProblem {
+                    text: capitalized(&diagnosis.what),
+                    fix: diagnosis.fix.map(str::to_owned),
+                    ..ListedProblem::default()
+                });
             }
         }
         listed
     }
 
-    /// The distinct problems that the trials have found, the worst first.
-    fn problems_of_trials(&self) -> Vec<ListedProblem> {
-        let mut distinct: Vec<(&Problem, Severity, ListedProblem)> = Vec::new();
-        for outcome in &self.outcomes {
-            // The error belongs to the worst problem of its trial.
-            let mut error = outcome.error.clone();
-            for (problem, fix) in &outcome.problems {
-                let severity = problem.severity(outcome.trial);
-                if !severity.is_listed() {
-                    continue;
-                }
-                let same = distinct.iter().position(|(earlier, ..)| earlier.is_same_as(problem));
-                let index = same.unwrap_or_else(|| {
-                    let listed = ListedProblem::new(&problem.to_string(), fix.clone());
-                    distinct.push((problem, severity, listed));
-                    distinct.len() - 1
-                });
-                let (.., listed) = &mut distinct[index];
-                if !listed.trials.contains(&outcome.trial) {
-                    listed.trials.push(outcome.trial);
-                }
-                if let Some(error) = error.take()
-                    && !listed.errors.contains(&error)
-                {
-                    listed.errors.push(error);
-                }
+    fn groups(&self) -> Vec<Group<'_>> {
+        let mut groups: Vec<Group<'_>> = Vec::new();
+        for (rated, outcome) in self.sightings() {
+            match groups.iter_mut().find(|group| group.accepts(rated)) {
+                Some(group) => group.0.push((rated, outcome)),
+                None => groups.push(Group(vec![(rated, outcome)])),
             }
         }
-        distinct.sort_by_key(|(_, severity, _)| Reverse(*severity));
-        distinct.into_iter().map(|(.., listed)| listed).collect()
+        groups
     }
 
     /// The warnings about behaviour that is often intended, such as "it has no keep-alive".
-    pub(crate) fn choices(&self) -> Vec<&'static str> {
+    pub(crate) fn choices(&self) -> Vec<&str> {
+        let unlisted =
+            self.groups().into_iter().filter(|group| !group.worst().severity.is_listed());
         let mut choices = Vec::new();
-        for (_, severity) in self.problems() {
-            if let Severity::Choice(words) = severity
-                && !choices.contains(&words)
+        for (rated, _) in unlisted.flat_map(|group| group.0) {
+            if let Severity::Choice(words) = &rated.severity
+                && !choices.contains(&words.as_str())
             {
-                choices.push(words);
+                choices.push(words.as_str());
             }
         }
         choices
@@ -102,16 +140,16 @@ impl Results {
         causes
     }
 
-    fn problems(&self) -> impl Iterator<Item = (&Problem, Severity)> {
-        self.outcomes.iter().flat_map(|outcome| {
-            outcome.problems.iter().map(|(problem, _)| (problem, problem.severity(outcome.trial)))
-        })
+    fn sightings(&self) -> impl Iterator<Item = Sighting<'_>> {
+        self.outcomes
+            .iter()
+            .flat_map(|outcome| outcome.problems.iter().map(move |rated| (rated, outcome)))
     }
 
     /// Whether the trials have brought this cause about, and have judged it by themselves.
     fn has_judged(&self, cause: Cause) -> bool {
         let has_found =
-            |test: fn(&Problem) -> bool| self.problems().any(|(problem, _)| test(problem));
+            |test: fn(&Problem) -> bool| self.sightings().any(|(rated, _)| test(&rated.problem));
         match cause {
             Cause::NoSubscribe
             | Cause::CleanSession
@@ -129,7 +167,7 @@ impl Results {
             }
             // A program falls silent when a payload or an error has ended its network loop.
             Cause::Unacknowledged | Cause::KeepAlive => self.outcomes.iter().any(|outcome| {
-                outcome.has_lost_network_thread
+                outcome.has_lost_network_thread()
                     || (outcome.trial, outcome.grade) == (Trial::Payloads, Grade::Failed)
             }),
             _ => false,

@@ -195,7 +195,8 @@ impl Judge<'_> {
     /// Finds a will that is still retained although the client is back, or that its CONNECT no
     /// longer has.
     fn wrong_status(&self) -> Option<Problem> {
-        let mut wills = self.log.wills().map(|will| &will.message);
+        let wills = self.log.wills().map(|will| &will.message);
+        let mut wills = wills.filter(|will| !self.profile.is_own_state(will, self.log));
         if self.profile.stays_connected()
             && let Some(will) =
                 wills.find(|will| self.log.retained.get(&will.topic) == Some(&will.payload))
@@ -254,6 +255,8 @@ impl Judge<'_> {
             needs.push(Need::FixedId);
         } else if connect.client_id.as_str() == super::PROGRAM {
             needs.push(Need::IdOutsideTest);
+        } else if self.log.processes.len() == self.profile.first_process_count {
+            needs.push(Need::IdKnownToBeFixed);
         }
         if connect.clean_start {
             needs.push(if has_mqtt5 { Need::NoCleanStart } else { Need::PersistentSession });

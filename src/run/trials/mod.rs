@@ -18,6 +18,7 @@ mod advice;
 #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only the command has a report"))]
 mod closing;
 mod judge;
+mod library;
 mod log;
 mod payload;
 mod player;
@@ -38,7 +39,7 @@ mod tracebacks;
 use std::fmt;
 use std::time::Duration;
 
-pub(crate) use self::advice::Language;
+pub(crate) use self::library::Library;
 pub(crate) use self::results::{Grade, Results};
 #[cfg(feature = "live")]
 pub(crate) use self::results::{Outcome, TestRuling};
@@ -67,7 +68,8 @@ pub(crate) struct Plan {
     pub patience: Duration,
     /// A message that the client should answer.
     pub command: Option<Message>,
-    pub language: Option<Language>,
+    /// The library that the program's source names. Its stack traces may tell more.
+    pub library: Option<Library>,
     /// The port of a broker that was started for the test.
     pub port: Option<u16>,
 }
@@ -89,7 +91,7 @@ impl Plan {
             sees_closed_ports: is_program && cfg!(target_os = "linux"),
             patience: Duration::ZERO,
             command: None,
-            language: None,
+            library: None,
             port: None,
         }
     }

@@ -109,6 +109,8 @@ pub(super) enum Problem {
         payload: String,
         is_retained: bool,
     },
+    /// After its end, these topics beside that of its will still say that it is online.
+    OtherStatuses(Vec<Topic>),
     NotStopped(Duration),
     /// The harmful payloads, and the effect of the first one. None is named if only all together do
     /// harm.
@@ -128,6 +130,8 @@ pub(super) enum Problem {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Need {
     FixedId,
+    /// Only one of its processes was seen, so its client id may be random.
+    IdKnownToBeFixed,
     /// It has taken its client id from the test's `MQTT_CLIENT_ID`, and may otherwise have none.
     IdOutsideTest,
     /// Before MQTT 5, one flag stands for the next two.
@@ -158,11 +162,11 @@ pub(super) enum WhyOnline {
 }
 
 /// Where a problem stands at the end of a report, from the last place to the first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Severity {
     Unknown,
     /// It is often intended. These words say what the client does.
-    Choice(&'static str),
+    Choice(String),
     LikelyMistake,
     /// A likely mistake that misleads other clients.
     StaleStatus,
@@ -171,8 +175,8 @@ pub(super) enum Severity {
 
 impl Severity {
     /// Whether such a problem gets an entry of its own in the list at the end of a report.
-    pub(super) fn is_listed(self) -> bool {
-        self >= Self::LikelyMistake
+    pub(super) fn is_listed(&self) -> bool {
+        *self >= Self::LikelyMistake
     }
 }
 
@@ -199,31 +203,38 @@ impl Problem {
             | Self::MoreAnswers { .. }
             | Self::StateOverwritten { .. }
             | Self::NoWill { .. }
+            | Self::OtherStatuses(_)
             | Self::NotStopped(_) => Grade::Warning,
             Self::NoAttempt(_) | Self::Undecided(_) => Grade::Undecided,
             _ => Grade::Failed,
         }
     }
 
-    /// How the summary at the end of the report ranks the problem.
-    pub(super) fn severity(&self, trial: Trial) -> Severity {
-        Severity::Choice(match self {
+    /// How the end of the report ranks the problem. Nobody intends a crash, or a process that runs
+    /// on and does nothing, so these are never a choice.
+    pub(super) fn severity(&self, trial: Trial, has_crashed: bool) -> Severity {
+        let choice = match self {
             _ if self.is_failure() => return Severity::Failure,
             Self::NoAttempt(_) | Self::Undecided(_) => return Severity::Unknown,
             Self::NoWill { .. } => return Severity::StaleStatus,
-            Self::EndedWithoutBroker(_) => "it ends if there is no broker at the start",
-            Self::GaveUp(_) => "it gives up after a refused CONNECT",
-            Self::DroppedReadings { .. } => "it drops its readings during an outage",
+            Self::OtherStatuses(_) => return Severity::Choice(self.to_string()),
             Self::CleanSession(_) | Self::Qos0Subscription => "it misses messages while it is away",
-            Self::NotRepublished(_) => "it relies on the broker to keep its retained messages",
             Self::NoKeepAlive => "it has no keep-alive",
+            // A crash may have caused any of the following.
+            _ if has_crashed => return Severity::LikelyMistake,
+            Self::EndedWithoutBroker(_) => "it ends if there is no broker at the start",
+            Self::GaveUp(how) if how.is_ending() => "it ends after a refused CONNECT",
+            Self::DroppedReadings { .. } => "it drops its readings during an outage",
+            Self::NotRepublished(_) => "it relies on the broker to keep its retained messages",
             Self::StateOverwritten { .. } if trial == Trial::Restore => {
                 "it forgets its state when it restarts"
             }
-            Self::NotStopped(_) => "it does not end soon after SIGTERM",
-            Self::BadPayload(..) => "it cannot receive a large payload",
+            Self::BadPayload(_, harm) if **harm == Self::LostConnection => {
+                "it cannot receive a large payload"
+            }
             _ => return Severity::LikelyMistake,
-        })
+        };
+        Severity::Choice(choice.to_owned())
     }
 
     /// Whether two trials have shown one mistake. Different symptoms count as one if they have the
@@ -247,6 +258,24 @@ impl Problem {
                         matches!(problem, Self::MoreConnections { .. } | Self::KeepsReconnecting(_))
                     })
             }
+        }
+    }
+
+    /// Whether the two problems show the client giving up in the same way on different occasions,
+    /// such as at its start and after a lost connection. One fix then serves both.
+    pub(super) fn gives_up_like(&self, other: &Self) -> bool {
+        let stays_away =
+            |problem: &Self| matches!(problem, Self::NotBack(_) | Self::NoFirstConnection(_));
+        let is_same_way =
+            self.is_ending() && other.is_ending() || stays_away(self) && stays_away(other);
+        is_same_way && !self.is_same_as(other)
+    }
+
+    /// Whether the program has ended because it could not reach its broker.
+    pub(super) fn is_ending(&self) -> bool {
+        match self {
+            Self::GaveUp(how) => how.is_ending(),
+            _ => matches!(self, Self::Ended(_) | Self::EndedWithoutBroker(_)),
         }
     }
 
@@ -307,10 +336,11 @@ impl fmt::Display for Problem {
             Self::FalseSuccess => {
                 "it ended with exit status 0, although it had not connected".to_owned()
             }
-            Self::NotBack(time) | Self::NoFirstConnection(time) => {
+            Self::NotBack(time) => format!("it did not reconnect within {} s", time.as_secs()),
+            Self::NoFirstConnection(time) => {
                 format!("it did not connect within {} s", time.as_secs())
             }
-            Self::GaveUp(how) => how.to_string(),
+            Self::GaveUp(how) => format!("after a refused CONNECT, {how}"),
             Self::NoPause { attempts, within } => {
                 format!("it tried to connect {attempts} times in {} s", within.as_secs())
             }
@@ -392,6 +422,9 @@ impl fmt::Display for Problem {
                     "its last message on {topic} is still {payload} after its end, because it has \
                      no will there"
                 )
+            }
+            Self::OtherStatuses(topics) => {
+                format!("after its end, it still seems to be online on {}", listed(topics, 3))
             }
             Self::NotStopped(time) => {
                 format!("it had to be killed {} s after SIGTERM", time.as_secs())

@@ -8,11 +8,14 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use super::log::Log;
 use super::quotation::quoted;
 use super::series::Rhythm;
-use crate::mqtt::ClientId;
+use super::status::{says_offline, says_online};
 use crate::mqtt::packet::{Connect, Will};
+use crate::mqtt::{ClientId, Message};
 use crate::text::{joined, listed};
 use crate::verdict::Subscriptions;
 
@@ -26,6 +29,10 @@ pub(super) struct Profile {
     pub connections: Vec<Connect>,
     /// What `connections` was before the first trial.
     pub first_connections: Vec<Connect>,
+    /// How many processes the log had before the first trial.
+    pub first_process_count: usize,
+    /// The payloads of those wills on whose topics it said before the first trial that it is online.
+    offline_wills: Vec<Bytes>,
     pub subscriptions: Subscriptions,
     /// The rhythms of its regular topics, by their indexes in [`Log::series`].
     pub rhythms: BTreeMap<usize, Rhythm>,
@@ -77,6 +84,27 @@ impl Profile {
                 .flat_map(|link| Subscriptions::clone(&link.subscriptions))
                 .collect();
         }
+    }
+
+    /// Remembers how the client is before the first trial.
+    pub(super) fn note_beginning(&mut self, log: &Log) {
+        self.first_connections.clone_from(&self.connections);
+        self.first_process_count = log.processes.len();
+        let is_online = |will: &&Message| {
+            log.series_on(&will.topic).is_some_and(|own| {
+                own.payload != will.payload
+                    && (says_online(&own.topic, &own.payload) || says_offline(&will.payload))
+            })
+        };
+        let wills = self.wills().map(|will| &will.message).filter(is_online);
+        self.offline_wills = wills.map(|will| will.payload.clone()).collect();
+    }
+
+    /// Whether a will only repeats the state that the client has last published there, such as the
+    /// `OFF` of a lamp that is off. An `offline` after its usual `online` is no such state.
+    pub(super) fn is_own_state(&self, will: &Message, log: &Log) -> bool {
+        log.series_on(&will.topic).is_some_and(|own| own.payload == will.payload)
+            && !self.offline_wills.contains(&will.payload)
     }
 
     pub(super) fn stays_connected(&self) -> bool {

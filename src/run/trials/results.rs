@@ -6,9 +6,10 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::Trial;
-use super::problem::Problem;
+use super::problem::{Problem, Severity};
 use crate::text::{counted, joined};
 use crate::verdict::Diagnosis;
+use crate::world::printed_error::{ErrorKind, PrintedError};
 
 /// How a client has done in one trial, from the best grade to the worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,14 +43,24 @@ pub(crate) struct Outcome {
     /// What was observed, in a few words.
     pub text: String,
     /// An error that the program has printed. It is given only if the trial has failed, if the
-    /// trial is `payloads`, or if the error has ended a thread.
-    pub error: Option<String>,
+    /// trial is `payloads`, or if the program has crashed.
+    pub(super) printed: Option<PrintedError>,
+    /// Whether the program or one of its threads has crashed. If not, it has handled its error.
+    pub(super) has_crashed: bool,
     /// The fixes that no earlier outcome has.
     pub fixes: Vec<String>,
-    /// What was found, the worst first, each with its fix.
-    pub(super) problems: Vec<(Problem, Option<String>)>,
-    /// Whether an error has ended the program's network thread.
-    pub(super) has_lost_network_thread: bool,
+    /// What was found, the worst first.
+    pub(super) problems: Vec<RatedProblem>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(super) struct RatedProblem {
+    pub problem: Problem,
+    pub severity: Severity,
+    pub fix: Option<String>,
+    /// Whether the fix also serves the earlier problems in which the client
+    /// [gives up in the same way](Problem::gives_up_like).
+    pub covers_earlier: bool,
 }
 
 impl Outcome {
@@ -58,11 +69,20 @@ impl Outcome {
             trial,
             grade,
             text: text.to_owned(),
-            error: None,
+            printed: None,
+            has_crashed: false,
             fixes: Vec::new(),
             problems: Vec::new(),
-            has_lost_network_thread: false,
         }
+    }
+
+    /// The error that the program has printed, unless the text quotes it already.
+    pub(crate) fn error(&self) -> Option<&PrintedError> {
+        self.printed.as_ref().filter(|error| !self.text.contains(&error.message))
+    }
+
+    pub(super) fn has_lost_network_thread(&self) -> bool {
+        self.printed.as_ref().is_some_and(|error| error.kind == ErrorKind::EndedNetworkThread)
     }
 }
 

@@ -10,6 +10,8 @@ use crate::mqtt::Topic;
 
 /// These payloads mean "online" on any topic.
 const ONLINE: [&str; 4] = ["online", "connected", "alive", "available"];
+/// A will with one of these words says that its client is gone.
+const OFFLINE: [&str; 5] = ["offline", "disconnected", "unavailable", "lost", "dead"];
 /// These names of a topic's last level or of a JSON key are only used for a status.
 const STATUS_NAMES: [&str; 8] =
     ["lwt", "will", "lastwill", "last_will", "availability", "avail", "avty", "liveness"];
@@ -28,6 +30,13 @@ pub(super) fn says_online(topic: &Topic, payload: &[u8]) -> bool {
         });
     }
     is_online_under(last_level(topic), String::from_utf8_lossy(payload).trim().trim_matches('"'))
+}
+
+/// Whether a will says that its client is gone. Another will, such as `OFF`, may be a state that the
+/// client also has while it is connected.
+pub(super) fn says_offline(will: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(will);
+    text.split(|letter: char| !letter.is_alphabetic()).any(|word| is_one_of(word, &OFFLINE))
 }
 
 /// Whether a message without the retain flag is a status. Its topic must be named like one: on a

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
+use super::Library;
 use crate::world::lab_view::CommandView;
 use crate::world::printed_error::{ErrorKind, PrintedError, printed_errors};
 
@@ -20,6 +21,8 @@ pub(super) struct Tracebacks {
     lines: usize,
     /// The errors by the numbers of their lines, each with the time when it was first seen.
     all: BTreeMap<usize, (Duration, PrintedError)>,
+    /// The MQTT library that the stack traces lead through.
+    pub library: Option<Library>,
 }
 
 impl Tracebacks {
@@ -29,6 +32,7 @@ impl Tracebacks {
         }
         self.lines = program.line_breaks;
         let Some((whole_lines, _)) = program.output.rsplit_once('\n') else { return };
+        self.library = self.library.max(Library::in_output(whole_lines));
         let first_line = self.lines.saturating_sub(whole_lines.split('\n').count());
         let oldest = self.all.keys().next().copied().unwrap_or_default();
         for error in printed_errors(whole_lines) {
@@ -57,12 +61,8 @@ impl Tracebacks {
     ) -> Option<&PrintedError> {
         let is_calm =
             |at: &Duration| *at <= time.start && calm.iter().any(|calm| calm.contains(at));
-        let routine: Vec<_> = self
-            .all
-            .values()
-            .filter(|(at, _)| is_calm(at))
-            .map(|(_, error)| (&error.message, &error.place))
-            .collect();
+        let routine: Vec<_> =
+            self.all.values().filter(|(at, _)| is_calm(at)).map(|(_, error)| error).collect();
         let errors = self
             .all
             .values()
@@ -71,7 +71,7 @@ impl Tracebacks {
         errors
             .filter(|error| {
                 error.kind > ErrorKind::Traceback
-                    || !routine.contains(&(&error.message, &error.place))
+                    || !routine.iter().any(|usual| usual.is_like(error))
             })
             .min_by_key(|error| Reverse(error.kind))
     }

@@ -238,8 +238,12 @@ impl CommandNode {
         self.process = None;
         self.say(&how);
         let is_success = status.success();
-        let exit =
-            Exit { at: now, how: if is_success { how.clone() } else { format!("{how}{detail}") } };
+        let exit = Exit {
+            at: now,
+            how: if is_success { how.clone() } else { format!("{how}{detail}") },
+            // A shell or the supervisor reports a signal as 128 plus its number.
+            is_by_signal: matches!(status.code(), None | Some(129..160)),
+        };
         if !is_success {
             self.conduct.crash.get_or_insert_with(|| exit.how.clone());
         }

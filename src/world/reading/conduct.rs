@@ -75,6 +75,8 @@ pub(crate) struct Exit {
     pub at: Duration,
     /// "ended with exit status 1", with the line of its error.
     pub how: String,
+    /// Whether a signal has ended it, as after a segmentation fault.
+    pub is_by_signal: bool,
 }
 
 impl Attempts {

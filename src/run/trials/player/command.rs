@@ -17,6 +17,7 @@ use serde_json::{Map, Value};
 
 use super::waits::{SHORT_SLACK, SLACK};
 use super::{Findings, Player, Update};
+use crate::mqtt::Message;
 use crate::run::trials::Step;
 use crate::run::trials::problem::Problem;
 use crate::run::trials::quotation::{differences, quoted};
@@ -244,6 +245,14 @@ impl Player {
             let topic = self.log.series[answer.series].topic.clone();
             let Some(present) = self.log.retained.get(&topic).cloned() else { continue };
             let shown = quoted(&present);
+            let is_will = |will: &Message| will.topic == topic && will.payload == present;
+            if self.log.series[answer.series].payload != present
+                && self.profile.wills().any(|will| is_will(&will.message))
+            {
+                findings =
+                    Findings::undecided(&format!("its will has replaced its state on {topic}"));
+                continue;
+            }
             findings = match is_kept(&answer.first_state.unwrap_or_default(), &state, &present) {
                 Some(true) => Findings::success(format!("{topic} still says {shown}")),
                 Some(false) => {

@@ -59,7 +59,14 @@ impl Player {
         if let Some(stale) = statuses.iter().find(|status| self.is_stale(status)) {
             problems.push(self.why_stale(stale, began));
         }
-        if !problems.is_empty() {
+        let has_ended_well = problems.is_empty();
+        let others = self.retained_statuses().map(|status| status.topic);
+        let others: Vec<_> =
+            others.filter(|topic| statuses.iter().all(|status| status.topic != *topic)).collect();
+        if !others.is_empty() {
+            problems.push(Problem::OtherStatuses(others));
+        }
+        if !has_ended_well {
             return Findings { success: None, problems };
         }
         let will = self.profile.wills().next().map(|will| &will.message.topic);
@@ -69,7 +76,7 @@ impl Player {
             Some((topic, None)) => format!("nothing is retained on {topic}"),
             None => format!("ended after {:.1} s", took.as_secs_f32()),
         };
-        Findings::success(success)
+        Findings { success: Some(success), problems }
     }
 
     /// Whether the trial `kill` has anything to check.
@@ -97,7 +104,7 @@ impl Player {
         // A gateway has one will, and may retain `online` for each of its devices.
         if !with_wills.is_empty() {
             with_wills
-        } else if let Some(status) = self.retained_status() {
+        } else if let Some(status) = self.retained_statuses().next() {
             vec![status]
         } else if self.profile.wills().next().is_none()
             && let Some(status) = self.unretained_status()
@@ -108,20 +115,17 @@ impl Player {
         }
     }
 
-    /// The first retained message on the program's topics that looks like a status.
-    fn retained_status(&self) -> Option<Status> {
-        let (topic, payload) = self
-            .log
-            .series
-            .iter()
-            .filter_map(|series| self.log.retained.get_key_value(&series.topic))
-            .find(|(topic, payload)| says_online(topic, payload))?;
-        Some(Status {
-            topic: topic.clone(),
-            payload: payload.clone(),
-            is_retained: true,
-            is_will_retained: None,
-        })
+    /// The retained messages on the program's topics that look like a status.
+    fn retained_statuses(&self) -> impl Iterator<Item = Status> {
+        let own = self.log.series.iter();
+        own.filter_map(|series| self.log.retained.get_key_value(&series.topic))
+            .filter(|(topic, payload)| says_online(topic, payload))
+            .map(|(topic, payload)| Status {
+                topic: topic.clone(),
+                payload: payload.clone(),
+                is_retained: true,
+                is_will_retained: None,
+            })
     }
 
     /// A status without the retain flag. A message that the program repeats by itself does not

@@ -28,9 +28,19 @@ impl Player {
             (None, None) => self.tracebacks.worst(&(began..Duration::MAX), &self.calm),
         };
         let is_new_line = |error: &PrintedError| {
-            error.kind == ErrorKind::Line && old.is_none_or(|old| old.message != error.message)
+            error.kind == ErrorKind::Line && old.is_none_or(|old| !old.is_like(error))
         };
         traceback.cloned().or_else(|| self.last_error().filter(is_new_line))
+    }
+
+    /// Whether the program or one of its threads has ended in a way that it has not chosen. `error`
+    /// is the error of the trial.
+    pub(super) fn has_crashed(&self, error: Option<&PrintedError>) -> bool {
+        let kind = error.map(|error| error.kind);
+        let exit = self.program.as_ref().and_then(|program| program.conduct.exit.as_ref());
+        let is_abrupt =
+            kind == Some(ErrorKind::Traceback) || exit.is_some_and(|exit| exit.is_by_signal);
+        kind >= Some(ErrorKind::EndedThread) || self.log.exit_success() == Some(false) && is_abrupt
     }
 
     /// The error that has ended the network thread of the present process, with its time. None if

@@ -51,13 +51,14 @@ impl Player {
             && self.log.connections_since(since).len() == 1;
         self.calm.push(since..self.now);
         self.profile.learn(&self.log, &self.calm, self.now);
-        self.profile.first_connections.clone_from(&self.profile.connections);
+        self.profile.note_beginning(&self.log);
         if !self.plan.is_in_lab {
             // What it sends right after connecting is compared with that of later connections.
             self.note_greeting(since, 0);
         }
         self.report(Update::Sentence(self.profile.describe(&self.log)));
         self.learn_answers().await?;
+        self.report_hidden_wills();
         let minutes = self.estimate().as_secs().div_ceil(60);
         if minutes >= 2 {
             self.report(Update::Sentence(format!("The trials take about {minutes} minutes.")));
@@ -181,6 +182,18 @@ impl Player {
         times.sum()
     }
 
+    /// While a will equals the client's state, no trial can see whether the client replaces it.
+    fn report_hidden_wills(&self) {
+        for will in self.profile.wills().map(|will| &will.message) {
+            if self.profile.is_own_state(will, &self.log) {
+                self.report(Update::Unchecked(format!(
+                    "whether it replaces its will on {}, which equals its own state",
+                    will.topic
+                )));
+            }
+        }
+    }
+
     /// Reports what the test says nothing about.
     pub(super) fn report_unchecked(&self) {
         let Self { log, plan, .. } = self;
@@ -224,6 +237,11 @@ impl Player {
         if keeps_running && plan.trials.iter().any(|trial| trial.is_outage()) {
             unchecked
                 .push("long outages, in which a buffer may overflow or retries may end".to_owned());
+        }
+        let ends_program =
+            plan.trials.iter().any(|trial| matches!(trial, Trial::Kill | Trial::Stop));
+        if ends_program && self.has_status() {
+            unchecked.push("the status that Ctrl+C (SIGINT) leaves behind".to_owned());
         }
         unchecked.push("the contents of its messages".to_owned());
         for what in unchecked {

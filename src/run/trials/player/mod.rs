@@ -26,17 +26,18 @@ use crossbeam_channel::{Receiver, Sender};
 use self::announcement::Announcement;
 use self::command::Answer;
 use self::recovery::Greeting;
+use super::advice::Circumstances;
 use super::log::Log;
 use super::problem::Problem;
 use super::profile::{Profile, Style};
-use super::results::Outcome;
+use super::results::{Outcome, RatedProblem};
 use super::targets::can_be_reached;
 use super::tracebacks::Tracebacks;
 use super::{Grade, Plan, Step, Trial, advice};
 use crate::text::joined;
 use crate::trace::Entry;
 use crate::world::lab_view::CommandView;
-use crate::world::printed_error::{ErrorKind, PrintedError};
+use crate::world::printed_error::PrintedError;
 
 /// What has happened in the world since the last look.
 pub(super) struct Look {
@@ -169,10 +170,10 @@ impl Player {
         if let Some(why) = self.why_skipped(trial) {
             return Outcome::new(trial, Grade::Skipped, why);
         } else if let Some(problem) = self.why_not_worth_playing(trial) {
-            return self.outcome(trial, Findings::problem(problem), None);
+            return self.outcome(trial, Findings::problem(problem), None, false);
         } else if trial != Trial::LateBroker && !self.prepare(trial).await {
             let findings = Findings::undecided("it was not connected when the trial was to begin");
-            return self.outcome(trial, findings, None);
+            return self.outcome(trial, findings, None, false);
         }
         let began = self.now;
         let gaps_before = self.log.gaps;
@@ -184,6 +185,7 @@ impl Player {
             _ => self.play_outage(trial).await,
         };
         let error = self.error_of_trial(began, old_error.as_ref());
+        let has_crashed = self.has_crashed(error.as_ref());
         let has_ended_later =
             findings.problems.iter().any(|problem| matches!(problem, Problem::Ended(_)));
         // A program that has simply finished its work is not blamed for its end.
@@ -196,7 +198,7 @@ impl Player {
         if let Some(problem) = self.check_id(trial).await {
             findings.problems.push(problem);
         }
-        self.outcome(trial, findings, error)
+        self.outcome(trial, findings, error, has_crashed)
     }
 
     /// Returns a change of the client id, unless an earlier trial has reported it. A random id may
@@ -292,10 +294,12 @@ impl Player {
         trial: Trial,
         findings: Findings,
         error: Option<PrintedError>,
+        has_crashed: bool,
     ) -> Outcome {
         let Findings { success, mut problems } = findings;
-        problems
-            .sort_by_key(|problem| Reverse((problem.grade(), problem.severity(trial).is_listed())));
+        problems.sort_by_key(|problem| {
+            Reverse((problem.grade(), problem.severity(trial, has_crashed).is_listed()))
+        });
         let text = match success {
             Some(success) if problems.is_empty() => success,
             Some(success) => format!("{success}, but {}", joined(&problems, "and")),
@@ -303,18 +307,21 @@ impl Player {
         };
         let mut outcome =
             Outcome::new(trial, problems.first().map_or(Grade::Ok, Problem::grade), &text);
-        if let Some(error) = error {
-            outcome.has_lost_network_thread = error.kind == ErrorKind::EndedNetworkThread;
-            let matters = outcome.grade == Grade::Failed
-                || trial == Trial::Payloads
-                || error.kind >= ErrorKind::EndedThread;
-            // The text about the end of a process may quote this error already.
-            if matters && !text.contains(&error.message) {
-                outcome.error = Some(error.to_string());
-            }
+        outcome.has_crashed = has_crashed;
+        if outcome.grade == Grade::Failed || trial == Trial::Payloads || has_crashed {
+            outcome.printed = error;
         }
+        let has_lost_network_thread = outcome.has_lost_network_thread();
         for problem in problems {
-            let fix = advice::fix(&problem, &self.plan, outcome.has_lost_network_thread);
+            let covers_earlier = !has_lost_network_thread
+                && self.problems.iter().any(|(_, earlier)| problem.gives_up_like(earlier));
+            let circumstances = Circumstances {
+                plan: &self.plan,
+                library: self.plan.library.max(self.tracebacks.library),
+                has_lost_network_thread,
+                gives_up_elsewhere: covers_earlier,
+            };
+            let fix = advice::fix(&problem, &circumstances);
             if let Some(fix) = &fix
                 && self.fixes.insert(fix.clone())
             {
@@ -322,7 +329,8 @@ impl Player {
             }
             self.is_broken |= problem.outlasts_trial();
             self.problems.push((trial, problem.clone()));
-            outcome.problems.push((problem, fix));
+            let severity = problem.severity(trial, has_crashed);
+            outcome.problems.push(RatedProblem { problem, severity, fix, covers_earlier });
         }
         outcome
     }

@@ -66,7 +66,7 @@ impl Player {
         }
         let Some(back_at) = back_at else { return self.stayed_away(trial, &outage) };
         let pause = back_at.saturating_sub(repaired);
-        let mut problems = self.faults_during(trial, &outage);
+        let mut problems = self.faults_during(trial, &outage).await;
         if self.profile.style != Style::RunsOnce {
             let differences = self.settle(&outage.time).await;
             self.note_greeting(back_at, subscribes_before);
@@ -233,13 +233,11 @@ impl Player {
     }
 
     /// What was wrong with the client's attempts to connect during the outage.
-    fn faults_during(&self, trial: Trial, outage: &Outage) -> Vec<Problem> {
+    async fn faults_during(&mut self, trial: Trial, outage: &Outage) -> Vec<Problem> {
         let attempts = outage.attempts;
         let within = outage.length();
         let connections = self.profile.connections.len().max(1) as u64;
         let most = u64::from(MAX_ATTEMPTS_PER_SECOND) * within.max(OUTAGE).as_secs() * connections;
-        // A client that publishes this often need not ping, so only TCP notices the silence.
-        let relies_on_tcp = self.profile.periods().any(|period| period < self.profile.keep_alive());
         match trial {
             Trial::Reset if attempts > most => vec![Problem::NoPause { attempts, within }],
             Trial::Reset if outage.retries_quickly => {
@@ -247,11 +245,28 @@ impl Player {
             }
             Trial::Silence if attempts == 0 => vec![Problem::NotNoticed {
                 within,
-                relies_on_tcp,
+                relies_on_tcp: self.publishes_within_keep_alive().await,
                 has_pinged: self.log.last_ping.is_some(),
             }],
             _ => Vec::new(),
         }
+    }
+
+    /// Whether the client publishes so often that it need not ping. A short test has had no time to
+    /// learn that, and watches the client now.
+    async fn publishes_within_keep_alive(&mut self) -> bool {
+        let keep_alive = self.profile.keep_alive();
+        if self.profile.periods().any(|period| period < keep_alive) {
+            return true;
+        } else if self.plan.is_thorough {
+            return false;
+        }
+        let since = self.now + GREETING;
+        let limit = GREETING + keep_alive.min(GOOD_MINUTE.max(self.plan.patience));
+        self.wait_until("it has shown whether it publishes regularly", limit, |player| {
+            player.log.series.iter().any(|series| series.last() > since)
+        })
+        .await
     }
 
     /// What is wrong with a client that is back. `problems` are its lasting differences.

@@ -14,7 +14,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::Player;
-use super::waits::{SHORT_SLACK, SLACK};
+use super::waits::{GOOD_MINUTE, SHORT_SLACK, SLACK};
 use crate::mqtt::Topic;
 use crate::run::trials::judge::Judge;
 use crate::run::trials::problem::Problem;
@@ -108,7 +108,10 @@ impl Player {
         let longest =
             self.profile.rhythms.values().map(|rhythm| rhythm.due()).max().unwrap_or_default();
         // The client must have the time to connect, to subscribe and to publish its slowest topic.
-        let limit = self.usual_time_to_connect() + longest + 2 * self.profile.setup_time + SLACK;
+        let limit = self.usual_time_to_connect()
+            + longest.max(self.unseen_period(failure))
+            + 2 * self.profile.setup_time
+            + SLACK;
         self.wait_until("it subscribes and publishes as before", limit, |player| {
             let judge = player.judge(failure);
             let since = began.max(judge.recovered_at().saturating_sub(GREETING));
@@ -116,7 +119,7 @@ impl Player {
                 && judge
                     .differences()
                     .iter()
-                    .all(|problem| player.now >= since + player.grace_time(problem));
+                    .all(|problem| player.now >= since + player.grace_time(problem, failure));
             if !is_over {
                 steady_since = None;
                 return false;
@@ -132,8 +135,18 @@ impl Player {
         self.judge(failure).differences()
     }
 
+    /// The time that is allowed for a slow main loop, whose period a short test could not learn. It
+    /// grows with the failure, in which a message of that loop may have been lost.
+    fn unseen_period(&self, failure: &Range<Duration>) -> Duration {
+        const SLOW_LOOP: Duration = Duration::from_secs(20);
+        if self.plan.is_thorough || failure.is_empty() {
+            return Duration::ZERO;
+        }
+        GOOD_MINUTE.min(SLOW_LOOP + failure.end.saturating_sub(failure.start))
+    }
+
     /// How long a difference may last after the client has connected.
-    fn grace_time(&self, problem: &Problem) -> Duration {
+    fn grace_time(&self, problem: &Problem, failure: &Range<Duration>) -> Duration {
         let was_found_before =
             self.problems.iter().any(|(_, old)| discriminant(old) == discriminant(problem));
         let usual = match problem {
@@ -148,7 +161,7 @@ impl Player {
             _ if was_found_before || !problem.is_failure() => {
                 SHORT_SLACK + 2 * self.profile.setup_time
             }
-            _ => SLACK + 2 * self.profile.setup_time,
+            _ => SLACK.max(self.unseen_period(failure)) + 2 * self.profile.setup_time,
         };
         if problem.is_failure() { usual.max(self.plan.patience) } else { usual }
     }

@@ -118,7 +118,13 @@ impl Player {
         // Without a network loop, it learns of the end of its connection only with a ping or a
         // message.
         let ping = (self.profile.keep_alive() + SHORT_SLACK).min(MAX_WAIT);
-        let message = 2 * self.profile.periods().min().unwrap_or_default() + SHORT_SLACK;
+        let period = match self.profile.periods().min() {
+            Some(period) => period,
+            // It is probably there to publish, at a pace that a short test has not seen.
+            None if !self.plan.is_thorough && self.log.subscribes == 0 => Duration::from_mins(1),
+            None => Duration::ZERO,
+        };
+        let message = 2 * period + SHORT_SLACK;
         // A client that has failed to connect once is not waited for as long again.
         let usual = if has_given_up { 2 * SLACK } else { GOOD_MINUTE.max(ping) };
         usual.max(message).max(self.plan.patience + SHORT_SLACK) + self.back_off()

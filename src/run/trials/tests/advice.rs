@@ -2,8 +2,8 @@
 //! report. Each case plays one trial with a model client that has one mistake, its `Habit`.
 
 use super::lamp::{Habit, Model};
-use super::{PERIODS, only, paho, play};
-use crate::run::trials::{Language, Plan, Results, Trial};
+use super::{PERIODS, only, paho, plan, play};
+use crate::run::trials::{Library, Plan, Results, Trial};
 
 #[test]
 fn a_fix_asks_only_for_what_the_program_lacks() {
@@ -28,7 +28,10 @@ fn a_fix_asks_only_for_what_the_program_lacks() {
         ),
         (Habit::NeverNotices, Trial::Silence, "connect again if a PINGREQ gets no answer"),
     ] {
-        assert_eq!(play(only(trial), paho(habit)).outcomes[0].fixes, [expected], "{habit:?}");
+        // The trial before shows that the client id is fixed.
+        let plan = Plan { trials: vec![Trial::LateBroker, trial], ..only(trial) };
+        let outcomes = play(plan, paho(habit)).outcomes;
+        assert_eq!(outcomes[1].fixes, [expected], "{habit:?}");
     }
 }
 
@@ -36,7 +39,7 @@ fn a_fix_asks_only_for_what_the_program_lacks() {
 /// `lib/client.js`.
 #[test]
 fn a_javascript_program_that_misses_a_silent_link_is_told_of_its_option() {
-    let plan = Plan { language: Some(Language::JavaScript), ..only(Trial::Silence) };
+    let plan = Plan { library: Some(Library::MqttJs), ..only(Trial::Silence) };
     let results = play(plan, Model { period: PERIODS[0], ..paho(Habit::NeverNotices) });
     assert!(results.outcomes[0].fixes[0].contains("`reschedulePings: false`"));
 }
@@ -63,4 +66,62 @@ fn each_problem_is_listed_once_and_the_worst_first() {
         results.choices(),
         ["it ends if there is no broker at the start", "it misses messages while it is away"]
     );
+}
+
+#[test]
+fn the_fix_for_a_session_includes_an_id_that_is_not_known_to_be_fixed() {
+    let results = play(only(Trial::Reset), paho(Habit::CleanSession));
+    assert!(results.outcomes[0].fixes[0].contains("fixed client id"));
+}
+
+#[test]
+fn a_fix_names_only_the_error_of_the_known_library() {
+    for (library, habit, expected) in [
+        (None, Habit::NeedsBroker, [false, false]),
+        (Some(Library::PahoPython), Habit::NeedsBroker, [true, false]),
+        // This traceback leads through paho.
+        (None, Habit::CrashesWithoutBroker, [true, false]),
+        (Some(Library::Aiomqtt), Habit::CrashesWithoutBroker, [false, true]),
+    ] {
+        let results = play(Plan { library, ..only(Trial::LateBroker) }, paho(habit));
+        let fix = &results.outcomes[0].fixes[0];
+        assert_eq!(["OSError", "MqttError"].map(|error| fix.contains(error)), expected, "{fix}");
+    }
+}
+
+#[test]
+fn giving_up_at_the_start_and_later_is_one_problem_with_one_fix() {
+    for (habit, text) in
+        [(Habit::EndsClient, "It did not reconnect"), (Habit::CrashesWithoutBroker, "It ended")]
+    {
+        let results = play(plan(), paho(habit));
+        let problems = results.listed_problems();
+        let [problem] = &problems[..] else { panic!("{problems:?}") };
+        assert!(problem.text.starts_with(text), "{problem:?}");
+        assert_eq!(problem.trials[..2], [Trial::LateBroker, Trial::Reset]);
+        assert!(problem.fix.as_ref().expect("a fix").contains("also the first one"));
+        assert!(results.choices().is_empty());
+    }
+}
+
+#[test]
+fn a_crash_or_a_program_that_hangs_is_never_a_choice() {
+    for (habit, trial) in [
+        (Habit::CrashesWithoutBroker, Trial::LateBroker),
+        (Habit::CrashesWithoutBroker, Trial::Refusal),
+        (Habit::GivesUpIfRefused, Trial::Refusal),
+        (Habit::SmallBuffer, Trial::Payloads),
+        #[cfg(unix)]
+        (Habit::IgnoresSigterm, Trial::Stop),
+    ] {
+        let results = play(only(trial), paho(habit));
+        assert_eq!((results.listed_problems().len(), results.choices()), (1, vec![]), "{habit:?}");
+    }
+}
+
+#[test]
+fn a_log_line_with_a_time_is_quoted_once_and_not_as_a_crash() {
+    let problems = play(plan(), paho(Habit::OnlineOnce)).listed_problems();
+    assert!(problems[0].trials.len() > 1);
+    assert_eq!((problems[0].crashes.len(), problems[0].handled_errors.len()), (0, 1));
 }

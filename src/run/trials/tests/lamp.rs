@@ -132,6 +132,19 @@ pub(super) enum Habit {
     DiesBehindWildcard,
     /// After a reconnect, it also subscribes to `lamp/poweroff`, and ends at any message there.
     SubscribesLater,
+    /// Its will is `OFF` on the topic of its state, and it has no other status.
+    WillIsOff,
+    /// Like `WillIsOff`, but it does not publish its state after a reconnect.
+    WillStaysOff,
+    /// It queues `offline` when it loses its connection, and sends that after the next `online`.
+    QueuesOffline,
+    SecondStatus,
+    /// It publishes its status with each reading, and not after a reconnect.
+    StatusWithReadings,
+    /// Like `NeedsBroker`, but with an uncaught error.
+    CrashesWithoutBroker,
+    /// It runs on without trying again, after a failed attempt as after a lost connection.
+    EndsClient,
 }
 
 /// What Python prints after its heading, for an error in a callback of paho.
@@ -210,6 +223,10 @@ impl Lamp {
         self.has(habit) && self.connections > 1
     }
 
+    fn has_state_as_will(&self) -> bool {
+        self.has(Habit::WillIsOff) || self.has(Habit::WillStaysOff)
+    }
+
     /// One tick of the main loop: connects or handles packets, and publishes what is due.
     pub(super) fn run(&mut self, network: &mut Network) -> Result<(), ()> {
         let now = network.now;
@@ -264,6 +281,10 @@ impl Lamp {
                 network.output += TRACEBACK;
                 self.next_attempt = network.now + Duration::from_secs(40);
             }
+            Habit::OnlineOnce => {
+                let line = format!("[{:.2?}] ERROR: the broker has gone\n", network.now);
+                network.output += &line;
+            }
             Habit::LossEndsThread => self.end_thread(network),
             Habit::RestartsThread => {
                 self.end_thread(network);
@@ -283,14 +304,21 @@ impl Lamp {
     }
 
     fn schedule_attempt(&mut self, now: Duration, for_ever: bool) {
-        self.next_attempt =
-            if for_ever { Duration::MAX } else { now + Duration::from_secs(self.pause) };
+        self.next_attempt = if for_ever || self.has(Habit::EndsClient) {
+            Duration::MAX
+        } else {
+            now + Duration::from_secs(self.pause)
+        };
         self.pause = self.model.library.longest_pause.min(2 * self.pause);
     }
 
     fn connect(&mut self, network: &mut Network) -> Result<(), ()> {
         let is_clean = self.has(Habit::CleanSession);
-        let will = self.message("status", "offline", !self.has(Habit::WillNotRetained));
+        let will = if self.has_state_as_will() {
+            self.message("state", "OFF", true)
+        } else {
+            self.message("status", "offline", !self.has(Habit::WillNotRetained))
+        };
         let has_will =
             ![Habit::NoWill, Habit::OnlyAnnounces, Habit::Heartbeat].contains(&self.model.habit);
         let id = if self.has(Habit::RandomId) { self.started.as_millis() } else { 0 };
@@ -320,6 +348,10 @@ impl Lamp {
         match result {
             Ok(link) => self.greet(network, link),
             Err(_) if self.has(Habit::NeedsBroker) && self.connections == 0 => return Err(()),
+            Err(_) if self.has(Habit::CrashesWithoutBroker) => {
+                network.output += TRACEBACK;
+                return Err(());
+            }
             Err(_) if self.has(Habit::ShortPause) => {}
             Err(is_refused) => {
                 self.schedule_attempt(network.now, is_refused && self.has(Habit::GivesUpIfRefused));
@@ -362,12 +394,23 @@ impl Lamp {
                 self.publish(network, &format!("{index}/config"), "{}", true);
             }
         }
-        if !self.has_after_reconnect(Habit::OnlineOnce) {
+        if !self.has_after_reconnect(Habit::OnlineOnce)
+            && !self.has_after_reconnect(Habit::StatusWithReadings)
+            && !self.has_state_as_will()
+        {
             let unretained = [Habit::OnlineNotRetained, Habit::OnlyAnnounces, Habit::Heartbeat];
             self.publish(network, "status", "online", !unretained.contains(&self.model.habit));
         }
+        if self.has_after_reconnect(Habit::QueuesOffline) {
+            self.publish(network, "status", "offline", true);
+        }
+        if self.has(Habit::SecondStatus) {
+            self.publish(network, "availability", "online", true);
+        }
         self.is_on &= !self.has_after_reconnect(Habit::ResetsState);
-        if !self.has_after_reconnect(Habit::StateOnce) {
+        if !self.has_after_reconnect(Habit::StateOnce)
+            && !self.has_after_reconnect(Habit::WillStaysOff)
+        {
             self.publish_state(network);
         }
     }
@@ -455,7 +498,10 @@ impl Lamp {
             self.next_reading += self.model.period;
             self.unsent += 1;
         }
-        if self.link.is_some() && !network.is_silent() || self.has(Habit::DropsReadings) {
+        if self.link.is_some() && !network.is_silent()
+            || self.has(Habit::DropsReadings)
+            || self.has(Habit::StatusWithReadings)
+        {
             let topic =
                 if self.has_after_reconnect(Habit::ChangesTopic) { "None" } else { "temperature" };
             for _ in 0..std::mem::take(&mut self.unsent)
@@ -465,6 +511,7 @@ impl Lamp {
                     Habit::RegularState
                     | Habit::AnswerResetsTimer
                     | Habit::RegularStateGoesDeaf => self.publish_state(network),
+                    Habit::StatusWithReadings => self.publish(network, "status", "online", true),
                     Habit::Heartbeat => self.publish(network, "status", "online", false),
                     _ => self.publish(network, topic, "21", false),
                 }

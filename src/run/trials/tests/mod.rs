@@ -17,7 +17,7 @@ use self::lamp::{Habit, LIBRARIES, Lamp, Library, Model};
 use self::network::Network;
 use super::player::Look;
 use super::results::TestRuling;
-use super::{Grade, Language, Next, Plan, Results, Step, Subject, Tester, Trial, Who};
+use super::{Grade, Next, Plan, Results, Step, Subject, Tester, Trial, Who};
 use crate::mqtt::{Message, QoS, Topic};
 use crate::system::{Action, HostName, NodeName};
 use crate::trace::Event;
@@ -223,11 +223,11 @@ fn mistakes_in_connecting_are_found() {
     assert_findings(&[
         (Habit::NeedsBroker, "warn late-broker", "it ended"),
         (Habit::Crashes, "FAIL reset", "it ended"),
-        (Habit::NeverReconnects, "FAIL reset", "did not connect"),
+        (Habit::NeverReconnects, "FAIL reset", "did not reconnect"),
         (Habit::SecondConnectionDies, "FAIL reset", "1 of its 2 connections"),
         (Habit::NoPause, "FAIL reset", "tried to connect"),
         (Habit::ShortPause, "warn reset", "with none on a busy machine"),
-        (Habit::GivesUpIfRefused, "warn refusal", "did not connect"),
+        (Habit::GivesUpIfRefused, "warn refusal", "did not reconnect"),
     ]);
     let dropped = Model { library: PUB_SUB_CLIENT, ..paho(Habit::NoLoop) };
     assert!(first_finding(&play(plan(), dropped)).starts_with("FAIL reset"));
@@ -246,6 +246,7 @@ fn what_does_not_come_back_fails_and_other_differences_are_warnings() {
     assert_findings(&[
         (Habit::SubscribesOnce, "FAIL empty-disk", "subscribe to lamp/set"),
         (Habit::OnlineOnce, "FAIL reset", "says `offline`"),
+        (Habit::QueuesOffline, "FAIL reset", "says `offline`"),
         (Habit::StopsPublishing, "FAIL reset", "no longer publishes on lamp/temperature"),
         (Habit::EventsDie, "FAIL reset", "topics that change"),
         (Habit::CleanSession, "warn reset", "clean session"),
@@ -362,7 +363,11 @@ fn a_traceback_that_ends_the_network_thread_is_shown_and_ends_the_wait() {
         let model = |habit| Model { period: Duration::from_mins(1), ..paho(habit) };
         let (results, time) = play_timed(plan.clone(), model(habit));
         let outcome = &results.outcomes[0];
-        assert_eq!((outcome.grade, &outcome.error), (Grade::Failed, &error), "{habit:?}");
+        assert_eq!(
+            (outcome.grade, &outcome.error().map(ToString::to_string)),
+            (Grade::Failed, &error),
+            "{habit:?}"
+        );
         assert!(outcome.fixes[0].contains("callback"), "{outcome:?}");
         let silent_time = play_timed(plan, model(silent)).1;
         assert!(
@@ -443,14 +448,42 @@ fn what_was_not_decided_does_not_pass() {
 }
 
 #[test]
-fn a_fix_names_a_library_only_for_its_language() {
-    let names_paho = |program: &str| {
-        let plan =
-            Plan { language: Language::of(&[program.to_owned()]), ..only(Trial::LateBroker) };
-        play(plan, paho(Habit::NeedsBroker)).outcomes[0].fixes[0].contains("paho")
-    };
+fn a_will_that_equals_the_state_of_the_program_is_not_stale() {
+    let trials = Trial::ALL.into_iter().filter(|trial| *trial != Trial::Restore).collect();
+    let off = play(Plan { command: None, trials, ..plan() }, paho(Habit::WillIsOff));
+    assert_eq!(first_finding(&off), "");
+    assert!(off.not_checked().expect("a list").contains("replaces its will on lamp/state"));
+    // The command switches the lamp on.
+    assert_eq!(first_finding(&play(only(Trial::Reset), paho(Habit::WillIsOff))), "");
+    let problems = play(only(Trial::Reset), paho(Habit::WillStaysOff)).listed_problems();
+    let texts: Vec<_> = problems.iter().map(|problem| &problem.text).collect();
+    assert_eq!(texts, ["Its status on lamp/state says `OFF` while it is connected"]);
+}
+
+#[test]
+fn a_second_status_and_ctrl_c_are_named() {
+    let results = play(plan(), paho(Habit::SecondStatus));
+    assert_eq!(results.ruling(), TestRuling::Passed);
     assert_eq!(
-        ["venv/bin/python3.12", "./lamp.py", "node", "./lamp"].map(names_paho),
-        [true, true, false, false]
+        results.choices(),
+        ["after its end, it still seems to be online on lamp/availability"]
     );
+    assert!(results.not_checked().expect("a list").contains("Ctrl+C"));
+}
+
+#[test]
+fn no_single_trial_fails_a_slow_program_that_the_full_test_passes() {
+    for (habit, periods) in [
+        (Habit::Correct, [15, 30, 60]),
+        (Habit::NeverNotices, [15, 30, 50]),
+        (Habit::StatusWithReadings, [15, 20, 30]),
+    ] {
+        for period in periods.map(Duration::from_secs) {
+            for plan in Trial::ALL.map(only).into_iter().chain([plan()]) {
+                let results = play(Plan { command: None, ..plan }, Model { period, ..paho(habit) });
+                let found = first_finding(&results);
+                assert_ne!(results.ruling(), TestRuling::Failed, "{habit:?} {period:?} {found}");
+            }
+        }
+    }
 }
