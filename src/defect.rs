@@ -1,5 +1,6 @@
-//! Defects that tests plant, to check that the lab finds them. This module knows only their names.
-//! Each defect is one line where it happens: `if defect::is_planted(Defect::X)`.
+//! A *defect* is a deliberate bug that a test plants, to check that the lab finds it. This module
+//! knows only the names. Each defect is one line where it happens:
+//! `if defect::is_planted(Defect::X)`.
 //!
 //! A test plants one defect, simulates runs, and passes if the verdict reports a violation.
 //! `run/defect_tests.rs` does that for every defect, each in a scene that suits it.

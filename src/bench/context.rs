@@ -1,6 +1,6 @@
-//! Gives each *load*, one kind of traffic in `twinboard bench`, what it needs to run: the started
-//! brokers, the options and the stop flag. Its methods connect and subscribe clients before a
-//! measurement, and read what the brokers' processes use.
+//! Gives each load of [`bench`](mod@crate::bench) what it needs to run: the started brokers, the
+//! options and the stop flag. Its methods connect and subscribe clients before a measurement, and
+//! read what the brokers' processes use.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};

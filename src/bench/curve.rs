@@ -1,7 +1,7 @@
 //! Holds the results of `twinboard bench growth`, and shows them as a table, as JSON and as SVG.
 //!
-//! A [`Curve`] belongs to one broker (the *target*) and one [`Measure`]. For example, its points
-//! are the processor time per message with 1, 10, 100 … retained topics.
+//! A [`Curve`] belongs to one target and one [`Measure`]. For example, its points are the processor
+//! time per message with 1, 10, 100 … retained topics.
 
 use serde::Serialize;
 

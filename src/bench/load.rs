@@ -1,6 +1,5 @@
-//! Lists the *loads* of `twinboard bench`: the kinds of traffic under which brokers are measured.
-//! It knows the unit of each load's result, and which losses violate MQTT. The clients that make
-//! the traffic are in `loads`.
+//! Lists the loads of [`bench`](mod@crate::bench). It knows the unit of each load's result, and
+//! which losses violate MQTT. The clients that make the traffic are in `loads`.
 
 use serde::Serialize;
 

@@ -1,5 +1,5 @@
 //! Defines the command-line options that `twinboard bench` and `bench growth` share. The JSON
-//! report repeats them. A *load* is one kind of traffic, and a *target* is a measured broker.
+//! report repeats them.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,8 +1,5 @@
-//! Holds the results of `twinboard bench`, and computes their statistics.
-//!
-//! A [`LoadResult`] is one run of one kind of traffic (a *load*) on one broker (a *target*). A
-//! [`Cell`] has all rounds of that pair, and the [`Report`] has all cells. Their fields are the
-//! keys of `--format json`; `table` draws them for people.
+//! Holds the results of [`bench`](mod@crate::bench), and computes their statistics. The fields of
+//! these types are the keys of `--format json`; `table` draws them for people.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -1,6 +1,6 @@
 //! Draws the report of `twinboard bench` as text or Markdown. The first table has the main value
-//! for each kind of traffic (*load*) and each broker (*target*). The second has the details:
-//! latency, processor time, memory and losses.
+//! for each load and target. The second has the details: latency, processor time, memory and
+//! losses.
 
 use indicatif::HumanFloatCount;
 

@@ -1,8 +1,8 @@
-//! Defines the *targets* of `twinboard bench`, the brokers that can be measured, and starts them.
+//! Lists the targets of [`bench`](mod@crate::bench), and starts them.
 //!
 //! For each run, a target gets a temporary folder, generated config files, and new processes on
-//! free ports. Some targets measure what a feature of Twinboard costs: a *standby* is a second
-//! broker with a copy of the state, and a *cable* is the proxy that the lab puts into connections.
+//! free ports. Some targets measure what a feature of Twinboard costs, such as a standby or a
+//! cable.
 
 use std::fmt;
 use std::io;

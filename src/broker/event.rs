@@ -1,7 +1,7 @@
 //! The events by which a broker reports its decisions, and the sentence that each is shown as.
 //!
-//! They go into the broker's log and into the trace, the record of a run that windows and reports
-//! read. They tell what packets do not show, such as why a message was queued or dropped.
+//! They go into the broker's log and into the trace. They tell what packets do not show, such as
+//! why a message was queued or dropped.
 
 use std::fmt;
 

@@ -1,6 +1,5 @@
 //! The inputs and outputs of a broker, which does no I/O itself. Its caller owns the sockets, the
-//! clock and the store, real or simulated. A commit is a batch of state changes that the store
-//! writes to disk together. To dial is to open the connection of a bridge.
+//! clock and the store, real or simulated.
 //!
 //! ```text
 //! caller: Input ---> Broker::handle ---> Output ---> caller

@@ -1,10 +1,9 @@
 //! The broker: sessions, subscriptions, retained messages, wills and bridges, as a state machine
-//! without I/O. It uses no sockets, clocks, threads or system randomness, so the same code runs on
-//! a real network and in simulated time.
+//! without I/O.
 //!
 //! The caller passes each [`Input`] to [`Broker::handle`], and carries out the [`Output`]s. It also
-//! writes each [`Commit`], a batch of state changes, to the store on disk. An acknowledgement
-//! leaves only after the commit behind it is durable.
+//! writes each [`Commit`] to the store. An acknowledgement leaves only after the commit behind it
+//! is durable.
 //!
 //! ```text
 //!  Input ---> connections/ (CONNECT) ---> access/         bridges/ (remote brokers)
@@ -141,7 +140,6 @@ pub struct Broker {
     /// When [`Timer::Retained`] is due.
     retained_timer_at: Option<Duration>,
     next_message: u64,
-    /// Whether other brokers share all messages with this one.
     has_peers: bool,
     /// Whether the queue of a bridge or a peer was full when it was last looked at.
     has_full_link: bool,

@@ -2,8 +2,7 @@
 //! restarts their timers, and makes the bridges that the settings name.
 //!
 //! The store has each message once, and sessions refer to it by its number. The journal counts
-//! these references, so each is counted again here. `limits.has(Difference::X)` is true only in a
-//! broker that imitates mosquitto (`like_mosquitto`).
+//! these references, so each is counted again here.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,6 @@
 //! Decodes the packets of one connection through a cable. It remembers what later packets need: the
-//! protocol level, the client id and the topics.
-//!
-//! A cable is the lab's link between a client and its broker. Its faults and the recorded trace
-//! refer to packets by client and topic, although a PUBREC, for example, contains neither.
+//! protocol level, the client id and the topics. Faults and the trace refer to packets by client
+//! and topic, although a PUBREC, for example, contains neither.
 
 use std::collections::BTreeMap;
 

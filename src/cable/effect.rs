@@ -1,7 +1,5 @@
-//! The interface between a cable, the lab's link between a client and its broker, and the network
-//! faults that are set on it. The cable shows each packet to its faults as a [`PacketContext`], and
-//! each answers with a [`PacketAction`]. The *dialer* is the end that opened the connection, and
-//! the *target* is the end that accepted it.
+//! The interface between a [cable](crate::cable) and its faults. The cable shows each packet to its
+//! faults as a [`PacketContext`], and each answers with a [`PacketAction`].
 
 use std::fmt;
 use std::time::Duration;

@@ -1,7 +1,10 @@
-//! A *cable* is the lab's model of the network between a client or bridge and its broker. It
-//! forwards packets, unless a *fault* that was set on it drops, delays or repeats them, or ends the
-//! connection. Network faults happen nowhere else. A run in real time sends the bytes of its
-//! sockets through this code, and a simulated run sends its packets.
+//! A *cable* is the lab's model of the network between a client or bridge and its broker: a proxy
+//! that reports each packet. It forwards packets, unless a *fault* that was set on it drops, delays
+//! or repeats them, or ends the connection. Network faults happen nowhere else. The *dialer* is the
+//! end that opens a connection, and the *target* is the end that accepts it.
+//!
+//! The live world sends the bytes of its sockets through this code, and the simulated world sends
+//! its packets.
 //!
 //! ```text
 //! bytes ---> frame::first ---> PacketQueue::push

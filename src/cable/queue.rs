@@ -1,6 +1,5 @@
-//! The packets that wait in one direction of one connection through a cable, the lab's link that
-//! can delay, hold or lose them. The caller pushes what the sender has sent, and polls for what the
-//! receiver gets. The queue has no socket and no clock.
+//! The packets that wait in one direction of one connection through a cable. The caller pushes what
+//! the sender has sent, and polls for what the receiver gets.
 //!
 //! Faults decide about a packet when it is at the head of the queue. So a new fault also applies
 //! to packets that already wait. Only pings may overtake what a [`Hold`](super::fault::Hold) holds.

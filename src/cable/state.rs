@@ -1,8 +1,5 @@
-//! A cable: its faults, the commands that change them, and the decision about each packet.
-//!
-//! A cable is the lab's link between a client and its broker. Users and scripts disturb it with a
-//! [`CableCommand`]. The packets wait in the queues of their connections, which ask
-//! [`Cable::decide`] whether and when each one passes.
+//! The state of a cable: its faults, and the commands that change them. The packets wait in the
+//! queues of their connections, which ask [`Cable::decide`] whether and when each one passes.
 
 use std::fmt;
 use std::time::Duration;

@@ -1,7 +1,5 @@
-//! `twinboard balancer`: runs a load balancer in front of brokers that are already running.
-//!
-//! The balancer, which is in `net`, checks the brokers' health and routes each client to a healthy
-//! broker. This file reads its TOML file (see [`EXAMPLE`]), starts it, and waits for a signal.
+//! `twinboard balancer`: runs the load balancer of `net` in front of brokers that are already
+//! running. [`EXAMPLE`] shows its TOML file.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -123,8 +121,8 @@ fn read(path: &Path) -> anyhow::Result<Config> {
     Ok(config)
 }
 
-/// How the balancer reaches a broker. It always connects through a cable, the lab's proxy, which
-/// here has no faults and no observer.
+/// How the balancer reaches a broker. It always connects through a cable, which here has no faults
+/// and no observer.
 fn balanced_broker(broker: Broker) -> anyhow::Result<BalancedBroker> {
     let name = broker.name;
     let address = address(&broker.address).map_err(|why| anyhow!("broker {name}: {why}"))?;

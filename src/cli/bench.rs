@@ -1,7 +1,5 @@
-//! `twinboard bench`: measures brokers under load, side by side.
-//!
-//! The measuring is done in `crate::bench`, where a *target* is a broker, and a *load* is one kind
-//! of traffic. This file reads the options, shows the progress, and writes the results.
+//! `twinboard bench`: the options, the progress and the output of [`crate::bench`], which measures
+//! brokers under load.
 
 mod growth;
 mod sim;

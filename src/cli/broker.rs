@@ -2,10 +2,6 @@
 //!
 //! This file reads the configuration, opens the ports and the store, and starts the broker of
 //! `net`. Then it only handles signals, of which SIGHUP reloads the configuration.
-//!
-//! A *translator* is what a listener needs for TLS, WebSocket, HTTP or lines of text. A *standby*
-//! is a second broker that takes over from its primary; until then, a [`TextHold`] can keep its
-//! text clients waiting.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::path::PathBuf;
@@ -115,7 +111,7 @@ async fn serve(args: &Broker, conf: Config, mut log: Log) -> anyhow::Result<()> 
     // Before it listens: a process that sees the open port may send a signal at once.
     let signals = Requests::install()?;
     let text_hold =
-        if conf.origins.holds_text_clients { TextHold::new(&conf.settings) } else { None };
+        if conf.origins.settings.holds_text_clients { TextHold::new(&conf.settings) } else { None };
     let (listeners, translators): (Vec<_>, Vec<_>) =
         open_listeners(args, &conf, text_hold.as_ref())?.into_iter().unzip();
     if args.port.is_some() && !conf.listeners.is_empty() {
@@ -307,7 +303,7 @@ fn keep_listeners(started: &Config, reloaded: &mut Config) {
         }
     }
     reloaded.listeners.clone_from(&started.listeners);
-    reloaded.origins.text_listeners.clone_from(&started.origins.text_listeners);
+    reloaded.origins.settings.text_listeners.clone_from(&started.origins.settings.text_listeners);
 }
 
 /// The changed options that only a restart applies.
@@ -320,10 +316,14 @@ fn needs_restart(started: &Config, reloaded: &Config) -> Vec<&'static str> {
     let new = &reloaded.settings;
     let differs = [
         ("listener", ports(started) != ports(reloaded)),
-        ("protocol", started.origins.text_listeners != reloaded.origins.text_listeners),
+        (
+            "protocol",
+            started.origins.settings.text_listeners != reloaded.origins.settings.text_listeners,
+        ),
         (
             "hold_text_clients",
-            started.origins.holds_text_clients != reloaded.origins.holds_text_clients,
+            started.origins.settings.holds_text_clients
+                != reloaded.origins.settings.holds_text_clients,
         ),
         ("cluster", old.cluster != new.cluster || started.discovery != reloaded.discovery),
         ("connection", old.bridges != new.bridges),
@@ -334,7 +334,8 @@ fn needs_restart(started: &Config, reloaded: &Config) -> Vec<&'static str> {
     differs.into_iter().filter(|(_, differs)| *differs).map(|(option, _)| option).collect()
 }
 
-/// Opens the listeners, and reads the certificates of those with TLS.
+/// Opens the listeners, each with the translator that it needs for TLS, WebSocket, HTTP or lines of
+/// text. This reads the certificates.
 fn open_listeners(
     args: &Broker,
     conf: &Config,
@@ -344,7 +345,7 @@ fn open_listeners(
         conf.listeners.iter().map(|listener| (listener.port, &listener.transport)).collect();
     let translators = Translator::with_text_listeners(
         &transports,
-        &conf.origins.text_listeners,
+        &conf.origins.settings.text_listeners,
         text_hold,
         &conf.settings,
     );

@@ -1,8 +1,6 @@
-//! `twinboard cable` (internal): lets `twinboard bench` measure what a cable costs.
-//!
-//! A *cable* is the proxy that the lab puts into each connection, to report packets to an observer
-//! and to cause faults. This one has no faults. It leads to Twinboard's broker in the same process,
-//! or to another process, as in a running scenario.
+//! `twinboard cable` (internal): lets `twinboard bench` measure what a cable without faults costs.
+//! As in a running scenario, it leads to Twinboard's broker in the same process, or to another
+//! process.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -44,7 +42,6 @@ pub(crate) struct Cable {
     seen: bool,
 }
 
-/// Runs the cable.
 pub(crate) fn run(args: &Cable) -> anyhow::Result<ExitCode> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, args.port))
         .with_context(|| format!("port {} cannot be opened", args.port))?;

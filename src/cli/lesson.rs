@@ -1,8 +1,5 @@
-//! `twinboard lesson`: opens a lesson, or checks what lessons claim.
-//!
-//! A lesson is a scenario with a `lesson.md`, whose parts ask the learner to predict what happens.
-//! `--check` is for authors: it plays a lesson and its translations, and reports each claim that
-//! does not come true.
+//! `twinboard lesson`: opens a lesson, or checks what lessons claim. `--check` is for authors: it
+//! plays a lesson and its translations, and reports each claim that does not come true.
 
 use std::path::Path;
 use std::process::ExitCode;

@@ -1,8 +1,5 @@
-//! `twinboard matrix`: compares brokers by what they do to messages when something fails.
-//!
-//! A *trial* is a small scenario from `run::matrix`, and an *engine* is a broker implementation,
-//! such as mosquitto. This file runs each trial on each engine, in real time and several at once.
-//! It prints a table with a row for each trial and a column for each engine.
+//! `twinboard matrix`: compares brokers. It runs each trial of [`crate::run::matrix`] on each
+//! engine, in real time and several at once, and prints a table.
 
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -153,7 +150,7 @@ fn run_trial(
         Ok(system) => system,
         Err(why) => return cannot(why),
     };
-    // Twinboard's own clients stand in for rumqttd's bridges, so the trial would measure them.
+    // With the relay in place of bridges, the trial would measure Twinboard's own clients.
     if system.has_relay() {
         return cannot("rumqttd has no bridge that keeps a session or QoS 2".to_owned());
     }

@@ -1,10 +1,8 @@
 //! The command line, one file for each command. Commands read arguments and print results; the work
 //! is done in other modules.
 //!
-//! This file defines the commands, sets up the log, and calls the chosen command. Without a
-//! command, `windows` opens a *scenario*: a folder that describes brokers, clients and a script.
-//! The commands share `open` (finds a scenario), `script` (plays it) and `process` (output and
-//! signals).
+//! Without a command, `windows` opens a scenario. The commands share `open`, `script` and
+//! `process`.
 
 mod balancer;
 mod bench;

@@ -1,5 +1,4 @@
-//! `twinboard new`: copies a built-in scenario (`scenario.toml` and the config files of its
-//! brokers) into a new folder, for the user to change.
+//! `twinboard new`: copies a built-in scenario into a new folder, for the user to change.
 
 use std::path::PathBuf;
 use std::process::ExitCode;

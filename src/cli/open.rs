@@ -1,9 +1,9 @@
 //! Turns the scenario argument of a command into a system that can run.
 //!
 //! [`folder`] finds the files: those of a built-in scenario, of the user's scenario, or copies of
-//! the user's real config files. [`system()`] checks them, and builds the hosts, brokers and
-//! programs. For a run in real time, [`open`] also locks the data folder, where the brokers keep
-//! their state between runs. Small helpers that several commands need are here, too.
+//! the user's real config files. [`system()`] checks them, and builds the system. For a run in real
+//! time, [`open`] also locks the data folder. Small helpers that several commands need are here,
+//! too.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

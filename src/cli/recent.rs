@@ -9,7 +9,6 @@ use std::path::Path;
 
 use crate::files::folder::draft_time;
 
-/// The file that lists the recently opened folders.
 const FOLDERS_FILE: &str = "recent-folders";
 const MAX_FOLDERS: usize = 5;
 
@@ -39,16 +38,13 @@ pub(crate) fn add(root: &Path, folder: &Path) {
     }
 }
 
-/// The file with the names of the lessons that were finished.
 const LESSONS_FILE: &str = "lessons-done";
 
-/// The lessons that were finished.
 pub(crate) fn lessons(root: &Path) -> Vec<String> {
     let text = fs::read_to_string(root.join(LESSONS_FILE)).unwrap_or_default();
     text.lines().map(str::to_owned).collect()
 }
 
-/// Remembers that a lesson was finished.
 pub(crate) fn finish_lesson(root: &Path, name: &str) {
     let mut done = lessons(root);
     done.retain(|other| other != name);

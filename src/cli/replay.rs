@@ -1,9 +1,7 @@
 //! `twinboard replay`: repeats a run in simulated time, from its file or a link.
 //!
-//! A simulation is deterministic, so a saved run ([`RunSpec`]) needs little more than the scenario,
-//! the seed, and the *manual steps* that the user took. A run from `twinboard sim --seeds` also has
-//! a *schedule*: random steps that replace the scenario's script. `twinboard sim` plays its single
-//! runs with [`play`], too.
+//! A simulation is deterministic, so a [`RunSpec`] is all that it needs. `twinboard sim` plays its
+//! single runs with [`play`], too.
 
 use std::convert::Infallible;
 use std::path::Path;

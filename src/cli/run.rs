@@ -1,8 +1,5 @@
-//! `twinboard run`: plays a scenario's script in real time and without windows, for example in CI.
-//!
-//! It starts the scenario's brokers and clients with real sockets (a *live world*), lets
-//! `script::script_run` play the steps and check the expectations, and writes the report. A *board*
-//! is one machine of the scenario.
+//! `twinboard run`: plays a scenario's script in a live world without windows, for example in CI,
+//! and writes the report.
 
 use std::io::Write;
 use std::net::Ipv4Addr;

@@ -1,10 +1,8 @@
 //! `twinboard sim`: runs a scenario in simulated time, once or with thousands of random schedules.
 //!
-//! By default, `replay` plays the scenario's script. The two searches look for a run that breaks a
-//! *promise*, for example that an acknowledged QoS 2 message arrives exactly once. `--seeds` tries
-//! *schedules*: lists of clicks and faults that are drawn from a seed. `--explore` tries every
-//! order of the next few deliveries. `run::explore` does the work; this file shows progress and
-//! results.
+//! A single run is played by `replay`. Two searches of [`crate::run::explore`] look for a run that
+//! breaks a promise: `--seeds` tries random schedules, and `--explore` tries every order of the
+//! next few deliveries. This file shows their progress and results.
 
 use std::ops::Range;
 use std::process::ExitCode;

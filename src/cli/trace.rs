@@ -1,8 +1,6 @@
-//! `twinboard trace`: shows a trace, the file of all packets and events that `--trace` wrote.
-//!
-//! The entries are read one by one, and printed as lines or as a *ladder* (a sequence diagram), or
-//! written for Wireshark. For `--paths` and `--verdict` they go into a *ledger*, which tracks who
-//! should receive each message. The verdict says whether the promises of MQTT were kept.
+//! `twinboard trace`: shows a file that `--trace` wrote. The entries are read one by one, and
+//! printed as lines or as a ladder, or written for Wireshark. For `--paths` and `--verdict` they go
+//! into a ledger.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, ErrorKind, Seek, Write};

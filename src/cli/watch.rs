@@ -1,8 +1,7 @@
 //! `twinboard watch`: shows and judges the traffic between real clients and running brokers.
 //!
-//! Each broker gets a *cable* in front of it: a proxy that reports every packet, and can cause
-//! faults. The packets are printed, and recorded in a *ledger*, which tracks who should receive
-//! each message. At the end, the *verdict* says what was lost, duplicated or against the protocol.
+//! Each broker gets a cable in front of it. The packets are printed, and go into a ledger, which
+//! gives the verdict at the end.
 
 use std::io::{self, BufWriter, Write};
 use std::net::{Ipv4Addr, SocketAddr};

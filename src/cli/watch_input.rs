@@ -1,8 +1,7 @@
 //! Parses the commands that `twinboard watch` reads from standard input, and its `--fault` option.
 //!
-//! `watch` puts a *cable*, a proxy that can cause network faults, in front of each broker. Most
-//! commands change these cables: `2: fault drop = { packet = "PUBREC" }` drops the next PUBREC at
-//! the second broker, and `mend` clears the faults of all cables.
+//! Most commands change the cables in front of the brokers: `2: fault drop = { packet = "PUBREC" }`
+//! drops the next PUBREC at the second broker, and `mend` clears the faults of all cables.
 
 use std::sync::LazyLock;
 
@@ -13,7 +12,6 @@ use crate::cable::fault::{FORMS, NAMES};
 use crate::cable::{CableCommand, Fault};
 use crate::conf::{characters, toml_error};
 
-/// The answer to `help`.
 pub(crate) static HELP: LazyLock<String> = LazyLock::new(|| {
     let commands = [
         (r#"fault direction = "in", delay = { ms = 20 }"#, "a fault for one direction only"),

@@ -1,10 +1,8 @@
 //! The windows of a scenario: in real time for `twinboard` without a command, and in simulated time
 //! for `twinboard sim` and `twinboard replay`.
 //!
-//! This file starts a *world*, which runs the brokers and clients, and connects it to `gui`:
-//! snapshots go to the windows, and the user's requests come back. The *Lab* is the main window.
-//! Windows can be opened only once in a process, so the program starts itself again when the user
-//! chooses another scenario.
+//! This file starts a world, and connects it to `gui`. Windows can be opened only once in a
+//! process, so the program starts itself again when the user chooses another scenario.
 
 mod one_program;
 mod sensor_pipe;
@@ -246,7 +244,7 @@ fn next_arguments(next: &gui::Choice, engines: &[EngineOverride]) -> Vec<String>
     arguments
 }
 
-/// Starts this program again, because the window toolkit opens windows only once in a process.
+/// Starts this program again.
 fn start_again(mut program: process::Command) -> anyhow::Result<ExitCode> {
     #[cfg(unix)]
     return Err(program.exec()).context("the program cannot start itself again");

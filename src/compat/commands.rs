@@ -1,6 +1,5 @@
-//! Keeps the public channel of a running system (a *world*) working. Users of the library send
-//! [`Command`]s, but the world reads only the wider, private type [`Request`]. A thread converts
-//! the one into the other.
+//! Keeps the public channel of a world working. Users of the library send [`Command`]s, but the
+//! world reads only the wider, private type [`Request`]. A thread converts the one into the other.
 
 use std::{io, thread};
 

@@ -56,7 +56,7 @@ impl OldDraft {
     }
 }
 
-/// The root has its drafts where a data folder has them.
+/// Treats the root as a data folder, to reach the old drafts in it.
 pub(crate) fn with_old_drafts(root: &DataRoot) -> Data {
     Data::at(root.path.clone())
 }
@@ -185,7 +185,7 @@ fn adopt_states(
     Ok(())
 }
 
-/// Gives a folder without data that of its name, unless a namesake has taken it.
+/// Gives a system without data the data folder of its name, unless a namesake has taken that.
 pub(crate) fn adopt_by_name(root: &DataRoot, owner: &Owner, data: &Data) -> Result<(), DataError> {
     let old = Data::named(&root.path, &owner.name);
     let is_data = old.state().exists() || old.settings_file().exists();

@@ -1,5 +1,4 @@
-//! Carries a [`Fact`], such as "this broker has crashed", in an [`Event`] of the trace. `Event` is
-//! public, so a new variant would break the users of the library.
+//! Carries a [`Fact`] in an [`Event`] of the trace, because `Event` is [released](super).
 //!
 //! The fact is written as a note that begins with `$fact `, and goes on in JSON. So the format of traces stays the same, and
 //! older versions still read them.

@@ -1,7 +1,7 @@
 //! Marks some messages with fixed words, and recognizes them later. For example, a note that begins
 //! with `cause: ` is shown first in a report. A field would be cleaner, but the types that hold
-//! these messages are public, and a new field would break the users of the library. Only this file
-//! writes and reads the markers, so their words can change.
+//! these messages are [released](super). Only this file writes and reads the markers, so their
+//! words can change.
 
 use std::fmt::Display;
 

@@ -1,6 +1,5 @@
-//! Public methods that Twinboard itself no longer calls, except in tests. They were part of a
-//! published version of the library, so they stay for its users, and forward to the code that has
-//! replaced them.
+//! [Released](super) methods that Twinboard itself no longer calls, except in tests. They forward
+//! to the code that has replaced them.
 
 use std::ops::ControlFlow;
 use std::time::Duration;

@@ -1,6 +1,5 @@
-//! Carries a [`PrivateStep`], a newer kind of script step such as a line of the console, in
-//! [`StepAction`] and [`Command`]. These enums are public, so a new variant would break the users
-//! of the library.
+//! Carries a [`PrivateStep`] in [`StepAction`] and [`Command`], because these enums are
+//! [released](super).
 //!
 //! The step is written as the start of a program whose name is `$ ` and the step in JSON. No name in a scenario has a space,
 //! so no real program can be mistaken for a step.

@@ -1,6 +1,6 @@
 //! Keeps the public function that opens the windows working for users of the library. Its callers
-//! give it a channel of [`Command`]s to their running system (the *world*), but the windows send
-//! the wider, private type `Request`. A thread converts between the two.
+//! give it a channel of [`Command`]s to their world, but the windows send the wider, private type
+//! `Request`. A thread converts between the two.
 
 use std::sync::{Arc, OnceLock};
 use std::thread;

@@ -1,6 +1,5 @@
-//! The scenarios and lessons that are compiled into the program, so that it runs from any folder. A
-//! scenario describes a system: a `scenario.toml`, and a config file for each broker. In the
-//! repository, the files are in `broker-configs` and `assets/lessons`.
+//! The scenarios and lessons that are compiled into the program, so that it runs from any folder.
+//! In the repository, the files are in `broker-configs` and `assets/lessons`.
 
 /// The names of the built-in scenarios.
 pub const NAMES: &[&str] = &[

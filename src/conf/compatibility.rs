@@ -1,7 +1,6 @@
-//! Checks whether an engine supports what a config file asks for. An *engine* is the broker
-//! software that a board (a simulated machine) runs.
+//! Checks whether an engine supports what a config file asks for.
 //!
-//! Every broker is described by a `mosquitto.conf`, but rumqttd, nats-server and remote brokers
+//! Every broker is described by a `mosquitto.conf`, but rumqttd, nats-server and external brokers
 //! never read that file. So the user must be told before the start which lines have no effect, and
 //! which bridges would be refused.
 
@@ -237,7 +236,7 @@ fn check_abilities(engine: &Abilities, conf: &ConfText) -> Compatibility {
     result
 }
 
-/// Why a remote broker cannot have a bridge to a broker that the lab runs, and what to do.
+/// Why an external broker cannot have a bridge to a broker that the lab runs, and what to do.
 pub(crate) fn bridge_of_remote(conf: &ConfText) -> (String, String) {
     let what = "a remote broker is not started by the lab, so it does not get this bridge";
     let help = format!(

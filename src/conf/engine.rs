@@ -1,5 +1,4 @@
-//! The *engine* of a board: the broker software that this simulated machine runs. This file parses
-//! and prints the engines' names, as `scenario.toml` and the command line have them.
+//! Parses and prints the engines' names, as `scenario.toml` and the command line have them.
 //!
 //! ```text
 //! engine = "mosquitto"                      for a board, in its scenario

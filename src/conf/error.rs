@@ -1,6 +1,6 @@
 //! The type in which all parsers report a problem of a config file or a scenario: the file, the
-//! line, what is wrong, and what to do. It also serves for *notes*, which are shown but do not keep
-//! Twinboard's broker from starting. A [`Mistake`] is printed like this:
+//! line, what is wrong, and what to do. It also serves for the [notes](super::mosquitto) about a
+//! config file. A [`Mistake`] is printed like this:
 //!
 //! ```text
 //! board2.conf:7: `adress` is an option that neither mosquitto nor Twinboard knows

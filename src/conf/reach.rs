@@ -61,7 +61,7 @@ impl Config {
         if listeners.is_empty() {
             listeners.push(Listener::new(DEFAULT_PORT, Some("localhost".to_owned()), 0));
         }
-        let is_text = |index| self.origins.text_listeners.contains(&index);
+        let is_text = |index| self.origins.settings.text_listeners.contains(&index);
         listeners
             .into_iter()
             .enumerate()
@@ -92,7 +92,7 @@ impl Config {
     }
 
     fn login_of_listener(&self, listener: &Listener, is_text: bool) -> Login {
-        if self.origins.half_certificates.contains_key(&listener.line) {
+        if self.origins.access.half_certificates.contains_key(&listener.line) {
             return Login::BrokenTls;
         }
         let access = self.settings.access.at(Some(listener.port));
@@ -129,8 +129,8 @@ impl Config {
 
     /// Names the lines that open a listener, decide its login, and publish its port.
     fn deciding_lines(&self, listener: &Listener, published: Option<&Published>) -> String {
-        let half_certificate = self.origins.half_certificates.get(&listener.line);
-        let login_line = half_certificate.or(self.origins.logins.get(&listener.line));
+        let half_certificate = self.origins.access.half_certificates.get(&listener.line);
+        let login_line = half_certificate.or(self.origins.access.logins.get(&listener.line));
         let lines = [&listener.line].into_iter().chain(login_line).filter(|line| **line > 0);
         let mut places: Vec<_> = lines.map(|line| self.at(*line)).collect();
         if let Some(Published { place: (file, line), .. }) = published {

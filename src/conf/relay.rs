@@ -1,8 +1,5 @@
-//! Checks whether a relay can run a bridge of a config file.
-//!
-//! rumqttd has no usable bridges, and refuses some bridges of other brokers. Twinboard runs such a
-//! bridge as a *relay*: two MQTT clients, one at each broker, that pass the messages on. A relay
-//! supports only a part of the options of a `connection` section.
+//! Checks whether a relay can run a bridge of a config file. It supports only a part of the options
+//! of a `connection` section.
 
 use super::compatibility::alternatives;
 use super::mosquitto::line_numbers::BridgeLineNumbers;

@@ -1,9 +1,8 @@
-//! The limits of rumqttd, one of the brokers that Twinboard can run: its sizes, and the packets
-//! that it refuses or would crash on. The paths in the comments are those of rumqttd 0.20.
+//! The limits of rumqttd: its sizes, and the packets that it refuses or would crash on. The paths
+//! in the comments are those of rumqttd 0.20.
 //!
-//! They are in one place because several parts must agree on them: the adapter that runs rumqttd
-//! and keeps such packets from it, the relay that runs its bridges, the check of a system before
-//! the start, and the ledger, which explains why a message did not arrive.
+//! They are in one place because several parts must agree on them: the adapter that keeps such
+//! packets from rumqttd, the relay, the check of a system before the start, and the ledger.
 
 use std::fmt;
 

@@ -20,6 +20,9 @@ use crate::conf::advice::correction::Correction;
 use crate::conf::mosquitto::LineNumbers;
 use crate::text::with_slashes;
 
+/// The `persistence_location` of Debian's package of mosquitto.
+pub(crate) const PACKAGE_LOCATION: &str = "/var/lib/mosquitto/";
+
 /// Folders whose files come with every image.
 const IMAGE_FOLDERS: [&str; 2] = ["/usr/", "/etc/ssl/"];
 

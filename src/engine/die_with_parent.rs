@@ -9,8 +9,8 @@ use std::process::Command;
 /// The command of twinboard that starts another program in this way.
 pub const COMMAND: &str = "die-with-parent";
 
-/// The command that starts `program` through twinboard's own file, `own_executable`. Only Linux needs
-/// this. On Windows `child_process` ends the child, and other systems cannot.
+/// The command that starts `program` through twinboard's own file, `own_executable`. Only Linux
+/// needs this. On Windows `child_process` ends the child, and other systems cannot.
 pub(super) fn command(own_executable: &Path, program: &Path, arguments: &[OsString]) -> Command {
     if !cfg!(target_os = "linux") {
         let mut command = Command::new(program);

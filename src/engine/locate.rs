@@ -1,4 +1,5 @@
-//! Finds the file of a user's command in the same way on each system, so that one `scenario.toml` works on all of them.
+//! Finds the file of a user's command in the same way on each system, so that one `scenario.toml`
+//! works on all of them.
 
 use std::env;
 use std::io;
@@ -48,7 +49,8 @@ impl Search {
             let files = folders.iter().filter_map(|folder| self.file(folder, name));
             found.extend(files.map(|file| (*name, file)));
         }
-        // The folder `WindowsApps` comes last: it has files that only open its store if Python is not installed.
+        // The folder `WindowsApps` comes last: it has files that only open its store if Python is
+        // not installed.
         found.sort_by_key(|(_, file)| file.iter().any(|part| part == "WindowsApps"));
         // Windows needs the file itself. Other systems search for a name, and report a missing one.
         let hint = match found.into_iter().next() {
@@ -90,7 +92,8 @@ mod tests {
         MacFinder,
     }
 
-    /// `files` are on a `PATH` with the folders `venv`, `WindowsApps` and `bin`. The command runs in `lab`.
+    /// `files` are on a `PATH` with the folders `venv`, `WindowsApps` and `bin`. The command runs
+    /// in `lab`.
     fn locate(files: &[&str], word: &str, platform: Platform) -> String {
         let is_windows = platform == Platform::Windows;
         let is_from_finder = platform == Platform::MacFinder;

@@ -1,4 +1,5 @@
-//! The brokers that a board can run, and one type for all of them.
+//! Starts the broker of a board with its engine. [`RunningBroker`] is one type for all
+//! engines, and this file has what they share: errors, and finding programs and free ports.
 //!
 //! ```text
 //!                 +-- native      inside this program                            BrokerHandle
@@ -11,14 +12,12 @@
 //! rumqttd needs a process of its own, because its thread cannot be ended: the router waits at a
 //! channel and holds a sender of that channel itself [rumqttd 0.20, `router/routing.rs`]. The
 //! processes of rumqttd, mosquitto and nats-server can be killed, frozen and thawed, and they end
-//! when this program ends ([`die_with_parent`]). The user's own programs run in the same way: `own_program`.
+//! when this program ends ([`die_with_parent`]). The user's own programs run in the same way:
+//! `own_program`.
 //!
 //! [`conf::compatibility`](mod@crate::conf::compatibility) checks, before the start, what an engine
 //! cannot do of a conf. This module does not depend on worlds, windows and
 //! benchmarks.
-//!
-//! A *board* is one of the lab's simulated computers, and its *engine* is the broker implementation
-//! that it runs. This file has what the engines share: errors, and finding programs and free ports.
 
 pub mod die_with_parent;
 mod locate;

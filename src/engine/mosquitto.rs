@@ -84,7 +84,7 @@ pub async fn start(options: StartOptions<'_>) -> Result<(Process, Vec<SocketAddr
         if !matches!(entry.name(), "password_file" | "acl_file") {
             return None;
         }
-        let text = options.conf.origins.unsaved.get(entry.text())?;
+        let text = options.conf.origins.access.unsaved.get(entry.text())?;
         let file = state.join(format!("{}.{}", entry.name(), files.len()));
         files.insert(file.clone(), text.clone());
         Some(vec![entry.with_value(&file.display().to_string())])

@@ -1,15 +1,15 @@
-//! Derives the config file for a real mosquitto that the lab starts from the file that the user
-//! wrote. The lab must see and disturb all traffic, so its proxies (the *cables*) take the public
-//! ports, and mosquitto's listeners and bridges get private addresses. The text stays the same,
-//! except for a few lines that are changed or removed, each with a comment.
+//! Derives the config file for a mosquitto of the lab from the file that the user wrote. The lab
+//! must see and disturb all traffic, so cables take the public ports, and mosquitto's listeners and
+//! bridges get private addresses. Each line that is changed or removed gets a comment.
 //!
 //! ```text
 //! listener 1883 127.0.0.1   ->   # Twinboard: in place of `listener 1883 127.0.0.1`
 //!                                listener 40001 127.0.0.1
 //! ```
 //!
-//! The derived file opens ports only on the loopback, writes only into the state's folder, and reads no further config
-//! file. Lines that load a library stay: the world starts such a broker only with the user's consent.
+//! The derived file opens ports only on the loopback, writes only into the state's folder, and
+//! reads no further config file. Lines that load a library stay: the world starts such a broker
+//! only with the user's consent.
 //!
 //! This module handles text only: it starts no process and chooses no ports.
 
@@ -19,7 +19,8 @@ use std::path::Path;
 use crate::conf::mosquitto::options::Section;
 use crate::conf::mosquitto::{Document, Entry, is_own_option};
 
-/// Without this line, mosquitto 2.0 opens a WebSocket listener on all IPv6 addresses, whatever address it has.
+/// Without this line, mosquitto 2.0 opens a WebSocket listener on all IPv6 addresses, whatever
+/// address it has.
 const ONLY_IPV4: &str = "socket_domain ipv4";
 
 /// The values that replace those of the board's conf.

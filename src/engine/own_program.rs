@@ -25,7 +25,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_INPUT_LINES: usize = 256;
 /// So many bytes of output are kept.
 const MAX_OUTPUT: usize = 32 * 1024;
-/// At most so many bytes of output are read in each [`READ_INTERVAL`]. A program that prints more has to wait.
+/// At most so many bytes of output are read in each [`READ_INTERVAL`]. A program that prints more
+/// has to wait.
 const READ_BYTES: usize = 16 * 1024;
 const READ_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -87,8 +88,7 @@ pub(crate) struct OwnProgramOptions<'a> {
     pub folder: &'a Path,
     /// A variable without a value is removed.
     pub environment: Vec<(String, Option<String>)>,
-    /// Twinboard's executable. On Unix, it runs as a *supervisor* between the lab and the program,
-    /// and ends the program's processes if the lab dies.
+    /// Twinboard's executable. On Unix, it runs as a supervisor: see `process_tree`.
     pub own_executable: &'a Path,
     pub output: Output,
     /// Called after new output, and when the output has ended.
@@ -124,7 +124,8 @@ impl OwnProgram {
         #[cfg(not(unix))]
         let mut command = super::die_with_parent::command(own_executable, &program, &[]);
         let (from_program, to_lab) = io::pipe()?;
-        // Python would hold its output back, because that is no terminal, and use the code page of Windows.
+        // Python would hold its output back, because that is no terminal, and use the code page of
+        // Windows.
         let defaults =
             [("PYTHONUNBUFFERED", "1"), ("PYTHONIOENCODING", "utf-8"), ("NO_COLOR", "1")];
         command.args(arguments).current_dir(folder).envs(defaults);
@@ -177,7 +178,8 @@ impl OwnProgram {
         false
     }
 
-    /// A function that says whether one of its processes has a TCP socket with a local port. Only Linux says that.
+    /// A function that says whether one of its processes has a TCP socket with a local port. Only
+    /// Linux says that.
     #[cfg_attr(not(target_os = "linux"), expect(clippy::unused_self, reason = "Linux needs it"))]
     pub(crate) fn socket_finder(&self) -> impl Fn(u16) -> bool + Send + Sync + use<> {
         #[cfg(target_os = "linux")]
@@ -193,7 +195,8 @@ impl OwnProgram {
         matches!(self.child.try_wait(), Ok(Some(_)))
     }
 
-    /// How it has ended; none while it runs. After the end, it waits until the last output has been read.
+    /// How it has ended; none while it runs. After the end, it waits until the last output has been
+    /// read.
     pub(crate) async fn exit_status(&mut self) -> Option<ExitStatus> {
         /// The end of the output comes a moment before the end of the process.
         const EXIT_TIME: Duration = Duration::from_millis(20);
@@ -219,7 +222,8 @@ impl OwnProgram {
         }
     }
 
-    /// Asks it to end (`cleanly`), or kills it. Returns false if it has ignored the request, and was killed.
+    /// Asks it to end (`cleanly`), or kills it. Returns false if it has ignored the request, and
+    /// was killed.
     pub(crate) async fn end(mut self, cleanly: bool) -> bool {
         let has_obeyed = !cleanly || !self.ask_to_stop() || self.wait(STOP_TIMEOUT).await.is_some();
         self.kill();
@@ -232,7 +236,8 @@ impl OwnProgram {
         self.signal(Signal::Stop)
     }
 
-    /// Stops it without ending it, or lets it continue. Returns false if this system cannot do that.
+    /// Stops it without ending it, or lets it continue. Returns false if this system cannot do
+    /// that.
     pub(crate) fn freeze(&self, frozen: bool) -> bool {
         self.signal(if frozen { Signal::Freeze } else { Signal::Thaw })
     }

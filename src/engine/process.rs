@@ -132,7 +132,7 @@ impl Process {
         }
     }
 
-    /// Stops the process without ending it, or lets it continue. Its connections stay open.
+    /// Freezes or thaws the process. Its connections stay open.
     pub(super) fn freeze(&self, frozen: bool) -> Result<(), EngineError> {
         if self.signal(if frozen { Signal::Freeze } else { Signal::Thaw }) {
             return Ok(());

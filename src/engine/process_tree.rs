@@ -1,11 +1,13 @@
-//! A program of the user and all its children, as one thing that can be signalled and that ends with the lab.
+//! A program of the user and all its children, as one thing that can be signalled and that ends
+//! with the lab.
 //!
 //! ```text
 //! lab ---> supervisor (`twinboard supervise`) ---> the program ---> its children
 //! ```
 //!
-//! A lab that is killed cannot end anything, so the supervisor does that. On Linux, it also adopts the children whose
-//! parents have ended, so that none leaves the tree. On other Unix systems, the tree is a process group.
+//! A lab that is killed cannot end anything, so the supervisor does that. On Linux, it also adopts
+//! the children whose parents have ended, so that none leaves the tree. On other Unix systems, the
+//! tree is a process group.
 
 use std::ffi::OsString;
 use std::io;
@@ -29,16 +31,18 @@ const STOP_TIME: Duration = Duration::from_secs(15);
 /// Shells report the end by a signal as this exit status plus the number of the signal.
 const SIGNALLED: i32 = 128;
 
-/// The command that starts a program under a supervisor; its arguments can be added. `own_executable` is twinboard's own file.
+/// The command that starts a program under a supervisor; its arguments can be added.
+/// `own_executable` is twinboard's own file.
 pub(super) fn command(own_executable: &Path, program: &Path) -> Command {
     let mut command = Command::new(own_executable);
     command.args(["supervise", &std::process::id().to_string(), "--"]).arg(program);
     command
 }
 
-/// Runs a program until it ends or the process `lab` does, and then ends all that it has started. Returns its exit status.
-/// `is_stopping` becomes true when this process gets a stop signal. `on_orphans` is called if the program has ended with
-/// success, and has left other processes behind.
+/// Runs a program until it ends or the process `lab` does, and then ends all that it has started.
+/// Returns its exit status. `is_stopping` becomes true when this process gets a stop signal.
+/// `on_orphans` is called if the program has ended with success, and has left other processes
+/// behind.
 ///
 /// # Errors
 /// If the program cannot be started.
@@ -66,7 +70,8 @@ pub(crate) fn supervise(
         if getppid() != Pid::from_raw(lab) || deadline.is_some_and(|at| Instant::now() > at) {
             send(getpid(), Signal::KILL);
         } else if status.is_some() && deadline.is_none() {
-            // The stop signal may still be on its way to the flag. Many programs take a second one as "end at once".
+            // The stop signal may still be on its way to the flag. Many programs take a second one
+            // as "end at once".
             sleep(POLL_INTERVAL);
             let is_stopping = is_stopping.load(Ordering::Relaxed);
             if !is_stopping {
@@ -109,7 +114,8 @@ pub(super) fn signal(supervisor: &Child, signal: Signal) {
     send(supervisor, signal);
 }
 
-/// Whether a process under a supervisor has a TCP socket with this local port. [proc_pid_net(5), proc_pid_fd(5)]
+/// Whether a process under a supervisor has a TCP socket with this local port.
+/// [proc_pid_net(5), proc_pid_fd(5)]
 #[cfg(target_os = "linux")]
 pub(super) fn has_socket(supervisor: Pid, port: u16) -> bool {
     let tables = ["tcp", "tcp6"]
@@ -164,7 +170,8 @@ fn descendants(root: Pid) -> Vec<Pid> {
     let all = std::fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(|entry| {
         let pid = number(entry.file_name().to_str()?)?;
         let stat = std::fs::read(entry.path().join("stat")).ok()?;
-        // The name of the process stands in brackets, and may have any bytes. Its state and its parent follow.
+        // The name of the process stands in brackets, and may have any bytes. Its state and its
+        // parent follow.
         let stat = String::from_utf8_lossy(&stat);
         Some((number(stat.rsplit_once(')')?.1.split_whitespace().nth(1)?)?, pid))
     });

@@ -1,9 +1,5 @@
 //! One handle for a running broker, so that the lab can stop, kill and freeze it whatever its
-//! *engine* is: Twinboard's own (*native*) broker, a child process such as mosquitto, or a remote
-//! broker. What an engine cannot do is an error that says so.
-//!
-//! Clients reach a broker through the lab's proxies, the *cables*. This file only tells them where
-//! to forward to.
+//! engine is. What an engine cannot do is an error that says so.
 
 use std::net::SocketAddr;
 
@@ -40,7 +36,7 @@ impl RunningBroker {
         }
     }
 
-    /// The first private address of the broker, behind the cables; none for a remote broker.
+    /// The first private address of the broker, behind the cables; none if it is outside the lab.
     pub fn address(&self) -> Option<SocketAddr> {
         match self {
             Self::Native(broker) => broker.addresses().first().copied(),
@@ -106,7 +102,7 @@ impl RunningBroker {
         }
     }
 
-    /// Ends the broker as a power failure does. A remote broker is not ended.
+    /// Ends the broker as a power failure does. A broker outside the lab is not ended.
     pub async fn kill(self) {
         match self {
             Self::Native(broker) => broker.kill().await,
@@ -119,7 +115,7 @@ impl RunningBroker {
     /// nothing is lost.
     ///
     /// # Errors
-    /// When the broker is remote, or the system cannot freeze a process.
+    /// When the broker is outside the lab, or the system cannot freeze a process.
     pub async fn freeze(&self, frozen: bool) -> Result<(), EngineError> {
         match self {
             Self::Native(broker) if frozen => broker.freeze().await,

@@ -1,8 +1,7 @@
 //! The failures that a user can ask about, such as "broker `hub` is killed".
 //!
-//! A [`Failure`] can be examined in two ways. [`Failure::outcome`] quickly counts what it does to
-//! test messages, the *probes*. [`Failure::steps`] gives the script steps that cause and repair it
-//! in a *world*, a run of the whole system with its programs.
+//! [`Failure::outcome`] quickly counts what a failure does to the probes. [`Failure::steps`] plays
+//! it in a world, where *What if* and *Why?* show what it does to the system's own programs.
 
 use std::fmt;
 use std::time::Duration;

@@ -7,11 +7,9 @@
 //! one Failure -----------------------------------------'
 //! ```
 //!
-//! The probes run on [`net`]: the cores of the brokers, joined by wires. That takes a fraction of a millisecond, so the
-//! linter can repeat it for each fix that it tries. A test compares the outcomes with those of a simulated `World`.
-//!
-//! *What if* and *Why?* also show what a failure does to the system's own programs. For that, a [`Failure`] gives the
-//! steps that cause and repair it in a world.
+//! The test messages, called *probes*, run on [`net`]. That takes a fraction of a millisecond, so
+//! the linter can repeat it for each fix that it tries. A test compares the outcomes with those of
+//! a simulated world.
 
 mod failure;
 pub(crate) mod net;

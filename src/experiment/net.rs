@@ -1,9 +1,8 @@
 //! A small network of broker cores, joined by wires, on which the linter and the experiments send
 //! their test messages. No time passes, packets keep their order, and each commit is durable at once.
 //!
-//! A *core* is a broker's state machine without I/O, a *site* is a core with its simulated disk,
-//! and a *wire* stands for one TCP connection. A call such as [`Net::publish`] passes packets
-//! between the cores until none is left, and the caller then reads `events` and `received`.
+//! A call such as [`Net::publish`] passes packets between the cores until none is left. The caller
+//! then reads `events` and `received`.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -1,6 +1,5 @@
-//! The result of an experiment that sends test messages through one failure, such as the kill of a
-//! broker or the cut of a bridge. `probes` fills in an [`Outcome`]: what became of queued, retained
-//! and in-flight messages, and why. The linter and the windows show its text.
+//! What became of the queued, retained and in-flight probes in one failure, and why. The linter and
+//! the windows show its text.
 
 use std::fmt;
 

@@ -1,10 +1,6 @@
-//! Sends test messages (the probes) through one failure, and counts what arrives. [`of_broker`]
-//! restarts a single broker, and [`of_bridge`] cuts a bridge between two brokers. The rest of the
-//! system is left out, and the results are cached by the settings that matter.
-//!
-//! The linter and the windows use the results to say what a configuration loses. The brokers run in
-//! memory, in a [`Net`], where a *site* is the index of a broker. A *service* is a hosted MQTT
-//! broker whose restrictions are imitated.
+//! Sends the probes through one failure, and counts what arrives. [`of_broker`] restarts a single
+//! broker, and [`of_bridge`] cuts a bridge between two brokers. The rest of the system is left out,
+//! and the results are cached by the settings that matter.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -17,12 +13,12 @@ use crate::broker::event::DropReason;
 use crate::broker::service::{AsService, Reaction, Service};
 use crate::broker::settings::StartType;
 use crate::broker::{Address, BridgeSettings, Event, Limits, Settings, service};
+use crate::mqtt::heartbeat_topic::is_heartbeat;
 use crate::mqtt::packet::{Connect, ProtocolLevel, Subscribe};
 use crate::mqtt::{
     BridgeRule, BridgeRules, ClientId, Direction, Filter, Message, Packet, PacketId, QoS, Topic,
     TopicSet,
 };
-use crate::program::sensors::heartbeat::is_heartbeat;
 
 const TOPIC: &str = "t";
 /// The indexes of a bridge's two brokers in its [`Net`].

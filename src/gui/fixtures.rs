@@ -1,5 +1,4 @@
-//! The tests of the windows share these fixtures: an egui harness, ready-made snapshots of a
-//! running system, a dropped file, and a storage in memory.
+//! The fixtures that the tests of the windows share.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -13,9 +13,6 @@
 //! A program's window knows only the state of its program. The Lab knows the whole snapshot, and
 //! controls a run in simulated time. The application repaints after a new snapshot, after user
 //! input, and once a second while a countdown is visible.
-//!
-//! The *world* runs the brokers and programs (MQTT clients), in real or in simulated time, and a
-//! snapshot is its state at one moment. The *Lab* is the main window, with the map of the system.
 
 mod app;
 mod boards;

@@ -5,10 +5,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::fix::trial::Counts;
+use super::fix::baseline::Baseline;
 use super::fix::verify;
 use super::routing::Walks;
 use super::{Finding, Fix, Found, System, checks, find_all};
+use crate::conf::advice::allow::AllowedLine;
 
 /// How much is simulated. Each depth takes longer than the one before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,6 +36,20 @@ impl Examined {
     }
 }
 
+/// The file, the line and the check of each finding that a comment allows.
+pub(crate) struct AllowComments<'a>(BTreeSet<(&'a str, usize, &'a str)>);
+
+impl<'a> AllowComments<'a> {
+    pub(crate) fn new(lines: impl IntoIterator<Item = &'a AllowedLine>) -> Self {
+        let lines = lines.into_iter();
+        Self(lines.map(|allowed| (&*allowed.file, allowed.line, &*allowed.check_id)).collect())
+    }
+
+    pub(crate) fn allow(&self, finding: &Finding) -> bool {
+        finding.line.is_some_and(|line| self.0.contains(&(&*finding.file, line, finding.id)))
+    }
+}
+
 pub(crate) fn examine(
     system: &System,
     depth: Depth,
@@ -48,25 +63,19 @@ pub(crate) fn examine(
         walks = Arc::new(Walks::of(system, None));
         find_all(system, &walks)
     };
-    let counts = Counts::of_found(&found);
+    let baseline = Baseline::new(system, walks, &found);
     let confs = || system.nodes.iter().map(|node| &node.conf);
-    // A remote broker has other settings than the file that describes it here.
+    // An external broker has other settings than the file that describes it here.
     let remote: BTreeSet<_> =
-        confs().filter(|conf| conf.origins.is_remote).map(|conf| &conf.file).collect();
+        confs().filter(|conf| conf.origins.deployment.is_external).map(|conf| &conf.file).collect();
     found.retain(|Found { finding, .. }| {
         (finding.is_about_a_line() || !remote.contains(&finding.file)) && is_wanted(finding)
     });
-    let comments = confs().flat_map(|conf| &conf.origins.allowed);
-    let comments: BTreeSet<_> =
-        comments.map(|allowed| (&allowed.file, Some(allowed.line), &*allowed.check_id)).collect();
-    let allowed = found
-        .extract_if(.., |Found { finding, .. }| {
-            comments.contains(&(&finding.file, finding.line, finding.id))
-        })
-        .count();
+    let comments = AllowComments::new(confs().flat_map(|conf| &conf.origins.advice.allowed));
+    let allowed = found.extract_if(.., |found| comments.allow(&found.finding)).count();
     found.sort_by_cached_key(|Found { finding, .. }| {
         (std::cmp::Reverse(finding.severity), finding.file.clone(), finding.line)
     });
-    let found = verify::try_all(system, &walks, counts, found, depth);
+    let found = verify::try_all(baseline, found, depth);
     Examined { found, allowed }
 }

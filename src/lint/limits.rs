@@ -2,7 +2,6 @@
 //!
 //! Config files do not tell everything, such as the version of mosquitto, what a plugin does, or
 //! the settings of a remote broker. These lines tell the user how far the answer can be trusted.
-//! The *site* of a config is what is known about where its broker runs, for example in a container.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -145,7 +144,7 @@ fn add_unseen(conf: &Config, unseen: &mut Facts) {
         );
         unseen.add_gaps(vec![Gap::at(conf.at(1), fact)]);
     }
-    if container.has_unknown_version && conf.origins.other_broker.is_none() {
+    if container.has_unknown_version && conf.origins.deployment.other_broker.is_none() {
         let (file, line) = &container.place;
         let fact =
             format!("the version of mosquitto in the image `{}` is unknown", container.image_name);
@@ -172,7 +171,8 @@ fn add_unreadable(system: &System, unfollowed: &mut Facts) {
 /// What to try if a remote broker that may not be mosquitto refuses a bridge; empty if no bridge to
 /// such a broker has a default that others refuse.
 fn refused_defaults(system: &System, links: &[Link<'_>]) -> String {
-    let of_mosquitto = links.iter().filter(|link| link.conf.origins.other_broker.is_none());
+    let of_mosquitto =
+        links.iter().filter(|link| link.conf.origins.deployment.other_broker.is_none());
     let doubtful: Vec<_> = of_mosquitto
         .filter(|link| system.may_lead_to_other_broker(link) && link.service().is_none())
         .map(|link| link.settings)
@@ -251,7 +251,7 @@ fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
 fn assume_remote(system: &System, link: &Link<'_>, hint: &str, assumed: &mut Facts) {
     let Some(address) = link.settings.addresses.first() else { return };
     let fact = match (system.remote_node(link), link.service()) {
-        (Some(remote), _) if remote.conf.origins.other_broker.is_some() => {
+        (Some(remote), _) if remote.conf.origins.deployment.other_broker.is_some() => {
             format!("this broker accepts the bridge{hint}")
         }
         (Some(remote), _) if remote.conf.has_unseen_main_file() => {
@@ -277,8 +277,8 @@ fn assume_remote(system: &System, link: &Link<'_>, hint: &str, assumed: &mut Fac
 }
 
 pub(super) fn gaps_of_broker(Node { conf, .. }: &Node) -> Vec<Gap> {
-    if let Some(other) = conf.origins.other_broker {
-        let lines = conf.origins.unexamined.iter();
+    if let Some(other) = conf.origins.deployment.other_broker {
+        let lines = conf.origins.unread.options.iter();
         let lines =
             listed(lines.map(|(line, option)| format!("`{option}` in line {line}")), MAX_NAMES);
         let others = if lines.is_empty() { lines } else { format!(", and not {lines}") };
@@ -295,11 +295,11 @@ pub(super) fn gaps_of_broker(Node { conf, .. }: &Node) -> Vec<Gap> {
         .flat_map(|container| &container.unfollowed)
         .map(|setting| Gap::at((&setting.place.0, setting.place.1), &setting.what))
         .collect::<Vec<_>>();
-    let includes = conf.origins.unread_includes.iter().map(|line| {
+    let includes = conf.origins.unread.includes.iter().map(|line| {
         let is_of_image = conf.site().is_some_and(|site| site.image_files.contains(line));
         Gap::at(conf.at(*line), if is_of_image { OF_IMAGE } else { UNREADABLE })
     });
-    let plugins = conf.origins.plugins.iter().map(|plugin| {
+    let plugins = conf.origins.settings.plugins.iter().map(|plugin| {
         let fact = if plugin.is_for_persistence() {
             "this plugin counts as `persistence true`; its options are not followed"
         } else {
@@ -308,7 +308,7 @@ pub(super) fn gaps_of_broker(Node { conf, .. }: &Node) -> Vec<Gap> {
         Gap::at(conf.at(plugin.line), fact)
     });
     let mut gaps: Vec<_> = of_container.into_iter().chain(includes).chain(plugins).collect();
-    if let Some(line) = conf.origins.per_listener
+    if let Some(line) = conf.origins.access.per_listener
         && conf.image().is_some_and(|image| NO_OFFLINE_QUEUES.is_in(image))
     {
         let fact = "the table does not show the queued messages that this version drops with `per_listener_settings true`";

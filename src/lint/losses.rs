@@ -1,15 +1,14 @@
 //! The table of losses: what each failure of each broker and bridge loses, and what prevents that.
 //!
-//! A [`Row`] is one failure: a broker is restarted or killed, its container is replaced, or the
-//! connection of a bridge is cut. `experiment` simulates the failure with test messages, and runs
-//! again with each proposed change to verify it. A [`Way`] is the rules of a bridge that have one
-//! direction and one QoS. `report/losses.rs` prints the table.
+//! A [`Row`] is one failure: a broker is restarted or killed, its container is replaced, or a
+//! bridge is cut. `experiment` simulates the failure, and runs again with each proposed change to
+//! verify it. `report/losses.rs` prints the table.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use super::Proof;
-use super::fix::trial::Trials;
+use super::fix::preview::Previews;
 use super::fix::{Advised, Change, Fix, proposals, side_effects};
 use super::system::{Link, Node, System};
 use crate::conf::mosquitto::Config;
@@ -23,7 +22,7 @@ use crate::text::counted;
 /// bridges count.
 pub(crate) struct Losses<'a> {
     pub system: &'a System,
-    trials: Trials<'a>,
+    previews: Previews<'a>,
     pub rows: Vec<Row>,
 }
 
@@ -127,18 +126,19 @@ impl fmt::Display for Advice {
 
 impl<'a> Losses<'a> {
     pub(crate) fn of(system: &'a System) -> Self {
-        let trials = Trials::new(system);
+        let previews = Previews::new(system);
         let mut rows = Vec::new();
-        let is_simulated = |node: usize| system.nodes[node].conf.origins.other_broker.is_none();
+        let is_simulated =
+            |node: usize| system.nodes[node].conf.origins.deployment.other_broker.is_none();
         for (index, node) in system.nodes.iter().enumerate() {
             if is_simulated(index) && !node.conf.has_unseen_main_file() {
                 rows.extend(Row::of_broker(system, index));
             }
         }
-        for link in trials.links.iter().filter(|link| is_simulated(link.local_node)) {
+        for link in previews.links.iter().filter(|link| is_simulated(link.local_node)) {
             rows.extend(Row::of_bridge(system, link));
         }
-        Self { system, trials, rows }
+        Self { system, previews, rows }
     }
 
     /// The rows in which something is lost that need not be. A kill that loses the same as a
@@ -229,7 +229,7 @@ impl<'a> Losses<'a> {
         };
         let remedy = advised.instead_of(&fix).unwrap_or_else(|| {
             let proof = prove(&fix);
-            self.trials.examine(fix).words_with("", &proof)
+            self.previews.examine(fix).words_with("", &proof)
         });
         Advice { cause: format!("{cause}{second_cause}"), remedy: Some(remedy) }
     }
@@ -263,7 +263,7 @@ impl<'a> Losses<'a> {
                 of(node, if depends_on_folder { Effect::MovesStore } else { Effect::ChangesConfig })
             }
             Subject::Bridge { link, .. } => {
-                of(self.trials.links[link].local_node, Effect::ChangesConfig)
+                of(self.previews.links[link].local_node, Effect::ChangesConfig)
             }
         }
     }
@@ -273,7 +273,7 @@ impl<'a> Losses<'a> {
         if row.outcome?.retained? != Retained::Stale {
             return None;
         }
-        let link = &self.trials.links[*link];
+        let link = &self.previews.links[*link];
         let mut rules = ways.iter().flat_map(|way| &way.rules).copied();
         let both = rules
             .clone()
@@ -336,7 +336,8 @@ impl<'a> Losses<'a> {
                 "add `persistence_location /mosquitto/data/`, and mount a volume there in {file}:{line}"
             )),
         }?;
-        if let Some(risk) = side_effects::of_stale_retained(self.system, &self.trials.links, node) {
+        if let Some(risk) = side_effects::of_stale_retained(self.system, &self.previews.links, node)
+        {
             remedy += &format!("; but {risk}");
         }
         let cause = match &site.store_fault {
@@ -351,14 +352,14 @@ impl<'a> Losses<'a> {
         let proposals = match &row.subject {
             Subject::Broker { node, .. } => proposals::for_broker(self.system, *node, cause),
             Subject::Bridge { link, ways } => {
-                proposals::for_bridge(&self.trials.links[*link], ways, cause)
+                proposals::for_bridge(&self.previews.links[*link], ways, cause)
             }
         };
         let readable = proposals
             .iter()
-            .filter(|changes| Change::are_readable(changes, self.system, &self.trials.links));
+            .filter(|changes| Change::are_readable(changes, self.system, &self.previews.links));
         let verified = readable.filter_map(|changes| {
-            let (fix, changed) = Fix::new(self.system, &self.trials.links, changes);
+            let (fix, changed) = Fix::new(self.system, &self.previews.links, changes);
             let conf = |node| changed.get(&node).unwrap_or(&self.system.nodes[node].conf);
             self.loses_nothing(row, conf).then_some(fix)
         });
@@ -372,12 +373,12 @@ impl<'a> Losses<'a> {
                 !of_broker(&conf(*node).settings, Ending::Stop).is_loss()
             }
             Subject::Bridge { link, ways: before } => {
-                let link = &self.trials.links[*link];
+                let link = &self.previews.links[*link];
                 let local = &conf(link.local_node).settings;
                 let remote =
                     link.remote_node.map(|node| (&conf(node).settings, link.remote_port()));
                 let after =
-                    of_bridge(local, &local.bridges[link.index(&self.trials.links)], remote);
+                    of_bridge(local, &local.bridges[link.index(&self.previews.links)], remote);
                 before.iter().all(|old| {
                     let mut same = after.iter().filter(|new| {
                         new.direction == old.direction && new.rules.contains(&old.rules[0])

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use super::fix::trial::{NewFindings, Trials};
-use super::fix::verify::with_confs;
+use super::fix::baseline::with_confs;
+use super::fix::preview::{NewFindings, Previews};
 use super::fix::{BridgeOption, Change, Fix, Proof, proposals, variant_of};
 use super::routing::Walker;
 use super::system::{Link, System};
@@ -32,7 +32,7 @@ pub(super) fn opposite(link: &Link<'_>, direction: Direction, topic: &Topic) -> 
 
 /// The rules that one answer offers.
 pub(super) struct Offers<'a> {
-    trials: Trials<'a>,
+    previews: Previews<'a>,
     /// The changes so far that can all be made together, and their bridges.
     compatible: Vec<Change>,
     changed_links: BTreeSet<usize>,
@@ -43,7 +43,7 @@ pub(super) struct Offers<'a> {
 impl<'a> Offers<'a> {
     pub(super) fn new(system: &'a System) -> Self {
         Self {
-            trials: Trials::new(system),
+            previews: Previews::new(system),
             compatible: Vec::new(),
             changed_links: BTreeSet::new(),
             named: NewFindings::default(),
@@ -53,7 +53,7 @@ impl<'a> Offers<'a> {
     /// What to write so that the bridge forwards the message; none if the simulation finds no such
     /// rule. `published` is the QoS of a known publisher.
     pub(super) fn advice(&mut self, missing: &Missing, published: Option<QoS>) -> Option<String> {
-        let Trials { system, links, .. } = &self.trials;
+        let Previews { system, links, .. } = &self.previews;
         let changes = changes(system, links, missing, published)?;
         let (fix, confs) = Fix::new(system, links, &changes);
         let fixed = with_confs(system, confs);
@@ -79,7 +79,7 @@ impl<'a> Offers<'a> {
                 "; write `{direction}` in place of `both` if the rule has the wrong direction"
             );
         }
-        let new_findings = self.trials.new_findings(&changes).unwrap_or_default();
+        let new_findings = self.previews.new_findings(&changes).unwrap_or_default();
         words += &new_findings.words("then");
         if !self.add_if_compatible(missing.link, changes, new_findings) {
             words += "; do not combine this with the other fixes";
@@ -98,7 +98,10 @@ impl<'a> Offers<'a> {
         let named = self.named.clone().with(new);
         let all = [self.compatible.clone(), changes].concat();
         if !self.compatible.is_empty()
-            && self.trials.new_findings(&all).is_some_and(|found| !found.without(&named).is_empty())
+            && self
+                .previews
+                .new_findings(&all)
+                .is_some_and(|found| !found.without(&named).is_empty())
         {
             return false;
         }

@@ -10,8 +10,7 @@
 //! from `routing`, which sends test messages through simulated brokers. A check may propose
 //! changes, and `fix` verifies them by running all checks on the changed system.
 //!
-//! `examination` collects the findings for a report. The linter is behind `twinboard check`. It
-//! reads no files: its callers build the [`System`].
+//! The linter reads no files: its callers, such as `twinboard check`, build the [`System`].
 
 mod checks;
 mod doubts;
@@ -44,8 +43,9 @@ pub use system::{Client, Node, System};
 #[cfg(feature = "live")]
 pub(crate) use {
     checks::Harm,
+    examination::AllowComments,
+    fix::preview::{Counts, NewFindings},
     fix::safety,
-    fix::trial::{Counts, NewFindings},
     limits::limits,
     standstill::stands_still,
 };

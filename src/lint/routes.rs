@@ -1,9 +1,8 @@
 //! Answers "where does a message on this topic go?" for the commands and the window.
 //!
-//! `routing` simulates the message, and returns a [`Walk`] with a [`Hop`] for each crossing of a
-//! bridge. This file turns that into a [`Route`] for the user: the brokers that the message
+//! This file turns the message's [`Walk`] into a [`Route`] for the user: the brokers that it
 //! reaches, its topics there, the clients that receive it, and why the other bridges do not forward
-//! it. A *site* is the index of a broker in the simulation, and a *link* is a bridge.
+//! it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

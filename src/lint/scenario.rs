@@ -1,8 +1,7 @@
-//! Runs the linter on a scenario: the file that describes boards, each with a broker and programs.
+//! Runs the linter on a scenario, which also tells it what the programs publish and subscribe to.
 //!
-//! This file builds the linter's [`System`] from it, which then also knows what the programs
-//! publish and subscribe to. The constructors of the runnable `system::System` are here as well,
-//! because that system carries the linter's findings, and its module may not import the linter.
+//! The constructors of the runnable `system::System` are here as well, because that system carries
+//! the linter's findings, and its module may not import the linter.
 
 use super::examination::{Depth, Examined, examine};
 use super::{Client, Finding, Node, System, check};
@@ -93,9 +92,9 @@ pub(super) fn system(
             conf.settings.set_like_mosquitto();
             conf.count_plugin_as_persistence();
         } else if board.engine != Engine::Native {
-            conf.origins.other_broker = Some(board.engine.name());
+            conf.origins.deployment.other_broker = Some(board.engine.name());
         }
-        conf.origins.is_remote = matches!(board.engine, Engine::Remote(_));
+        conf.origins.deployment.is_external = matches!(board.engine, Engine::Remote(_));
         let ports = conf.ports();
         let is_behind_balancer = |port| {
             balancers
@@ -113,12 +112,12 @@ pub(super) fn system(
                 .map(|to| to.port)
                 .filter(|port| ports.contains(port))
                 .or(ports.iter().copied().next());
-            conf.origins.programs.insert(
+            conf.origins.programs.logins.insert(
                 program.name.clone(),
                 (program.link.username.clone(), port.unwrap_or_default()),
             );
             if program.setup.command().is_some() {
-                conf.origins.commands.push(program.name.clone());
+                conf.origins.programs.commands.push(program.name.clone());
             }
             client(scenario, program)
         });

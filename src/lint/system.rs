@@ -1,8 +1,4 @@
 //! The input of the linter: the config files of brokers that belong together, and their programs.
-//!
-//! A [`Node`] is a broker, a [`Client`] is a program, and a [`Link`] is a bridge whose address has
-//! been resolved to a broker of the system, where that is possible. The *site* of a config is what
-//! `files/discover` has found out about where its broker runs, and where its addresses lead.
 
 use std::collections::BTreeMap;
 
@@ -69,7 +65,7 @@ pub struct Link<'a> {
 impl System {
     /// The names of the user's own programs, which are not executed.
     pub(crate) fn commands(&self) -> impl Iterator<Item = &str> {
-        self.nodes.iter().flat_map(|node| &node.conf.origins.commands).map(String::as_str)
+        self.nodes.iter().flat_map(|node| &node.conf.origins.programs.commands).map(String::as_str)
     }
 
     /// Whether the files say what is published. Without programs, all messages come from outside.
@@ -103,7 +99,7 @@ impl System {
     pub(super) fn with_cluster_links(&self) -> Self {
         let mut joined = self.clone();
         let cluster_of = |node: &Node| {
-            if node.conf.origins.other_broker.is_some() {
+            if node.conf.origins.deployment.other_broker.is_some() {
                 return None;
             }
             node.conf.settings.cluster.clone()
@@ -213,7 +209,8 @@ impl System {
     /// Whether the remote broker of a bridge may be neither mosquitto nor Twinboard's, and so may
     /// refuse `try_private`.
     pub(super) fn may_lead_to_other_broker(&self, link: &Link<'_>) -> bool {
-        self.remote_node(link).is_none_or(|node| node.conf.origins.other_broker.is_some())
+        self.remote_node(link)
+            .is_none_or(|node| node.conf.origins.deployment.other_broker.is_some())
     }
 
     /// The broker to which a bridge connects; none if it is not in the system.

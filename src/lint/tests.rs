@@ -1,9 +1,5 @@
-//! Tests all checks of the linter (`twinboard check`) together: their ids and explanations, the
-//! order of findings, and that the proposed fixes work.
-//!
-//! A *system* has one broker for each config file. A *finding* has the id of its check, such as
-//! `loop`, or `dead-rule` for a bridge's `topic` line whose messages the remote broker refuses.
-//! Most tests use [`two_brokers`].
+//! Tests all checks together: their ids and explanations, the order of findings, and that the
+//! proposed fixes work. Most tests use [`two_brokers`].
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! A topic filter: what a client subscribes to. [MQTT 5.0, sections 4.7 and 4.8.2]
+//! Topic filters. [MQTT 5.0, sections 4.7 and 4.8.2]
 
 use std::fmt;
 use std::sync::Arc;

@@ -5,6 +5,7 @@
 pub mod bridge_rules;
 pub mod codec;
 pub mod filter;
+pub(crate) mod heartbeat_topic;
 pub mod kind;
 pub mod message;
 pub mod packet;

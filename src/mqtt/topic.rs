@@ -1,4 +1,4 @@
-//! A topic name, to which messages are published. [MQTT 3.1.1, section 4.7]
+//! Topic names. [MQTT 3.1.1, section 4.7]
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,9 +1,8 @@
-//! Finds among many sets of topics those that have a topic in common with another set, or contain it. The time
-//! depends on how many are found, not on how many there are.
+//! Finds among many [`TopicSet`]s those that have a topic in common with another set, or contain
+//! it. The time depends on how many are found, not on how many there are.
 //!
-//! A [`TopicSet`] is, in essence, the topics that a filter matches. The index is a trie with one
-//! node for each level. If it holds `a/#` and `+/b`, both overlap `a/+`, but only `a/#` covers it.
-//! Bridges use it to find the rules for a topic.
+//! The index is a trie with one node for each level. If it holds `a/#` and `+/b`, both overlap
+//! `a/+`, but only `a/#` covers it. Bridges use it to find the rules for a topic.
 
 use std::collections::BTreeMap;
 

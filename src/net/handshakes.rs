@@ -1,9 +1,9 @@
 //! Does the handshakes of connections that are not plain MQTT over TCP: clients may use TLS,
 //! WebSocket, HTTP or lines of text, and bridges may use TLS.
 //!
-//! Brokers and cables (the proxies that inject faults) understand only plain MQTT. So a handshake
-//! returns a [`Pipe`], an in-process connection with plain MQTT, and a [`Translation`], which the
-//! caller must run to move the data between that pipe and the socket.
+//! Brokers and cables understand only plain MQTT. So a handshake returns a [`Pipe`] with plain
+//! MQTT, and a [`Translation`], which the caller must run to move the data between that pipe and
+//! the socket.
 //!
 //! Callers give each connection its own task, so a slow or hostile handshake delays no other
 //! client.

@@ -1,8 +1,4 @@
-//! Runs brokers, cables and balancers in real time ("live"). Their logic is in pure cores without
-//! I/O; this module gives them tokio's sockets, timers and tasks.
-//!
-//! A cable is a proxy in front of a broker that reports each packet and can inject faults. A pipe
-//! replaces TCP between two tasks of this process. To dial is to open an outgoing connection.
+//! Gives the cores of brokers, cables and balancers tokio's sockets, timers and tasks.
 //!
 //! ```text
 //! listeners, LocalConnector --> connections (task, outbox) <--> owner task <--> store's thread

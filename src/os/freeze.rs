@@ -1,7 +1,6 @@
-//! Imitates SIGSTOP for a *node*, such as a broker or a client, that runs as tasks inside this
-//! process. While the node is frozen, its tasks are not polled. Its sockets stay open, the system
-//! accepts bytes until its buffers are full, and time passes. So its peers see a process that
-//! hangs.
+//! Imitates SIGSTOP for a node that runs as tasks inside this process. While the node is frozen,
+//! its tasks are not polled. Its sockets stay open, the system accepts bytes until its buffers are
+//! full, and time passes. So the other ends see a process that hangs.
 
 use std::future::{Future, poll_fn};
 use std::pin::pin;

@@ -1,6 +1,6 @@
-//! The program kind `alarm`: an MQTT client that watches the number on one topic, and compares it
-//! with a range. Whenever the result changes, it publishes `ok`, `low` or `high`, retained, on the
-//! topic `to`. With `range = [10, 30]`, the numbers 20, 25 and 31 give `ok` and then `high`.
+//! The program kind `alarm`, which compares the number on one topic with a range. Whenever the
+//! result changes, it publishes `ok`, `low` or `high`, retained, on the topic `to`. With
+//! `range = [10, 30]`, the numbers 20, 25 and 31 give `ok` and then `high`.
 
 use std::time::Duration;
 

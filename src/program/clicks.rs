@@ -1,10 +1,9 @@
 //! Tracks which clicks on sensor buttons the broker has not acknowledged yet, so that a board's
 //! window can mark these sensors as "not acknowledged".
 //!
-//! A click is acknowledged by the answer to any publication with the sensor that was made after the click.
-//!
-//! A sensor is identified by its *place*, its index in the program's list of sensors. A publication
-//! is identified by its [`Token`]; later publications have higher tokens.
+//! A click is acknowledged by the answer to any publication with the sensor that was made after the
+//! click. Later publications have higher [`Token`]s. A sensor is known by its
+//! [place](super::sensors::SensorSettings::sensors).
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,5 @@
 //! `client`: a plain MQTT client with subscriptions, a last will, and messages that it publishes once or
 //! again and again. It shows the last messages that it received.
-//!
-//! This is one of the program kinds that `scenario.toml` can put on a board. The first half of the
-//! file reads its keys. The second half is its state machine, which does no I/O.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,9 +9,9 @@ use serde::Deserialize;
 use super::keys::{Keys, parse_qos, parse_seconds};
 use super::kind::{Facts, Kind, Start, start};
 use super::resubscribe::Resubscribe;
-use super::sensors::heartbeat::is_heartbeat;
 use super::state::ReceivedMessage;
 use super::{ConnectOptions, ConnectionState, Input, Output, Program, ProgramState, Token};
+use crate::mqtt::heartbeat_topic::is_heartbeat;
 use crate::mqtt::packet::ProtocolLevel;
 use crate::mqtt::{Filter, Message, QoS, Topic};
 

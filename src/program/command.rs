@@ -1,8 +1,6 @@
 //! The program kind `command`: a program of the user, in any language, which the lab runs as a
-//! process (`engine/own_program.rs`). This file reads its keys in `scenario.toml`. The lab cannot
-//! look inside the process, so a [`Mirror`] infers the sensor values for the program's window from
-//! clicks and packets. A sensor's *place* is its index in the key `sensors`. The program's *own*
-//! sensors can be clicked; the others belong to other boards, and are only shown.
+//! process (`engine/own_program.rs`). This file reads its keys, and has the [`Mirror`] that fills
+//! its window. Its sensors are described as in [`super::sensors`].
 //!
 //! ```text
 //! click ---> Mirror ---> a line for its standard input: {"sensor_2": false}

@@ -1,10 +1,7 @@
 //! What happened to a program: the difference of its states before and after an input.
 //!
-//! This file knows nothing of how a program changes its state.
-//!
-//! A program is one of the lab's MQTT clients. Whoever runs it calls [`Event::between`] after each
-//! input, and records the events in the *trace*, the history of the run. A *counter* is the test
-//! publisher of 1, 2, 3 …, and a *tally* the subscriber that checks these numbers.
+//! Whoever runs a program calls [`Event::between`] after each input, and records the events in the
+//! trace. This file knows nothing of how a program changes its state.
 
 use std::fmt;
 

@@ -1,8 +1,7 @@
 //! Typed access to the TOML keys of one program in `scenario.toml`.
 //!
-//! Each kind of program (counter, alarm and so on) has a `read` function that takes its values from
-//! [`Keys`]. A wrong value does not end the reading. It is recorded as a [`KeyMistake`] with its
-//! position, so that the user sees several mistakes at once.
+//! A wrong value does not end the reading. It is recorded as a [`KeyMistake`] with its position, so
+//! that the user sees several mistakes at once.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -53,7 +52,7 @@ pub struct Keys {
     pub(super) of_sensors: BTreeMap<SensorName, String>,
     /// The topics that sensors name with their key `topic`.
     pub(super) own_topics: Vec<SensorTopic>,
-    /// Readers for the sensors of other boards, which a window shows as tiles.
+    /// Readers for the tiles of other boards' sensors.
     pub(super) tiles: Vec<TileReader>,
     pub(super) sensors: Vec<super::sensors::Sensor>,
     pub(super) sensor_topics: Vec<SensorTopic>,

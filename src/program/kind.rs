@@ -1,11 +1,6 @@
-//! Describes programs before they run. Each kind of program defines one [`Kind`] in its own file. A [`Setup`] is one
-//! program of a kind with its keys from `scenario.toml`, and can start it. Both worlds, the windows, the map, the
+//! Describes programs before they run. For example, `counter` is a [`Kind`], and a counter with
+//! `rate = 10` is a [`Setup`], which can be started. Both worlds, the windows, the map, the
 //! terminal and the reports know programs only through these types.
-//!
-//! A program is one of the lab's MQTT clients, and its *keys* are its TOML settings: the kind
-//! `counter` with `rate = 10` is a setup. A *world* runs programs in real or in simulated time. The
-//! *console* is where users type `mosquitto_pub` and `mosquitto_sub` lines, and a *tile* shows a
-//! sensor of another board in a window.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,5 +1,5 @@
-//! The programs: the MQTT clients that run on the lab's simulated computers, the *boards*. Each is
-//! a pure state machine, which a *world* drives in real or in simulated time.
+//! A *program* is an MQTT client on a board, which the lab starts and stops. Each built-in program
+//! is a pure state machine, which a world drives.
 //!
 //! ```text
 //! click, MQTT ---> Input ---> Program::handle(now, input) ---> Output ---> MQTT
@@ -9,15 +9,8 @@
 //!
 //! A program knows only its inputs. All times are times of its world.
 //!
-//! How no state is lost: on each connection a program subscribes and then publishes a fence, which
-//! is a message to itself. Of each topic, the last message before the fence is what the broker kept
-//! ([`fence`]). Until the fence is back, a program publishes only if it knows all sensors. So
-//! neither a default nor a null replaces a state that a broker kept. After the fence it trusts its
-//! own sensors, not echoes of older messages. It publishes its state again on each connection, so
-//! the client's queue is never the only copy ([`sensors`]).
-//!
-//! Each kind of program has its own file, and a [`Kind`] in [`KINDS`]. Only `driver` has sockets, clocks and tasks;
-//! everything else here is pure.
+//! Each kind of program has its own file, and a [`Kind`] in [`KINDS`]. Only `driver` has sockets,
+//! clocks and tasks.
 
 pub mod alarm;
 mod clicks;

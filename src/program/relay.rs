@@ -2,9 +2,8 @@
 //! topic. Two workers can act as a primary and its backup, to compare failover in programs with a broker that has a
 //! standby.
 //!
-//! Everywhere else in this crate, a "relay" is the pair of clients that runs a bridge between two
-//! brokers for rumqttd (`world/live/rumqttd_relay`). This program is a single client of one broker.
-//! Its type is therefore `Worker`, and only its released names, which users rely on, say `relay`.
+//! It has nothing to do with the relays of `world/live/rumqttd_relay`. Its type is therefore
+//! `Worker`, and only its released names say `relay`.
 //!
 //! ```text
 //! primary: topic ---> work ---> to

@@ -2,7 +2,6 @@
 //!
 //! Subscribing each time would bring the retained messages again. But Session Present alone does
 //! not prove that the session has the subscriptions: the SUBSCRIBE may never have arrived.
-//! `defect::is_planted` is false except in tests, which check that the lab finds that mistake.
 
 use super::Input;
 use crate::defect::{self, Defect};

@@ -1,6 +1,5 @@
 //! The name and the shown state of a simulated sensor, which programs, windows and traces share.
 //!
-//! A sensor is OK, KO (not OK) or unknown, and may also have a value such as "21.5 °C".
 //! [`SensorState`] also records where the state came from, so that a window can tell a live value
 //! from one that a broker had kept. The program that has sensors is in `sensors/`.
 

@@ -4,9 +4,8 @@
 //! The simulated world uses it for all clients, and the driver for those with MQTT 5 and those of the console.
 //!
 //! The owner calls [`Session::connect`] for each new connection, gives each received packet to
-//! [`Session::packet`], and sends what that and [`Session::send_pending`] return. A *program*, one
-//! of the lab's client state machines, makes requests with [`Session::push`] and gets the results
-//! from [`Session::take_events`]. The *console* imitates `mosquitto_pub` and `mosquitto_sub`.
+//! [`Session::packet`], and sends what that and [`Session::send_pending`] return. A program's
+//! requests go in through [`Session::push`], and their results come from [`Session::take_events`].
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;

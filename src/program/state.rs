@@ -1,8 +1,6 @@
-//! The state of a program, as its window, the map, the terminal and reports show it. No program has another place for
-//! what it shows.
-//!
-//! A program is one of the lab's MQTT clients. It updates its [`ProgramState`] with each input. All
-//! kinds of programs share this type, and leave empty the parts that they do not need.
+//! The state of a program, as its window, the map, the terminal and reports show it. No program has
+//! another place for what it shows. All kinds share [`ProgramState`], and leave empty the parts
+//! that they do not need.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -216,7 +214,7 @@ impl ProgramState {
         counts
     }
 
-    /// Own and remote sensors, in the order of the window.
+    /// Its own sensors and those of other boards, in the order of the window.
     pub fn sensors(&self) -> impl Iterator<Item = &SensorState> {
         let mut all: Vec<_> = self.own_sensors.iter().chain(&self.remote_sensors).collect();
         all.sort_by_key(|sensor| sensor.place);

@@ -5,10 +5,7 @@
 //! - `card2` has sensors 4 to 6. It adds those of `card1`, and publishes all on `sensors/all`.
 //! - The display only shows `sensors/all`.
 //!
-//! The two cards are also called *monitors*. A sensor is OK (`true`), KO (`false`) or unknown
-//! (`None`, or `null` in JSON). Programs have no disk, and restore their sensors from the broker.
-//! After subscribing, a program publishes a *fence*, a message to itself. When the fence comes
-//! back, all retained and queued messages have arrived, and only then does the program use them.
+//! The two cards are also called *monitors*.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Formats an entry of the trace (a packet, an event or a command of a run) as a line of text. The
-//! reports also take their formats for dates and times from here.
+//! Formats an entry of the trace as a line of text. The reports also take their formats for dates
+//! and times from here.
 
 use std::time::Duration;
 

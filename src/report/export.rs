@@ -1,9 +1,9 @@
 //! Makes the files that a window exports: a capture for Wireshark, an HTML report, and a CSV table
 //! of the messages.
 //!
-//! They are made from a [`Snapshot`], the window's view of a run. It may have only the latest
-//! entries of the trace, so each file says which part of the run it covers. The functions are
-//! `async` only to pause between slices of their work, so that the window does not freeze.
+//! They are made from a [`Snapshot`], which may have only the latest entries of the trace, so each
+//! file says which part of the run it covers. The functions are `async` only to pause between
+//! slices of their work, so that the window does not freeze.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! The interface of a file format for traces, the records of all packets and events of a run.
-//! `jsonl` and `pcapng` implement it, and `recorder` writes either of them while the run goes on.
+//! The interface of a file format for traces. `jsonl` and `pcapng` implement it, and `recorder`
+//! writes either of them while the run goes on.
 
 use std::io::{self, Write};
 

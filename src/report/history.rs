@@ -15,10 +15,10 @@ use crate::world::history::NumbersByProgram;
 
 pub use crate::trace::action_text::MarkEffect;
 
-/// Collects what a report shows of a run. See the module.
+/// Collects the history of a run from its trace.
 #[derive(Debug, Clone, Default)]
 pub struct RunHistory {
-    /// Follows each message from its publisher to its subscribers.
+    /// The source of the delivery times.
     pub ledger: Ledger,
     /// The times of the first and the last entry.
     pub(super) between: Option<(Duration, Duration)>,

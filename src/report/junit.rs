@@ -1,7 +1,6 @@
-//! Writes the report of a run as JUnit XML for Jenkins, GitLab and other CI servers.
-//!
-//! There is a test case for each step of the scenario's script, for each of its expectations, and
-//! for each *promise*: a guarantee that holds in every scenario. A violation of one is a *breach*.
+//! Writes the report of a run as JUnit XML for Jenkins, GitLab and other CI servers. There is a
+//! test case for each step of the scenario's script, for each of its expectations, and for each
+//! promise.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Draws a ladder (a sequence diagram of packets) as text for a terminal.
+//! Draws a ladder as text for a terminal.
 //!
 //! ```text
 //!    ms         pub                                board1

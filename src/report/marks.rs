@@ -1,10 +1,9 @@
 //! Turns the events of a run into the marks of the report's timeline.
 //!
-//! The timeline has a *lane* for each board, program or cable (a connection on which faults can be
-//! set), and a *bar* in it while that is disturbed. A mark begins a bar, ends it, or is a mere
-//! moment. A lane shows one bar at a time, although a cable can have several faults, and a program
-//! shares its lane with its cable. So if a cut ends while a delay is still set, a bar for the delay
-//! begins.
+//! The timeline has a *lane* for each board, program or cable, and a *bar* in it while that is
+//! disturbed. A mark begins a bar, ends it, or is a mere moment. A lane shows one bar at a time,
+//! although a cable can have several faults, and a program shares its lane with its cable. So if a
+//! cut ends while a delay is still set, a bar for the delay begins.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,5 @@
-//! Formats the comparison of brokers: a table with a row for each *trial* (a scripted failure), and
-//! a column for each *engine* (a kind of broker, such as mosquitto).
-//!
-//! A cell says "kept" if the broker kept MQTT's guarantees. Below the table, each failed trial has
-//! a *ladder*: the sequence diagram of its first violation.
+//! Formats the comparison of brokers: a table with a row for each trial, and a column for each
+//! engine. Below the table, each failed trial has the ladder of its first breach.
 
 use serde::Serialize;
 

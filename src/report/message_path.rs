@@ -19,9 +19,8 @@
 //!           …
 //! ```
 //!
-//! The [`Ledger`] has reconstructed each `Journey` from the trace. In it, a `Visit` is the
-//! message at one broker, and a `Hop` is its way to one receiver. A delivery that no broker has
-//! reported, and that the ledger has found by matching packets, is marked as inferred.
+//! A delivery that no broker has reported, and that the ledger has found by matching packets, is
+//! marked as inferred.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;

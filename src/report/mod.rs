@@ -1,9 +1,6 @@
 //! Reports of runs, traces and findings, for terminals, JSON, JUnit, browsers and Wireshark.
 //!
-//! This file has the [`Report`] of one run of a scenario, and its text for a terminal. A report has
-//! the *steps* of the scenario's script, its *expectations* about the end of the run, and the
-//! *verdict*: whether the promises of MQTT's QoS and sessions were kept. The submodules have the
-//! other formats and reports.
+//! This file has the [`Report`] of one run of a scenario, and its text for a terminal.
 
 pub mod detail;
 pub mod entry_text;
@@ -22,6 +19,8 @@ pub(crate) mod losses;
 mod marks;
 pub mod matrix;
 pub mod message_path;
+#[cfg(not(target_arch = "wasm32"))]
+pub(crate) mod new_file;
 pub mod pcapng;
 #[cfg(feature = "live")]
 pub(crate) mod ports;

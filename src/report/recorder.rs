@@ -1,4 +1,4 @@
-//! Writes the trace (all packets and events of a run) to a file during the run, on its own thread.
+//! Writes the trace to a file during the run, on its own thread.
 //!
 //! ```text
 //! world --- entry ---> Recorder::record --- bounded ---> thread "trace file" ---> file

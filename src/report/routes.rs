@@ -1,7 +1,5 @@
-//! Formats the linter's answer to "where does a message on this topic go?" for a terminal.
-//!
-//! A [`Route`] begins at the broker where the message is published. It has the *arrivals* at other
-//! brokers, the clients that receive the message, and the *ends*: bridges that do not forward it.
+//! Formats a [`Route`] for a terminal: the linter's answer to "where does a message on this topic
+//! go?"
 
 use std::collections::{BTreeMap, BTreeSet};
 

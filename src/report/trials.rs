@@ -1,9 +1,5 @@
 //! Formats the results of `twinboard test` for a terminal, as a [`Report`], as HTML and as JUnit
-//! XML.
-//!
-//! That command tests the user's own MQTT client. Each *trial* puts the client through one
-//! situation, such as a restart of the broker, and gets a [`Grade`]. All formats take the overall
-//! result from [`Results::ruling`], so they agree.
+//! XML. All formats take the overall result from [`Results::ruling`], so they agree.
 
 use std::time::Duration;
 

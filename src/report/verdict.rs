@@ -1,8 +1,5 @@
-//! Formats the verdict of a run as text and as JSON.
-//!
-//! The verdict says whether the *promises* of MQTT were kept, for example that no acknowledged
-//! message is lost. A violation is a *breach*, and is shown with a *ladder*: the sequence diagram
-//! of its packets. A scenario that demonstrates a failure can expect breaches of some kinds.
+//! Formats the verdict of a run as text and as JSON. A scenario that demonstrates a failure can
+//! expect breaches of some kinds.
 
 use serde::Serialize;
 

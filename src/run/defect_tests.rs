@@ -1,9 +1,5 @@
-//! Mutation tests for the *verdict*, which reads the packets of a run and reports violations
-//! (*breaches*), such as a lost message.
-//!
-//! A [`Defect`] is a deliberate bug that a test can switch on (*plant*) in a broker or a program.
-//! The verdict must find each one in a simulated run, and nothing without a defect. A [`Scene`]
-//! plays one such run for a seed, and returns its breaches.
+//! Mutation tests for the verdict. It must find each planted [`Defect`] in a simulated run, and
+//! nothing without a defect.
 
 use std::time::Duration;
 

@@ -1,13 +1,9 @@
 //! Checks that a simulated run which ends while messages are still on their way does not report
 //! them as lost.
 //!
-//! A fault on a *cable* (the link of a program or a bridge) holds the messages back, and then the
-//! run is judged. If the verdict has a violation, the fault is repaired and the run goes on: what
-//! arrives then was not lost, and the verdict was wrong.
-//!
-//! Each test takes a simulated system (a *world*) and some `work`, such as a click on a sensor.
-//! Most pass them to `check`. A *breach* is a violation in the verdict, and `is_kept` says that
-//! there is none.
+//! A fault on a cable holds the messages back, and then the run is judged. If the verdict has a
+//! violation, the fault is repaired and the run goes on: what arrives then was not lost, and the
+//! verdict was wrong.
 
 use std::time::Duration;
 
@@ -177,7 +173,7 @@ fn a_backlog_is_in_flight_in_a_run_that_ends_at_once_and_in_its_trace() {
     world.execute(Command::Judge);
     let counts = world.verdict().counts;
     assert!(counts.under_way > 0 && counts.lost == 0, "{counts:?}");
-    // A new ledger, which keeps the accounts of messages, must find the same in the trace.
+    // A new ledger must find the same in the trace.
     let mut ledger = Ledger::default();
     let entries = world.take_entries();
     for entry in &entries {

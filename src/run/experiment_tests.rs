@@ -1,8 +1,5 @@
-//! Checks `crate::experiment` against the full simulation.
-//!
-//! The *experiment* predicts how many queued messages a failure loses, with broker cores alone.
-//! These tests play the same failures in a simulated *world*, which also has a clock and programs:
-//! a *counter* publishes numbered messages, and a *tally* counts those that arrive.
+//! Checks the losses that [`crate::experiment`] predicts, by playing the same failures in a
+//! simulated world with a counter and a tally.
 
 use std::sync::Arc;
 use std::time::Duration;

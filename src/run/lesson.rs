@@ -1,11 +1,10 @@
 //! Reads a lesson, and checks by playing it that what it claims is true (`twinboard lesson
 //! --check`).
 //!
-//! A lesson is a `lesson.md` beside the files of a system. Each of its *tasks* has steps, and
-//! conditions that hold after them. A task is a question, whose right answer must hold and whose
-//! wrong answers must not, or an exercise, whose goal must be reached with the author's solution
-//! and not without it. A task may name the packet that decides it, which [`find`] looks up in the
-//! trace.
+//! After the steps of a question, its right answer must hold and its wrong answers must not. The
+//! goal of an exercise must be reached with the author's solution, and not without it. Either kind
+//! of task may name the packet that decides it, which [`find`] looks up in the trace.
+//! [`crate::conf::scenario::lesson`] has the format.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -227,7 +226,7 @@ pub fn check(folder: &Folder) -> Result<Vec<Mistake>, String> {
     Ok(mistakes)
 }
 
-/// The engines (kinds of brokers, such as mosquitto) for which a lesson has tasks of their own.
+/// The engines for which a lesson has tasks of their own.
 pub fn engines(lesson: &Lesson) -> Vec<Engine> {
     let mut engines: Vec<Engine> = lesson.tasks().filter_map(|task| task.engine.clone()).collect();
     engines.dedup();

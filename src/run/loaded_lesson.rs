@@ -1,10 +1,8 @@
-//! Simulates the questions of a lesson, and returns each as a [`Story`]: the scenes that the window
-//! animates to show the answer.
+//! Simulates the tasks of a [lesson](crate::conf::scenario::lesson), and returns each as a
+//! [`Story`] that shows the answer.
 //!
-//! A lesson has *parts* (its pages), and a part may have a *task*. That is either a *question*,
-//! whose steps ("publish", "cut") are simulated, or an *exercise*, which the learner answers by
-//! changing the system ([`Answer::Change`]). A *variant* is a question with one thing changed; the
-//! lesson's file describes that change under the key `otherwise`.
+//! A *variant* is a question with one thing changed. The lesson's file describes that change under
+//! the key `otherwise`.
 //!
 //! Each story is played from the start of the system, so it is the same for all learners and for
 //! `lesson --check`. Playing is `async` only so that the window can compute it in slices between
@@ -137,7 +135,7 @@ pub(crate) async fn play(folder: &Folder, tasks: &[&Task]) -> Result<Story, Stri
 }
 
 /// What the story of a task concentrates on: the programs that its answers are about, and the cable
-/// (connection) of the packet that decides it, if that is a CONNACK or part of a QoS handshake.
+/// of the packet that decides it, if that is a CONNACK or part of a QoS handshake.
 fn focus(task: &Task) -> Focus {
     let expectations = task.expectations.iter().chain(&task.wrong_answers);
     let readers = expectations.filter_map(|expected| match &expected.condition {

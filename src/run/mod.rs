@@ -1,9 +1,6 @@
-//! What can be done with a system of brokers and programs: play its script, test brokers and
-//! clients against failures, explore random schedules of faults, go back in simulated time, see
-//! what a changed bridge would lose, play lessons, and compare two runs.
-//!
-//! Each of these drives a *world*, which runs the system in real or in simulated time, and reads
-//! the *trace* of packets and events that the world records.
+//! What can be done with a system: play its script, test brokers and clients against failures,
+//! explore random schedules of faults, go back in simulated time, play lessons, and compare two
+//! runs. Each of these drives a [`world`](crate::world) and reads its trace.
 
 #[cfg(test)]
 mod defect_tests;

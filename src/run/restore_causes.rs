@@ -4,9 +4,6 @@
 //! retained messages, persistent sessions, QoS 2, and persistence on disk. A [`Restart`] repeats
 //! what the user has just done in a simulated copy of the system, with some supports turned off.
 //! The fewest supports without which a state is lost are the explanation.
-//!
-//! A sensor is OK or KO, and the user clicks it. An *entry* is a numbered record in the trace of a
-//! run. A [`Story`] is a finished simulation, whose `end` is the final state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

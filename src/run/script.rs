@@ -1,9 +1,7 @@
-//! The state machine that goes through the steps of a scenario, such as "cut the bridge" or "wait
-//! until the display shows KO".
+//! The state machine that goes through the steps of a script.
 //!
-//! It does no I/O and reads no clock. Its caller passes in the time and a snapshot of the *world*,
-//! which runs the system, and is told to send a command or to wait. So one script works in real and
-//! in simulated time. The *console* runs lines such as `mosquitto_pub …` as clients.
+//! It does no I/O and reads no clock. Its caller passes in the time and a snapshot, and is told to
+//! send a command or to wait. So one script works in real and in simulated time.
 
 use std::time::Duration;
 

@@ -1,10 +1,6 @@
 //! Plays the scripts of the built-in scenarios in simulated time. They must meet their
-//! expectations, lose no message wherever they are cut off, and need few snapshots of the simulated
-//! system.
-//!
-//! A `ScriptPlayer` plays steps in a `World`, the simulated system, and reports each with the
-//! reason if it has failed. `conclude` waits for messages in flight, and gives the *verdict* with
-//! its violations (`breaches`). `system.breaches` are those that a scenario provokes on purpose.
+//! expectations, lose no message wherever they are cut off, and need few snapshots. Only the
+//! breaches in `system.breaches` are allowed, which a scenario provokes on purpose.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,5 @@
-//! The wire format between a primary broker and its standby, a second machine that copies its state
-//! in order to take over. It consists of MQTT packets, so that the lab can disturb and record this
-//! connection like any other.
+//! The wire format between a primary and its [standby](crate::standby). It consists of MQTT
+//! packets, so that the lab can disturb and record this connection like any other.
 //!
 //! ```text
 //! CONNECT, CONNACK: a user property has each machine's role and its number of starts
@@ -8,7 +7,7 @@
 //! ```
 //!
 //! In the stream, a [`LinkMessage`] is its length, the sender's time in microseconds, a byte for
-//! its kind, and its fields. A record is one change of the broker's stored state.
+//! its kind, and its fields.
 
 use std::time::Duration;
 

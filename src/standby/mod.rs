@@ -1,5 +1,5 @@
-//! A broker with a standby: two machines that are one broker to their clients. The primary serves
-//! the clients, and sends each commit (a batch of state changes) to the standby.
+//! A broker with a standby: two machines that are one broker to their clients. The *primary* serves
+//! the clients, and sends each commit to the *standby* over their connection, the *link*.
 //!
 //! ```text
 //! clients <---> Replica (primary) ===== link =====> Replica (standby: no clients)
@@ -18,8 +18,9 @@
 //! `without_standby` chooses what happens then. `assets/manual/redundancy.md` has a table, and
 //! `world/sim/standby_tests.rs` a test for each of its rows.
 //!
-//! Each takeover raises the number of starts. If both machines act as primary, the one with the lower number
-//! stops when it hears of the other one, and follows. Messages that only it had are listed in an event, and its
+//! The *start count* rises with each start and takeover, and so tells whose state is newer. If both
+//! machines act as primary, the one with the lower count stops when it hears of the other one, and
+//! *follows*: it becomes the standby. Messages that only it had are listed in an event, and its
 //! store is copied before it gets the state of the other machine. They are not merged.
 //!
 //! There is one exception, so that no machine loses its clients to one that was away: a primary that has started

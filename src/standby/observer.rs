@@ -1,8 +1,6 @@
 //! Notices when a broker starts or stops serving clients, and when its standby has copied its
-//! state.
-//!
-//! No packet shows these changes, but the trace, the record by which a run is judged, needs them.
-//! The observer compares a [`Replica`] with what it saw last, and changes none of its decisions.
+//! state. No packet shows these changes, but the trace needs them. The observer compares a
+//! [`Replica`] with what it saw last, and changes none of its decisions.
 
 use super::Replica;
 use crate::broker::StateChange;

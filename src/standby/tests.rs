@@ -14,7 +14,7 @@ use crate::broker::{MessageId, Record, StoredState};
 use crate::mqtt::{ClientId, Filter, Message, Packet, PacketId, QoS, Topic};
 
 /// A stored state with every field filled. Its one message is the first of the broker's fifth
-/// start. A record is one change of such a state.
+/// start.
 fn state() -> StoredState {
     let client = || ClientId::new("c");
     let topic = || Topic::parse("a/b").expect("a topic");

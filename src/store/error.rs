@@ -1,5 +1,5 @@
-//! Says why a store, the SQLite file with a broker's state, cannot be opened ([`StoreError`]) or
-//! written ([`TableError`]), and what the user can do. This file does not depend on the tables.
+//! Says why a store cannot be opened ([`StoreError`]) or written ([`TableError`]), and what the
+//! user can do. This file does not depend on the tables.
 
 use std::fmt;
 use std::io;

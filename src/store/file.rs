@@ -1,6 +1,6 @@
-//! Does the file system's part of opening a store, the SQLite file with a broker's state. It
-//! creates a new store atomically, and checks an existing file before SQLite opens it, so that a
-//! file that is not a store is never changed. It does not depend on the tables.
+//! Does the file system's part of opening a store. It creates a new store atomically, and checks an
+//! existing file before SQLite opens it, so that a file that is not a store is never changed. It
+//! does not depend on the tables.
 
 use std::ffi::OsString;
 use std::fs::{self, File};

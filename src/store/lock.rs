@@ -1,6 +1,6 @@
-//! Lets only one broker open a store, the SQLite file with its state, in this and in all other
-//! processes. The lock is a separate file beside the store, so that `sqlite3` can still read the
-//! store. That file also keeps the broker's [`NewestTime`].
+//! Lets only one broker open a store, in this and in all other processes. The lock is a separate
+//! file beside the store, so that `sqlite3` can still read the store. That file also keeps the
+//! broker's [`NewestTime`].
 //!
 //! The system releases the lock when the process ends, however it ends. The lock file stays: if it
 //! were removed while other processes open it, two of them could get the lock.

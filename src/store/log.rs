@@ -1,6 +1,5 @@
-//! Makes a broker's commits cheap. A commit, a batch of changes (records), is appended to the
-//! SQLite table `log` as one row. Only later is the net effect of many rows flushed to the tables
-//! of messages and sessions.
+//! Makes a broker's commits cheap. A commit is appended to the SQLite table `log` as one row. Only
+//! later is the net effect of many rows *flushed* to the tables of messages and sessions.
 //!
 //! ```text
 //! commit ---> one row of `log`, one fsync       `Pending`: the sum of all rows

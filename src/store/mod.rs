@@ -1,8 +1,6 @@
 //! Keeps a broker's sessions, queues and retained messages in SQLite, so that they survive a
-//! restart. Each broker has one file, its store, which `sqlite3` can read at any time.
-//!
-//! The broker describes each change as a [`Record`], and hands over a batch of them as a commit.
-//! The reserve is disk space that is set aside for when the disk is full.
+//! restart. Each broker has one file, its store, which `sqlite3` can read at any time. The broker
+//! hands over its changes as commits of [`Record`]s.
 //!
 //! ```text
 //! open --> lock --> check header --> check and load --> count the start --> Store, StoredState

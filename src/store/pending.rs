@@ -1,9 +1,8 @@
-//! Sums up in memory the changes (records) that a broker has committed to the SQLite table `log`,
-//! until `tables.rs` writes them to the other tables.
+//! Sums up in memory the records in the [log](super::log), until `tables.rs` writes them to the
+//! other tables.
 //!
-//! Changes that cancel each other are removed. For example, a delivery, which is a message in the
-//! queue of one session, is usually queued, sent and acknowledged within moments. It is then never
-//! written to its table.
+//! Changes that cancel each other are removed. For example, a delivery is usually queued, sent and
+//! acknowledged within moments. It is then never written to its table.
 //!
 //! Every record is checked against the tables and the pending changes, so that an invalid record is
 //! refused at its commit and not when the log is flushed.

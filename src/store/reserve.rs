@@ -1,5 +1,5 @@
-//! Sets disk space aside for when the disk is full, as a file of zeros beside a broker's SQLite
-//! file (its store). It does not depend on SQLite.
+//! Sets disk space aside for when the disk is full, as a file of zeros beside the store. It does
+//! not depend on SQLite.
 //!
 //! The broker accepts new messages only while this reserve is complete. When the disk is full, the
 //! file is shortened, so that clients can still connect and empty their queues. It is shortened in

@@ -1,6 +1,5 @@
-//! Defines the tables of a store, the SQLite file with a broker's state, and upgrades a file of the
-//! previous format. Users read the tables and their comments with `.schema` in `sqlite3`, so both
-//! use the terms of MQTT.
+//! Defines the tables of a store, and upgrades a file of the previous format. Users read the tables
+//! and their comments with `.schema` in `sqlite3`, so both use the terms of MQTT.
 
 use rusqlite::{Connection, TransactionBehavior};
 

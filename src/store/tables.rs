@@ -1,8 +1,5 @@
-//! Has the SQL that changes the tables of a broker's messages and sessions.
-//!
-//! A broker's changes first go to the table `log`, and [`Pending`] sums them up in memory. When the
-//! log is flushed, this file writes that sum to the tables of `schema.rs`, within a transaction
-//! that the caller begins and ends.
+//! Has the SQL that writes the [`Pending`] changes to the tables of `schema.rs` when the
+//! [log](super::log) is flushed. The caller begins and ends the transaction.
 
 use rusqlite::{Connection, Params, params};
 

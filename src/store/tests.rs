@@ -1,9 +1,8 @@
-//! Tests that a store, the SQLite file with a broker's state, loads the changes (records) that were
-//! committed to it. The helpers at the top also serve the submodules, which test what goes wrong.
+//! Tests that a store loads the records that were committed to it. The helpers at the top also
+//! serve the submodules, which test what goes wrong.
 //!
-//! A commit goes into the table `log` first, and a flush moves it to the other tables. Dropping a
-//! store closes it cleanly, and `abandon` leaves it as a power failure would. Each opening counts
-//! as a start of the broker.
+//! Dropping a store closes it cleanly, unlike [`Store::abandon`]. Each opening counts as a start of
+//! the broker.
 
 mod crash;
 mod damage;
@@ -271,7 +270,6 @@ fn the_file_shrinks_after_many_messages_were_deleted() {
     assert!(std::fs::metadata(&path).expect("a file").len() < 20_000_000);
 }
 
-/// A standby is a second broker that takes over the state of its primary, in place of its own.
 #[test]
 fn a_standby_replaces_its_state_and_keeps_a_copy_of_the_old_one() {
     let (_folder, path) = new_path();

@@ -1,7 +1,6 @@
-//! Writes a broker's commits (batches of changes) to its SQLite store on a thread of its own, so
-//! that the broker does not wait for the disk. When it is idle, the thread cleans up: it flushes
-//! the table `log`, where commits go first, to the other tables, and gives free pages back to the
-//! disk.
+//! Writes a broker's commits to its store on a thread of its own, so that the broker does not wait
+//! for the disk. When it is idle, the thread cleans up: it flushes the [log](super::log), and gives
+//! free pages back to the disk.
 //!
 //! A commit that fails is tried again until it succeeds or the writer is stopped.
 

@@ -1,13 +1,8 @@
 //! Builds a [`System`] from a scenario and its conf files.
 //!
-//! The files refer to brokers by host and port. This file resolves those addresses to the *nodes*
-//! of the system: it first makes the brokers, and then their bridges and standbys, the balancers
-//! and the programs. It refuses what a broker's *engine* (the native broker, mosquitto, rumqttd and
-//! so on) cannot do.
-//!
-//! A *board* of the scenario becomes a *host*, a simulated computer. A *standby* is a second
-//! machine that can take over from a broker, and a *cable* is a network link that the lab can
-//! disturb.
+//! The files refer to brokers by their addresses, which this file resolves to nodes. So it first
+//! makes the brokers, and then their bridges and standbys, the balancers and the programs. It
+//! refuses what a broker's engine cannot do.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::time::Duration;
@@ -112,7 +107,7 @@ fn broker_node(
     mistakes.extend(compatibility.mistakes);
     let listen = match &board.conf {
         Some(_) => listen_addresses(&conf.listeners)?,
-        // The address of a remote broker is its own: any port does in front of it.
+        // The address of an external broker is its own: any port does in front of it.
         None => vec![(Ipv4Addr::LOCALHOST, 0).into()],
     };
     let broker = Broker {
@@ -273,8 +268,8 @@ fn refused_bridges(
             let remote = balancer.or_else(|| all.find_map(|address| addresses.broker(address)));
             let remote = remote.map(|index| node(hosts, index));
             let remote_broker = remote.and_then(Node::as_broker);
-            // Where rumqttd cannot run or accept a bridge, a pair of the lab's clients (a relay)
-            // runs it. Then the limits of the relay apply.
+            // Where rumqttd cannot run or accept a bridge, a relay runs it. Then the limits of the
+            // relay apply.
             if balancer.is_none()
                 && !broker.is_remote()
                 && super::relays::needs_relay(broker, remote_broker, settings)

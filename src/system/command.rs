@@ -1,5 +1,5 @@
-//! The commands with which windows, scripts and the command line act on a *world*, a running system
-//! of brokers and programs: click a sensor, kill a broker, cut a network link (a *cable*).
+//! The commands with which windows, scripts and the command line act on a world: click a sensor,
+//! kill a broker, cut a cable.
 //!
 //! This file also converts between commands and the steps of a script. A step becomes a command to
 //! be played, and a user's command becomes a step so that a saved run can repeat it.
@@ -55,7 +55,7 @@ pub enum Command {
     /// Restarts everything with an archived state.
     RestoreState { aside: PathBuf },
     /// Takes over another system while this one runs. Nodes that are the same in both continue.
-    /// Others end, and start as the new system has them. Faults of cables stay. With the files of the new system.
+    /// Others end, and start as the new system has them. Faults of cables stay. The `Folder` has the new system's files.
     ChangeSystem(Arc<System>, Arc<Folder>),
     /// Controls a run in simulated time, for example its speed.
     RunControl(RunControl),

@@ -1,6 +1,6 @@
-//! Finds the broker or balancer that a `mosquitto_pub` or `mosquitto_sub` line, typed in the lab's
-//! console, names with `-h` and `-p`. With a local host or none, the port decides. Any other host
-//! must be the name of a board: the console cannot reach anything outside the system.
+//! Finds the broker or balancer that a line of the console names with `-h` and `-p`. With a local
+//! host or none, the port decides. Any other host must be the name of a board: the console cannot
+//! reach anything outside the system.
 
 use super::{NodeIndex, Role, System};
 use crate::conf::mosquitto::DEFAULT_PORT;

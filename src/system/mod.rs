@@ -1,18 +1,12 @@
-//! A system to run: hosts, the nodes on them and what each does; the names of its parts; and the
-//! commands that it takes.
+//! The description of a system that a world can run, and the commands that it takes.
 //!
 //! ```text
 //! scenario.toml, *.conf ---> System: hosts, each with nodes, each with a role
 //! windows, scripts ---> Command ---> a world that runs the system
 //! ```
 //!
-//! A [`System`] is only a description; a *world* runs it in real or in simulated time. A *host* is
-//! a simulated computer, which users know as a board. A *node* is a broker, a client program or a
-//! load balancer on a host.
-//!
-//! Programs and bridges connect through *cables*, links that can be disturbed. A *standby* can take
-//! over from its primary broker. The *console* adds a program for each `mosquitto_pub` or
-//! `mosquitto_sub` line that the user types.
+//! A *host* is one simulated machine. Users and `scenario.toml` call it a *board*. A *node* is a
+//! broker, a program or a balancer on a host, and can be started and stopped by itself.
 
 mod addresses;
 mod build;
@@ -74,7 +68,7 @@ pub struct System {
     pub findings: Arc<[Finding]>,
 }
 
-/// A host: its nodes share power and a disk. In scenario.toml it is a board.
+/// The nodes of a host share its power and its disk.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Host {
     /// The name, which names a folder for its state, too.
@@ -168,7 +162,7 @@ impl Program {
     }
 }
 
-/// A balancer to run. It forwards each connection to a broker that is well.
+/// A balancer to run. It forwards each connection to a healthy broker.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Balancer {
     /// Where it listens.
@@ -405,7 +399,7 @@ impl System {
         match (&known.role, &node.role) {
             (Role::Broker(known), Role::Broker(broker)) if known.engine == Engine::Native => {
                 **known == Broker { conf: known.conf.clone(), ..Broker::clone(broker) }
-                    && known.conf.origins.has_same_text(&broker.conf.origins)
+                    && known.conf.origins.settings.has_same_text(&broker.conf.origins.settings)
             }
             _ => known == node,
         }
@@ -506,7 +500,7 @@ impl Broker {
 
     /// Whether its listener at this port is for lines of text.
     pub(crate) fn is_text(&self, port: u16) -> bool {
-        let mut text = self.conf.origins.text_listeners.iter();
+        let mut text = self.conf.origins.settings.text_listeners.iter();
         text.any(|index| self.listen.get(*index).is_some_and(|listen| listen.port() == port))
     }
 }

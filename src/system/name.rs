@@ -1,6 +1,5 @@
-//! The names of a scenario's parts: its simulated computers (boards), the brokers and programs on
-//! them (nodes), its bridges, and its network links (cables). Each has its own string type, which
-//! is cheap to clone, so that one kind of name cannot be passed for another.
+//! The names of boards, nodes, bridges and cables. Each has its own string type, so that one kind
+//! of name cannot be passed for another. All are cheap to clone.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,7 +1,6 @@
 //! Reduces a system to one of its programs, so that `cli/windows/one_program.rs` can run that
 //! program against brokers that were started separately, perhaps on other machines. The program's
-//! brokers stay in the system as *remote* brokers, which the lab connects to but does not start.
-//! All other nodes are removed.
+//! brokers stay in the system as external brokers. All other nodes are removed.
 
 use std::net::Ipv4Addr;
 
@@ -13,8 +12,9 @@ use crate::files::folder::CheckedScenario;
 use crate::text::{listed, visible};
 
 impl System {
-    /// The system with only this program. It connects to `address`, if that is given. Otherwise, a broker or a balancer
-    /// that is not remote is expected at the port of its config file, on this machine.
+    /// The system with only this program. It connects to `address`, if that is given. Otherwise, a
+    /// broker or a balancer that is not external is expected at the port of its config file, on
+    /// this machine.
     ///
     /// # Errors
     /// If there is no such program, or it is one of the user's own.
@@ -88,8 +88,9 @@ fn local(port: u16) -> Address {
     Address { host: "localhost".to_owned(), port }
 }
 
-/// The same remote broker without the ports and the bridges of the lab, and at `address` if that is given. It keeps its
-/// settings: from them, a program knows the topic on which it hears whether a bridge is connected.
+/// The same external broker without the ports and the bridges of the lab, and at `address` if that
+/// is given. It keeps its settings: from them, a program knows the topic on which it hears whether
+/// a bridge is connected.
 fn without_ports(node: &Node, address: Option<&Address>) -> Option<Node> {
     let mut broker = Broker::clone(node.as_broker()?);
     if let Some(address) = address {

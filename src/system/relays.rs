@@ -1,7 +1,6 @@
-//! Decides which bridges of a system need a *relay*: a pair of clients with which Twinboard
-//! forwards the bridge's messages itself. That is so if the bridge's own broker is rumqttd, which
-//! cannot run it, or if its remote broker is a rumqttd that would refuse it. The relays themselves
-//! are in `world/live/rumqttd_relay`.
+//! Decides which bridges of a system need a relay (`world/live/rumqttd_relay`). A bridge needs one
+//! if its own broker is rumqttd, which cannot run it, or if its remote broker is a rumqttd that
+//! would refuse it.
 
 use super::{Broker, System, Target};
 use crate::broker::BridgeSettings;

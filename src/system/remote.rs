@@ -1,6 +1,5 @@
-//! Answers which parts of a system involve *remote* brokers: those that already run somewhere, and
-//! that the lab does not start. The lab sees the packets of its own clients there, but cannot watch
-//! or cut the bridges of such a broker.
+//! Answers which parts of a system involve external brokers (`engine = "remote"`). The lab sees the
+//! packets of its own clients there, but cannot watch or cut the bridges of such a broker.
 
 use super::{BridgeName, Broker, Node, NodeName, Program, System, Target};
 use crate::broker::Address;
@@ -18,7 +17,7 @@ impl Broker {
 }
 
 impl System {
-    /// Where the broker of this board runs, if it is remote.
+    /// Where the broker of this board runs, if it is external.
     pub(crate) fn remote_address(&self, board: &str) -> Option<&Address> {
         self.find(&NodeName::new(board)).and_then(Node::as_broker)?.remote_address()
     }
@@ -33,7 +32,8 @@ impl System {
         addresses.collect()
     }
 
-    /// Whether a remote broker runs the bridge with this name, so that it passes no cable of the lab.
+    /// Whether an external broker runs the bridge with this name, so that it passes no cable of the
+    /// lab.
     pub(crate) fn is_remote_bridge(&self, name: &str) -> bool {
         let name = BridgeName::new(name);
         let mut remote = self.brokers().filter(|(.., broker)| broker.is_remote());

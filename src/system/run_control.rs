@@ -3,7 +3,7 @@
 //!
 //! Such a run works like a video player: it can be paused, sped up and moved back. The windows send
 //! a [`RunControl`], and draw the time slider from the [`RunStatus`]. A *turn* is one step of the
-//! simulation, and the *trace* is the list of all that has happened.
+//! simulation.
 
 use std::fmt;
 use std::path::PathBuf;

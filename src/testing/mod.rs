@@ -1,5 +1,4 @@
-//! Helpers for the tests of all modules: they compare generated text with the manual, run a system
-//! on real mosquitto, shorten long searches, and find free ports.
+//! Helpers for the tests of all modules.
 
 pub(crate) mod manual;
 #[cfg(all(feature = "live", target_os = "linux"))]

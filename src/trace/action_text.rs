@@ -1,7 +1,6 @@
-//! Puts into words what a user or a script has done to a system, such as killing a broker or
-//! cutting a network link (a *cable*). Each action has three texts: a short one for the trace, a
-//! long one for the main window (the *Lab*), and a *mark* on the timeline of a report. The callers
-//! choose display names and colours.
+//! Puts into words what a user or a script has done to a system. Each action has three texts: a
+//! short one for the trace, a long one for the Lab, and a *mark* on the timeline of a report. The
+//! callers choose display names and colours.
 
 use serde::Serialize;
 

@@ -27,7 +27,7 @@ pub struct BridgeFacts {
 }
 
 impl BridgeFacts {
-    /// The bridges whose packets the lab sees. Those of remote brokers are left out.
+    /// The bridges whose packets the lab sees. Those of brokers outside the lab are left out.
     pub fn of(system: &System) -> Vec<Self> {
         let brokers = system.brokers().filter(|(.., broker)| !broker.is_remote());
         let facts = brokers.flat_map(|(_, host, broker)| {

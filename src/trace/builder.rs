@@ -2,14 +2,11 @@
 //! adds the connection that each belongs to. It works the same for simulated, live and watched
 //! systems.
 //!
-//! A *cable* is the lab's link between a *dialer*, which opens connections, and its target. Behind
-//! a load balancer, a packet passes two cables. It is recorded once, at the balancer's cable to the
-//! broker, but under the name of the client.
+//! Behind a balancer, a packet passes two cables. It is recorded once, at the balancer's cable to
+//! the broker, but under the name of the client.
 //!
 //! The caller numbers the connections. For each, it calls [`TraceBuilder::connection_opened`], then
-//! [`TraceBuilder::packet`] for every packet, and at last [`TraceBuilder::connection_closed`]. The
-//! results go into the *trace*, the record of a run. A `Fact` is an entry that is not listed for
-//! people, but is needed for the *verdict* on what the run has lost.
+//! [`TraceBuilder::packet`] for every packet, and at last [`TraceBuilder::connection_closed`].
 
 use std::collections::{BTreeMap, BTreeSet};
 #[cfg(feature = "live")]
@@ -134,8 +131,8 @@ impl TraceBuilder {
     }
 
     /// A cable has forwarded or lost a packet. Returns none if the connection is not tracked, or if
-    /// the packet passed between a client and a balancer: the balancer's own cable reports it. Of a PUBLISH to
-    /// such a client, only a note for the verdict is returned.
+    /// the packet passed between a client and a balancer: the balancer's own cable reports it. Of a
+    /// PUBLISH to such a client, only a note for the verdict is returned.
     pub fn packet(&mut self, number: u64, observed: ObservedPacket) -> Option<Event> {
         let event = self.decode(number, observed)?;
         let is_at_balancer = matches!(event.connection.target, Endpoint::Balancer(_));
@@ -160,7 +157,8 @@ impl TraceBuilder {
         }
     }
 
-    /// The address of a connection, once, after its CONNECT was decoded. A mere attempt to connect gets no entry.
+    /// The address of a connection, once, after its CONNECT was decoded. A mere attempt to connect
+    /// gets no entry.
     #[cfg(feature = "live")]
     pub(crate) fn take_address(&mut self, connection: u64) -> Option<Fact> {
         let tracked = self.connections.get_mut(&connection)?;

@@ -1,6 +1,5 @@
-//! Follows a trace, the record of a run, and knows which faults each cable (a network link of the
-//! lab) has at that point. Readers of a trace ask [`CableFaults`] instead of looking at the last
-//! command, because a cable can have several faults, and some end by themselves.
+//! Knows which faults each cable has at a point of a trace. The last command does not tell that,
+//! because a cable can have several faults, and some end by themselves.
 //!
 //! The commands go to a copy of the real [`Cable`], so the rules of `cable` are not repeated here.
 
@@ -24,8 +23,8 @@ struct FaultyCable {
 }
 
 impl CableFaults {
-    /// Follows the next event of a trace. A fault such as "drop the next PUBLISH" ends only if its packets are recorded,
-    /// too. For the other faults, the commands are enough.
+    /// Follows the next event of a trace. A fault such as "drop the next PUBLISH" ends only if its
+    /// packets are recorded, too. For the other faults, the commands are enough.
     pub(crate) fn record(&mut self, event: &Event) {
         match event {
             Event::Cable { cable: name, command } => {
@@ -69,8 +68,8 @@ impl CableFaults {
         self.cables.get(cable).map_or(CableState::Whole, |cable| cable.now.state())
     }
 
-    /// Whether a cable has a fault that no command has ended. A fault that has used itself up still counts, because the
-    /// packet that it has dropped may still be missed.
+    /// Whether a cable has a fault that no command has ended. A fault that has used itself up still
+    /// counts, because the packet that it has dropped may still be missed.
     pub(crate) fn is_disturbed(&self, cable: &str) -> bool {
         self.cables.contains_key(cable)
     }
@@ -79,7 +78,8 @@ impl CableFaults {
         !self.cables.is_empty()
     }
 
-    /// Of the faults that last until they are cleared, the one that lets the least pass. Of equal ones, it is the oldest.
+    /// Of the faults that last until they are cleared, the one that lets the least pass. Of equal
+    /// ones, it is the oldest.
     pub(crate) fn worst(&self, cable: &str) -> Option<&Fault> {
         let lasting = self.of(cable).iter().filter(|fault| fault.kind.lasts());
         lasting.min_by_key(|fault| match fault.kind {

@@ -1,6 +1,5 @@
 //! Says who talks to whom in a trace. Each recorded packet refers to a [`Connection`] between two
-//! [`Endpoint`]s: the *dialer*, which has opened it, and the *target*. The connection runs through
-//! a *cable*, the lab's network link at which packets are observed and disturbed.
+//! [`Endpoint`]s: the *dialer*, which has opened it, and the *target*.
 
 use std::fmt;
 

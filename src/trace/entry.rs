@@ -1,8 +1,8 @@
-//! An entry of a trace, the record of all that happened in a run. Most of this file is a
-//! hand-written `Deserialize`, which exists only to read long trace files faster.
+//! An entry of a trace. Most of this file is its own `Deserialize`, which exists only to read long
+//! trace files faster.
 //!
-//! `{"number":7,"at":{…},"note":"text"}`: the event is the key that is left. serde's `flatten` reads the same, but
-//! copies each event first, which takes a third of the time.
+//! `{"number":7,"at":{…},"note":"text"}`: the event is the key that is left. serde's `flatten`
+//! reads the same, but copies each event first, which takes a third of the time.
 
 use std::fmt;
 use std::sync::Arc;

@@ -1,13 +1,13 @@
-//! The last entries of a trace, the record of a run, for sequence diagrams and excerpts. Every
-//! snapshot that is sent to the windows has a copy of this log. To make that cheap, the entries are
-//! kept in blocks that the copies share, and are forgotten a block at a time.
+//! The last entries of a trace, for sequence diagrams and excerpts. Every snapshot has a copy of
+//! this log. To make that cheap, the entries are kept in blocks that the copies share, and are
+//! forgotten a block at a time.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::Entry;
 
-/// Entries in one block. Copies of a log share all full blocks.
+/// The number of entries in one block.
 const BLOCK: usize = 256;
 /// The limit, in blocks: about 100,000 entries.
 const MAX_BLOCKS: usize = 400;

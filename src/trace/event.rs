@@ -1,7 +1,5 @@
-//! The kinds of events in a *trace*, the record of a running system (a *world*), and a sentence for
-//! each. Events are packets seen at the lab's network links (*cables*), reports of brokers and
-//! programs, and the user's commands. Trace files store this enum, so its serialized names must
-//! stay.
+//! The kinds of events in a trace, and a sentence for each. Trace files store this enum, so its
+//! serialized names must stay.
 
 use std::sync::Arc;
 

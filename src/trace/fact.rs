@@ -1,6 +1,6 @@
-//! Facts that the *verdict*, the judgment of what a run has lost, needs and no packet shows: for
-//! example, that a broker has crashed or a disk was erased. They are recorded in the trace, so that
-//! a saved trace gives the same verdict. Lists for people leave them out.
+//! A *fact* is something that the verdict must know and no packet shows: for example, that a broker
+//! has crashed or a disk was erased. Facts are recorded in the trace, so that a saved trace gives
+//! the same verdict as its run. Lists for people leave them out.
 //!
 //! The public [`Event`](super::Event) cannot get new variants without breaking its users, so
 //! `compat/facts.rs` carries each fact in a note.
@@ -29,7 +29,8 @@ pub(crate) enum Fact {
         board: HostName,
         change: StateChange,
     },
-    /// A broker has ended by itself. The first line of `why` says how, and any others are the end of its log.
+    /// A broker has ended by itself. The first line of `why` says how, and any others are the end
+    /// of its log.
     BrokerCrashed {
         board: HostName,
         why: String,
@@ -37,7 +38,8 @@ pub(crate) enum Fact {
     DiskErased {
         board: HostName,
     },
-    /// A standby has dropped this number of further messages of text clients, because it has not taken over.
+    /// A standby has dropped this number of further messages of text clients, because it has not
+    /// taken over.
     LinesDropped {
         board: HostName,
         count: u64,
@@ -46,7 +48,8 @@ pub(crate) enum Fact {
     ConnectionLimit {
         board: HostName,
     },
-    /// A relay has not brought something across, because of a limit of rumqttd. `board` has the relay.
+    /// A relay has not brought something across, because of a limit of rumqttd. `board` has the
+    /// relay.
     RelayGap {
         board: HostName,
         bridge: String,
@@ -61,7 +64,8 @@ pub(crate) enum Fact {
     ClosedByClient {
         connection: u64,
     },
-    /// The next entry is a PUBLISH that has passed its cable, but whose receiver has closed the connection.
+    /// The next entry is a PUBLISH that has passed its cable, but whose receiver has closed the
+    /// connection.
     ReceiverClosed,
     /// A PUBLISH that a broker has sent to a balancer has also reached the client.
     Forwarded {
@@ -107,7 +111,7 @@ pub(crate) struct SystemFacts {
     pub remote: BTreeSet<HostName>,
 }
 
-/// What a relay, the pair of clients that runs a bridge for rumqttd, has not brought across.
+/// What a relay has not brought across.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum RelayGap {
@@ -130,8 +134,8 @@ impl fmt::Display for RelayGap {
     }
 }
 
-/// The attempts to connect through a cable while it was cut or silent, or while its remote broker
-/// could not be reached.
+/// The attempts to connect through a cable while it was cut or silent, or while its broker outside
+/// the lab could not be reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct Attempts {
     pub count: u64,

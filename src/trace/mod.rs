@@ -1,6 +1,6 @@
-//! The trace: the ordered list of everything that happened in a running system (a *world*).
-//! Windows, sequence diagrams (*ladders*), message paths, verdicts, reports and exports read only
-//! the trace and the world's snapshots.
+//! The *trace* is the ordered list of everything that happened in a world: the packets at all
+//! cables, the events of brokers and programs, and the commands. Windows, verdicts, reports and
+//! exports read only the trace and the world's snapshots.
 //!
 //! Most entries are *details*, such as single packets: see [`Event::is_detail`]. The others are
 //! *notable*, and are listed for people.

@@ -1,4 +1,5 @@
-//! The one name that the windows use for each part of a system. Files, traces and the command line use ids instead.
+//! The one name that the windows use for each part of a system. Files, traces and the command line
+//! use ids instead.
 //!
 //! | id | name |
 //! | --- | --- |
@@ -109,7 +110,8 @@ pub(crate) fn cable(system: &System, id: &str) -> String {
     }
 }
 
-/// A sentence of the command line, which has its ids in backticks. The names of parts need none, and other ids get quotes.
+/// A sentence of the command line, which has its ids in backticks. The names of parts need none,
+/// and other ids get quotes.
 pub(crate) fn unquoted(system: &System, text: &str) -> String {
     let name = |id| {
         let name = place(system, id);

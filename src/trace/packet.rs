@@ -1,7 +1,5 @@
-//! An MQTT packet in the trace, the record of a run. Packets are observed at *cables*, the lab's
-//! network links, so a [`PacketEvent`] also says whether the cable delivered or lost its packet.
-//! This file has that type, its format in trace files, and its one-line text for sequence diagrams
-//! and lists.
+//! A packet in the trace, with what its cable did to it. This file also has its format in trace
+//! files, and its one-line text for sequence diagrams and lists.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -24,9 +22,11 @@ use crate::trace::connection::{Connection, Endpoint};
 
 /// The number of characters of a payload that are shown.
 const MAX_PAYLOAD_CHARS: usize = 24;
-/// What trace files call a persistent session. Saved runs have a digest of their trace, so this word cannot change.
+/// What trace files call a persistent session. Saved runs have a digest of their trace, so this
+/// word cannot change.
 const STORED_PERSISTENT: &str = "kept";
-/// The words before the error of a malformed packet. A trace file has the error only after these words.
+/// The words before the error of a malformed packet. A trace file has the error only after these
+/// words.
 const BEFORE_ERROR: &str = " cannot be decoded: ";
 
 /// A packet that came to a cable.
@@ -106,7 +106,8 @@ struct PacketRecord {
     bytes: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     topic: Option<Topic>,
-    /// `bytes` as text for people. Only the error of a malformed packet is read back, because its bytes no longer show it.
+    /// `bytes` as text for people. Only the error of a malformed packet is read back, because its
+    /// bytes no longer show it.
     #[serde(default)]
     text: String,
 }
@@ -159,7 +160,8 @@ impl<'de> Deserialize<'de> for PacketEvent {
     }
 }
 
-/// The error in words. The decoder expects one whole packet, and blames the remaining length if it gets anything else.
+/// The error in words. The decoder expects one whole packet, and blames the remaining length if it
+/// gets anything else.
 fn why_malformed(bytes: &[u8], error: &DecodeError) -> String {
     match frame::first(bytes) {
         Ok(Some(_)) => error.to_string(),
@@ -167,8 +169,9 @@ fn why_malformed(bytes: &[u8], error: &DecodeError) -> String {
     }
 }
 
-/// An error with the words that a trace file has. [`DecodeError`] takes only static text, so each distinct text stays in
-/// memory. The decoder has few, but a file could have any number, and so they are limited.
+/// An error with the words that a trace file has. [`DecodeError`] takes only static text, so each
+/// distinct text stays in memory. The decoder has few, but a file could have any number, and so
+/// they are limited.
 fn stored_error(words: &str) -> DecodeError {
     const MAX_TEXTS: usize = 2_000;
     const MAX_CHARS: usize = 200;

@@ -1,9 +1,9 @@
-//! Takes passwords and authentication data out of a packet before it becomes part of a trace. Captures, reports and windows
-//! read only the trace, so they cannot show them.
+//! Takes passwords and authentication data out of a packet before it becomes part of a trace.
+//! Captures, reports and windows read only the trace, so they cannot show them.
 //!
-//! Of bytes that cannot be decoded, nobody knows which ones are a password. So all of them are overwritten, except for
-//! those that tell the type and the length. That goes for every type, because the rest of a CONNECT with a wrong length
-//! looks like other packets.
+//! Of bytes that cannot be decoded, nobody knows which ones are a password. So all of them are
+//! overwritten, except for those that tell the type and the length. That goes for every type,
+//! because the rest of a CONNECT with a wrong length looks like other packets.
 
 use bytes::{Bytes, BytesMut};
 
@@ -13,13 +13,14 @@ use crate::mqtt::packet::{ConnAck, Notice, ProtocolLevel};
 use crate::mqtt::{Packet, PacketKind, Properties, Property};
 
 const HIDDEN: &[u8] = b"***";
-/// This byte is invalid in text, flags and reason codes, so an overwritten packet cannot be decoded either.
+/// This byte is invalid in text, flags and reason codes, so an overwritten packet cannot be decoded
+/// either.
 const FILLER: u8 = 0xff;
 /// A body of this size is a packet id or a reason code. Overwriting it could make it valid.
 const HARMLESS_BODY: usize = 2;
 
-/// Hides the secrets of a packet, and returns its bytes without them. `decoded` is what `bytes` mean at this `level`.
-/// A second call changes nothing.
+/// Hides the secrets of a packet, and returns its bytes without them. `decoded` is what `bytes`
+/// mean at this `level`. A second call changes nothing.
 pub(super) fn hide(
     bytes: Bytes,
     decoded: &mut Result<Packet, DecodeError>,
@@ -87,7 +88,8 @@ fn harmless_start(bytes: &[u8]) -> usize {
     }
 }
 
-/// Where the protocol level of a CONNECT ends. If the level is unknown, so is the format of the rest.
+/// Where the protocol level of a CONNECT ends. If the level is unknown, so is the format of the
+/// rest.
 fn end_of_level(connect: &[u8]) -> usize {
     let Ok(Some((header, _))) = codec::lengths(connect) else { return 0 };
     let Some(&[high, low]) = connect.get(header..header + 2) else { return header };

@@ -1,7 +1,5 @@
-//! Draws the terminal interface of a simulated run with ratatui. On the left are the *boards*, the
-//! simulated computers with their brokers and programs. On the right is the *ladder*, a sequence
-//! diagram of the packets. At the bottom are the time and the *verdict*, which says whether a
-//! delivery guarantee was broken.
+//! Draws the terminal interface of a simulated run: the boards on the left, the ladder on the
+//! right, and the time and the verdict at the bottom.
 
 use std::fmt::Display;
 use std::time::Duration;

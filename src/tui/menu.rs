@@ -1,6 +1,5 @@
-//! The menus with which the user of the terminal interface breaks and repairs a simulated system:
-//! its network links (*cables*), computers (*boards*), brokers, bridges and programs. They are
-//! built from a snapshot of the system. `app` carries out the chosen command.
+//! The menus with which the user of the terminal interface breaks and repairs cables, boards, nodes
+//! and bridges. They are built from a snapshot, and `app` carries out the chosen command.
 
 use crate::cable::fault::{Delay, Drop, Hold};
 use crate::cable::{CableCommand, Fault, PacketSelector};

@@ -17,12 +17,13 @@ mod menu;
 mod tests;
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use ratatui::DefaultTerminal;
 use ratatui::crossterm::event::{self, Event, KeyEventKind};
 
+use crate::report::new_file;
 use crate::run::timeline::Timeline;
 use app::{App, NewFile};
 
@@ -67,22 +68,7 @@ fn event_loop(terminal: &mut DefaultTerminal, app: &mut App) -> io::Result<()> {
     Ok(())
 }
 
-/// Writes a new file; adds a number to the name when the file exists.
+/// Writes a new file in the working directory.
 fn save(stem: &str, text: &str) -> io::Result<PathBuf> {
-    let mut number = 1;
-    loop {
-        let path = PathBuf::from(if number == 1 {
-            format!("{stem}.toml")
-        } else {
-            format!("{stem}-{number}.toml")
-        });
-        match std::fs::File::create_new(&path) {
-            Ok(mut file) => {
-                io::Write::write_all(&mut file, text.as_bytes())?;
-                return Ok(path);
-            }
-            Err(why) if why.kind() == io::ErrorKind::AlreadyExists => number += 1,
-            Err(why) => return Err(why),
-        }
-    }
+    new_file::write(Path::new("."), stem, "toml", text.as_bytes()).map(PathBuf::from)
 }

@@ -3,12 +3,11 @@
 //!
 //! The keys: space plays or pauses, `+` and `-` change the speed, `n` and `p` go to the next and
 //! the previous packet, `g` goes to a time, and a digit clicks that sensor. `c` opens the menu of
-//! the cables (network links), and `k` that of the boards (machines) and their parts. `b` copies
-//! the run, Tab switches between the copies, `v` shows the verdict, and `s` saves.
+//! the cables, and `k` that of the boards and their parts. `b` copies the run, Tab switches between
+//! the copies, `v` shows the verdict, and `s` saves.
 //!
-//! Most tests run `dual-board`: two brokers with a bridge, and six sensors. The screen shows sensor
-//! 2 as "2OK", and after a click as "2KO" (not OK). A run that is written as one line begins with
-//! "tb1:".
+//! Most tests run `dual-board`. The screen shows sensor 2 as "2OK", and after a click as "2KO". A
+//! run that is written as one line begins with "tb1:".
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,12 +1,6 @@
-//! Describes a *breach*, a broken promise such as a lost or duplicated message, for the user.
-//!
-//! The ledger has found what went wrong. Each function here turns one kind of finding into a
-//! sentence, and collects as evidence the trace entries that show it: the packets of the message,
-//! and the faults and reconnections around them.
-//!
-//! The *ledger* is the account of which broker owes which message to whom. A *delivery* is one
-//! message to one session, and a message's *parent* is the same message at the broker before a
-//! bridge.
+//! Describes each kind of [`Breach`] that the ledger finds in a sentence, and collects as evidence
+//! the trace entries that show it: the packets of the message, and the faults and reconnections
+//! around them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,6 +12,8 @@ use crate::conf::scenario::BreachKind;
 use crate::mqtt::{Packet, QoS, Topic};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent, payload_preview};
 
+/// A *breach* is a broken promise, such as a lost or duplicated message. Texts for users call it a
+/// violation.
 #[derive(Debug, Clone)]
 pub struct Breach {
     pub kind: BreachKind,

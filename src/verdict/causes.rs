@@ -10,6 +10,7 @@ use std::fmt;
 use super::ledger::Message;
 use super::tracker::SessionKey;
 use crate::broker::event::DropReason;
+use crate::broker::reasons::Refusal;
 use crate::mqtt::{Filter, Reason, Topic};
 use crate::system::NodeName;
 use crate::trace::Endpoint;
@@ -108,8 +109,7 @@ pub(crate) enum Cause {
     OldName,
 }
 
-/// The other limits that a run can meet if its broker is rumqttd. A *relay* is the pair of clients
-/// that runs a bridge for it.
+/// The other limits that a run can meet if its broker is rumqttd.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RumqttdLimit {
     /// It does not accept a client's CONNECT.
@@ -202,11 +202,7 @@ impl Causes {
         let found = self.found.entry(key).or_default();
         let mut index = 0;
         if found.is_empty() || cause.is_refusal() {
-            // A broker tells its clients only that its store takes nothing, and not why.
-            let mut what = match self.store_failures.get(&session.broker) {
-                Some(why) => what().replace(&DropReason::Store.to_string(), why),
-                None => what(),
-            };
+            let mut what = what();
             let equal = found.iter().position(|earlier| earlier.what == what);
             index = equal.unwrap_or(found.len().min(MAX_REASONS));
             if index == found.len() {
@@ -220,8 +216,8 @@ impl Causes {
         found[index].is_outdated = false;
     }
 
-    /// Notes that a program has ignored a client's message. The text names one program, so the others
-    /// that ignore the same messages do not add to its count.
+    /// Notes that a program has ignored a client's message. The text names one program, so the
+    /// others that ignore the same messages do not add to its count.
     pub(super) fn add_ignored(
         &mut self,
         program: &NodeName,
@@ -259,8 +255,20 @@ impl Causes {
         }
     }
 
+    /// The words for a reason that `broker` has given. A broker tells its clients only that its
+    /// store fails, but the user wants to know why.
+    pub(super) fn explain(&self, broker: &Endpoint, reason: &str) -> String {
+        let is_of_store =
+            reason == Refusal::StoreFails.text() || reason == DropReason::Store.to_string();
+        match self.store_failures.get(broker) {
+            Some(why) if is_of_store => why.clone(),
+            _ => reason.to_owned(),
+        }
+    }
+
     pub(super) fn refused(&mut self, session: &SessionKey, reason: &dyn fmt::Display) {
         let SessionKey { broker, client } = session;
+        let reason = self.explain(broker, &reason.to_string());
         self.add(Cause::Refused, session, || format!("{broker} refuses {client}: {reason}"));
     }
 
@@ -309,7 +317,8 @@ impl Causes {
             let what = || format!("{}: it is too large for `message_size_limit`", dropped());
             self.add(Cause::TooLarge, session, what);
         } else {
-            self.add(Cause::Dropped(reason), session, || format!("{}: {reason}", dropped()));
+            let why = self.explain(broker, &reason.to_string());
+            self.add(Cause::Dropped(reason), session, || format!("{}: {why}", dropped()));
         }
     }
 

@@ -1,6 +1,4 @@
-//! Judges a run: what the brokers have promised, and whether they have kept it. The input is the
-//! trace, which lists all packets and events of the run. A broken promise is called a *breach*, and
-//! a *delivery* is one message to one session.
+//! Judges a run by its trace: what the brokers have promised, and whether they have kept it.
 //!
 //! ```text
 //! Ledger ---> judge(settled) ---> Verdict: counts, breaches (each with its trace entries), notes
@@ -12,9 +10,7 @@
 //! comes again with each new subscription. If the trace is incomplete, a breach is only what was
 //! certain before the gap.
 //!
-//! `tracker` follows connections and sessions, `protocol` reports broken rules, `clients` finds the
-//! mistakes of the user's own clients, and `ledger` knows what is owed. Each may use those before
-//! it. `journey` is what the ledger tells of one message.
+//! `tracker`, `protocol`, `clients` and `ledger` may each use only those before them.
 
 mod breach;
 mod causes;
@@ -30,11 +26,7 @@ mod shared_map;
 mod tracker;
 
 #[cfg(test)]
-mod outside_broker_tests;
-#[cfg(test)]
 mod tests;
-#[cfg(test)]
-mod transit_tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -83,7 +75,7 @@ pub enum Ruling {
     Incomplete,
 }
 
-/// A run in numbers. A delivery is one message to one session.
+/// A run in numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Counts {
     /// Messages that clients published.
@@ -229,7 +221,7 @@ fn judge_deliveries(
         verdict.notes.push(format!("{} dropped: {reason}", count_with_verb(count, "delivery")));
     }
     verdict.add_notes(
-        ledger.sent_wills(),
+        ledger.sent_wills,
         diagnoses.iter().any(|diagnosis| diagnosis.cause == Cause::RetainedCommand),
     );
     verdict.breaches.sort_by_key(|breach| breach.kind);

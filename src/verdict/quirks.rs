@@ -14,7 +14,8 @@ pub(super) enum Quirk {
     NoDisk,
     /// It sends no retained messages for a filter that the session already has.
     RetainedOnlyOnce,
-    /// It sends at most [`MAX_RETAINED`](crate::conf::rumqttd::MAX_RETAINED) retained messages for a filter.
+    /// It sends at most [`MAX_RETAINED`](crate::conf::rumqttd::MAX_RETAINED) retained messages for
+    /// a filter.
     LimitsRetained,
 }
 

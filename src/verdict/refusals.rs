@@ -1,17 +1,16 @@
-//! Finds the built-in programs and the bridges that a broker disconnects for what they send, or
-//! for `max_connections`. They connect again and do the same, so they never work. `clients` does this
+//! Finds the built-in programs and the bridges that a broker disconnects for what they send, or for
+//! `max_connections`. They connect again and do the same, so they never work. `clients` does this
 //! for the user's clients.
 //!
-//! Before MQTT 5, no packet says why a connection ends. The reason comes from the events of a native
-//! broker, or from the log of another one. Both may follow the end of the connection in the trace,
-//! so a refusal is counted when its client comes back.
+//! Before MQTT 5, no packet says why a connection ends. The reason comes from the events of a
+//! native broker, or from the log of another one. Both may follow the end of the connection in the
+//! trace, so a refusal is counted when its client comes back.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::causes::{Cause, Causes};
-use super::clients::Clients;
 use super::protocol::ProtocolChecker;
 use super::tracker::SessionKey;
 use crate::broker;
@@ -20,6 +19,7 @@ use crate::cable::Direction;
 use crate::mqtt::Packet;
 use crate::program::state::group_digits;
 use crate::system::{CableName, HostName};
+use crate::trace::fact::SystemFacts;
 use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
 
 /// A broker that does not accept a packet closes the connection within this time.
@@ -27,7 +27,8 @@ pub(super) const REFUSAL_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Refusals {
-    /// The last connection through the cable of each program and bridge, unless its end is explained.
+    /// The last connection through the cable of each program and bridge, unless its end is
+    /// explained.
     last: BTreeMap<CableName, LastConnection>,
     /// When each broker has last refused a connection for `max_connections`.
     full_at: BTreeMap<HostName, Duration>,
@@ -41,8 +42,8 @@ struct LastConnection {
     /// Its last packet that exceeds the `max_packet_size` of its receiver, and that limit.
     too_large: Option<(PacketEvent, usize)>,
     has_ended: bool,
-    /// Why the first of its brokers has given it up, if that is native.
-    reported: Option<String>,
+    /// The first native broker that has given it up, and its reason.
+    reported: Option<(HostName, String)>,
     /// The last line about its client in the log of another broker.
     logged: Option<String>,
 }
@@ -53,22 +54,22 @@ impl Refusals {
         &mut self,
         entry: &Entry,
         protocol: &ProtocolChecker,
-        clients: &Clients,
+        system: &SystemFacts,
         causes: &mut Causes,
     ) {
         match &entry.event {
             Event::Packet(event)
-                if event.outcome.arrived() && !clients.follows(&event.connection) =>
+                if event.outcome.arrived() && !system.is_users_client(&event.connection) =>
             {
                 if matches!(event.packet(), Some(Packet::Connect(_))) {
                     self.begin(&event.connection, protocol, causes);
                 }
-                self.packet(entry.at, event, clients);
+                self.packet(entry.at, event, system);
             }
             Event::ConnectionEnded { connection, .. } => {
                 self.end(entry.at, connection, protocol, causes);
                 // A broker outside the lab gives no reason, and may only have restarted.
-                if clients.lab.is_remote(&connection.target) {
+                if system.is_remote(&connection.target) {
                     self.explained(connection);
                 }
             }
@@ -95,7 +96,8 @@ impl Refusals {
         }
     }
 
-    /// A broker has refused a connection before it knew whose it was. The trace may have no packet of it.
+    /// A broker has refused a connection before it knew whose it was. The trace may have no packet
+    /// of it.
     pub(super) fn limit_reached(&mut self, board: &HostName, at: Duration, causes: &mut Causes) {
         self.full_at.insert(board.clone(), at);
         let broker = SessionKey::of_whole_broker(&Endpoint::Board(board.clone()));
@@ -143,11 +145,10 @@ impl Refusals {
         }
     }
 
-    fn packet(&mut self, at: Duration, event: &PacketEvent, clients: &Clients) {
+    fn packet(&mut self, at: Duration, event: &PacketEvent, system: &SystemFacts) {
         let Some(last) = self.find(&event.connection) else { return };
         last.last_packet_at = at;
-        let limit =
-            event.receiver().as_board().and_then(|board| clients.lab.packet_limits.get(board));
+        let limit = event.receiver().as_board().and_then(|board| system.packet_limits.get(board));
         if let Some(limit) = limit
             && event.bytes.len() > *limit
         {
@@ -220,7 +221,7 @@ impl Refusals {
             let connection = Arc::clone(&last.ends);
             return self.explained(&connection);
         }
-        last.reported.get_or_insert_with(|| format!("`{board}` reports: {reason}"));
+        last.reported.get_or_insert_with(|| (board.clone(), reason.clone()));
     }
 }
 
@@ -249,10 +250,21 @@ impl LastConnection {
         });
     }
 
+    /// What a native broker has said about its end.
+    fn broker_report(&self, causes: &Causes) -> Option<String> {
+        let (board, reason) = self.reported.as_ref()?;
+        let explain = |reason| causes.explain(&self.session.broker, reason);
+        // A bridge quotes the Reason String of its remote broker in parentheses.
+        Some(match reason.strip_suffix(')').and_then(|rest| rest.rsplit_once(" (")) {
+            Some((own, quoted)) => format!("`{board}` reports: {own} ({})", explain(quoted)),
+            None => format!("`{board}` reports: {}", explain(reason.as_str())),
+        })
+    }
+
     fn report_reason(&self, causes: &mut Causes) {
+        let reported = self.broker_report(causes);
         causes.add(Cause::ClosedAgain, &self.session, || {
-            let reasons: Vec<_> =
-                self.logged.iter().chain(&self.reported).map(String::as_str).collect();
+            let reasons: Vec<_> = self.logged.iter().chain(&reported).map(String::as_str).collect();
             let why = if reasons.is_empty() {
                 "the broker gives no reason".to_owned()
             } else {

@@ -4,11 +4,9 @@
 //! - [`disagreements`]: both ends of a bridge must retain the same for the topics that they share.
 //! - [`stale_retained`]: a broker must retain the last message that it acknowledged. [MQTT-3.3.1-5]
 //!
-//! A difference is a *breach*, a broken promise, only if nothing excuses it. Most of this file
-//! looks for excuses, such as QoS 0, a disconnected bridge, or a message that is still in flight.
-//!
-//! *Peers* are brokers that share all messages. They queue retained messages at any QoS and let the
-//! newest one win, so fewer excuses apply to them.
+//! A difference is a breach only if nothing excuses it. Most of this file looks for excuses, such
+//! as QoS 0, a disconnected bridge, or a message that is still in flight. Peers queue retained
+//! messages at any QoS and let the newest one win, so fewer excuses apply to them.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};

@@ -10,8 +10,7 @@ use std::sync::Arc;
 /// This many consecutive numbers are in one block.
 const BLOCK: u64 = 256;
 
-/// Copies share all blocks that have not changed since. So a copy is cheap if only the newest
-/// values change.
+/// A copy stays cheap if only the newest values change.
 #[derive(Debug, Clone)]
 pub(super) struct SharedMap<V> {
     blocks: BTreeMap<u64, Arc<BTreeMap<u64, V>>>,

@@ -1,9 +1,5 @@
 //! The trait that each world implements, so that [`commands`](super::commands) can carry out a
-//! command in the same way in both. The live world implements it with sockets and threads, the
-//! simulated world in virtual time.
-//!
-//! A node is a broker, a program or a balancer. The nodes of a host share its power and its disk. A
-//! cable carries the connections from one node to another, and can have faults.
+//! command in the same way in both.
 
 use std::path::Path;
 use std::sync::Arc;

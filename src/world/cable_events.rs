@@ -1,9 +1,9 @@
 //! Turns the events of live cables into events of the trace, for the live world and for
 //! `twinboard watch`.
 //!
-//! A live cable is a proxy between a client (the dialer) and a broker. It reports connections, raw
-//! bytes, and what its faults have done to a packet. The trace needs single MQTT packets with their
-//! senders and receivers, so one cable event can give several trace events, or none.
+//! A live cable reports connections, raw bytes, and what its faults have done to a packet. The
+//! trace needs single MQTT packets with their senders and receivers, so one cable event can give
+//! several trace events, or none.
 
 use crate::net::{CableEvent, CableEventKind};
 use crate::trace::{CableEnds, Event, ObservedPacket, TraceBuilder};

@@ -1,6 +1,5 @@
-//! Tests that the faults of a cable (the link between two nodes) can be reconstructed from the
-//! trace alone. Random commands set and remove faults in a simulated world. After each, what
-//! [`CableFaults`] has read from the trace must equal the faults that the cables really have.
+//! Tests that the faults of a cable can be reconstructed from the trace alone. After each random
+//! command in a simulated world, what [`CableFaults`] has read must equal the real faults.
 
 use std::time::Duration;
 

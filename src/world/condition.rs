@@ -1,12 +1,7 @@
-//! Decides whether a condition of a scenario holds in a snapshot of a world, and if not, why.
+//! Decides whether a condition of a script, such as "the bridge is connected", holds in a snapshot.
 //!
-//! The script of a scenario waits for conditions, such as "the display shows sensor 2 as OK" or
-//! "the bridge is connected". The reason is the text for the user when such a step fails:
-//! "global_display shows sensor 2 as KO". A function here that returns a reason returns `None` if
-//! its condition holds.
-//!
-//! A snapshot is the state of all brokers and programs at one moment. `Agree` asks that all
-//! programs show the same sensor states, and `Quiet` that no message is under way.
+//! If it does not, the reason is a text for the user: "global_display shows sensor 2 as KO". A
+//! function here that returns a reason returns `None` if its condition holds.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -173,8 +168,7 @@ fn not_shown(
     Some(format!("{} shows {} as {actual}", index.name(name), sensor.title()))
 }
 
-/// Says how far a counter (a program that publishes 1, 2, 3, …) has got, unless `count` of its
-/// numbers are acknowledged.
+/// Says how far a counter has got, unless `count` of its numbers are acknowledged.
 fn unpublished(name: &str, count: u64, index: &SnapshotIndex<'_>) -> Option<String> {
     let program = program(name, index);
     let name = index.name(name);
@@ -212,8 +206,7 @@ fn not_received(
     })
 }
 
-/// Says what a tally (a program that receives a counter's numbers) has counted, unless that fits
-/// `counts`.
+/// Says what a tally has counted, unless that fits `counts`.
 fn miscounted(name: &str, counts: &Counts, index: &SnapshotIndex<'_>) -> Option<String> {
     let program = program(name, index);
     let name = index.name(name);

@@ -1,9 +1,8 @@
 //! Fixtures for the tests of the whole crate: snapshots that are built from plain values, so that a
 //! test can change any field, and [`SimLab`], which drives a simulated world in few words.
 //!
-//! The dual board is the main built-in scenario. It has two boards, each with a broker and a
-//! program with three sensors (OK or KO). A bridge joins the brokers, and a display on board 2
-//! shows all six sensors.
+//! Most are of the dual board. Each of its boards has a monitor with three sensors, and a display
+//! on board 2 shows all six.
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -268,7 +267,7 @@ pub(crate) fn doors(rule: &str) -> Folder {
 }
 
 /// A simulated world that runs for eight seconds after its start and after each command, so that it
-/// comes to rest. A cable, on which faults are set, has the name of its program or bridge.
+/// comes to rest. A cable has the name of its program or bridge.
 #[derive(Clone)]
 pub(crate) struct SimLab(pub World);
 

@@ -3,9 +3,6 @@
 //!
 //! `Snapshot` is a public struct with public fields, so a new field there would break programs that
 //! use the library. New fields go into [`LabView`] instead.
-//!
-//! A snapshot is the state of the running system (the lab) at one moment. A board is a computer
-//! with a broker, and a cable is a proxy between a client and its broker that can have faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;

@@ -1,6 +1,5 @@
 //! Finds the last click on a sensor in the trace, or else the last message that a client has
-//! published. The map (the window's drawing of the system) uses it to replay the packets that
-//! followed.
+//! published. The map uses it to replay the packets that followed.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
-//! A world runs a system: the brokers, programs and balancers of a scenario, and the cables between
-//! them, on which faults can be set. It takes commands, records a trace of what happens, and gives
-//! snapshots of its state to the windows and the command line. There are two worlds: `live` runs in
-//! real time, and `sim` in simulated time.
+//! A *world* runs a [`system`](crate::system): it takes commands, records a trace of what happens,
+//! and gives [`Snapshot`]s to the windows and the command line. There are two. The *live* world
+//! runs in real time, with real sockets and disks. The *simulated* world (`sim`) simulates all
+//! three.
 //!
 //! Both share the requests (`request`, `commands`), the trace and the verdict (`record`), and the
 //! snapshots (`view`). Each has its own actions on nodes and cables (`backend`).

@@ -1,8 +1,6 @@
 //! Works out the state of a broker that reports no status, such as mosquitto: who is connected to
-//! it, and which topics it has. Snapshots show this in place of a status.
-//!
-//! Each connection to a broker goes through a cable, a proxy that reports all packets. These
-//! packets are the only source here.
+//! it, and which topics it has. The packets on its cables are the only source. Snapshots show the
+//! result in place of a status.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

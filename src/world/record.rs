@@ -1,7 +1,6 @@
-//! What the live and the simulated world both record, and from which they make their snapshots.
+//! What both worlds record, and from which they make their snapshots. Each event becomes an entry
+//! of the trace, and goes to the ledger.
 //!
-//! Each event becomes an entry of the trace. From the entries, the ledger works out which message
-//! is owed to which subscriber. The verdict lists the breaches (violations) of these promises.
 //! While a world runs, its verdict is preliminary. The final one also checks what the brokers
 //! retain and what the programs show.
 

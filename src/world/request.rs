@@ -1,6 +1,5 @@
-//! All that can be asked of a world, which is the running system of brokers and programs. The
-//! windows send these requests over one channel, in real and in simulated time, and `commands`
-//! carries them out.
+//! All that can be asked of a world. The windows send these requests over one channel, in real and
+//! in simulated time, and `commands` carries them out.
 
 use std::path::PathBuf;
 
@@ -50,8 +49,7 @@ pub(crate) enum LiveRequest {
     Trial(TrialRequest),
 }
 
-/// The steps that only `twinboard test` needs. Each of its trials puts the user's program through
-/// one situation, such as a restart of the broker.
+/// The steps that only `twinboard test` needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum TrialRequest {
     /// Sends SIGTERM to a program of the user, and does not wait for its end.

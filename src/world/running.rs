@@ -1,6 +1,6 @@
-//! The handle of a world (a running system of brokers and programs) that has its own thread. Its
-//! owner, such as a window, sends commands and receives snapshots, and need not know whether the
-//! world runs in real time (`live::start`) or in simulated time (`run::timeline`).
+//! The handle of a world that has its own thread. Its owner, such as a window, sends commands and
+//! receives snapshots, and need not know whether the world runs in real time (`live::start`) or in
+//! simulated time (`run::timeline`).
 
 use std::io;
 use std::sync::Arc;

@@ -1,11 +1,5 @@
-//! The state of a world at one moment, as plain values. Windows, scripts and reports read these
-//! snapshots, and never the running brokers and programs.
-//!
-//! A snapshot has hosts (also called boards), each with its nodes: a broker, programs and
-//! balancers. It also has the cables, which carry the connections between nodes and can have
-//! faults, the end of the trace, and the verdict on whether the promises of MQTT were kept.
-//!
-//! Times count from [`Snapshot::epoch`].
+//! A [`Snapshot`], and the views of hosts, nodes and cables in it. Their times count from
+//! [`Snapshot::epoch`].
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -29,7 +23,8 @@ use crate::trace::{Endpoint, Entry, EntryLog};
 use crate::verdict::{Breach, UnfinishedMessage, Verdict};
 pub use crate::world::lab_view::LabView;
 
-/// A world at one moment.
+/// The state of a world at one moment, as plain values: its hosts and cables, the end of its trace,
+/// and its verdict. Windows, scripts and reports read snapshots, and never the running nodes.
 #[derive(Debug, Clone)]
 pub struct Snapshot {
     /// The system that runs.
@@ -64,7 +59,7 @@ pub struct Snapshot {
     pub lab: LabView,
 }
 
-/// A host. Its nodes share its power and its disk.
+/// The state of a host.
 #[derive(Debug, Clone)]
 pub struct HostView {
     /// As in the scenario's files: `board1`.
@@ -248,7 +243,7 @@ pub struct BalancerTargetView {
     pub is_well: bool,
 }
 
-/// A cable of a bridge, a program or a balancer, or at public ports.
+/// The state of a cable.
 #[derive(Debug, Clone, PartialEq)]
 pub struct CableView {
     /// The name of its bridge or program, or of the board or balancer with the public ports.

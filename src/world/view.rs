@@ -1,12 +1,9 @@
 //! Builds the views of hosts, nodes and cables that a snapshot contains.
 //!
-//! The live and the simulated world each collect the present state of their nodes in a [`HostInfo`]
-//! for each host. This file joins that state with the configuration in the `System`, so that both
-//! worlds give the same kind of snapshot. Only Twinboard's own (native) broker reports a status.
-//! For other brokers, the views use what the packets on their cables show.
-//!
-//! A node is a broker, a program or a balancer. A cable carries the connections between two nodes,
-//! and can have faults. A remote broker is one that the lab uses but does not run.
+//! Each world collects the present state of its nodes in a [`HostInfo`] for each host. This file
+//! joins that state with the configuration in the `System`, so that both worlds give the same kind
+//! of snapshot. Only the native engine reports a status. For other brokers, the views use what the
+//! packets on their cables show.
 
 use std::collections::BTreeMap;
 
@@ -285,7 +282,7 @@ fn broker_view(
         engine: info.engine.clone(),
         reports_status,
         port: info.port,
-        // The settings of a remote broker are unknown.
+        // The settings of an external broker are unknown.
         persistent: broker.uses_disk() || matches!(broker.engine, Engine::Remote(_)),
         role: info.status.as_ref().and_then(|status| status.role),
         counts: info.counts,
@@ -356,7 +353,7 @@ fn bridge_view(
     }
 }
 
-/// The state of a remote broker's bridge, as that broker has told a program that is connected to
+/// The state of an external broker's bridge, as that broker has told a program that is connected to
 /// it. `Connecting` stands for a state that is not known.
 fn notified_state(system: &System, hosts: &[HostInfo], broker: &NodeName) -> BridgeState {
     let notification = system.programs_of(broker).into_iter().find_map(|index| {

@@ -1,5 +1,4 @@
-//! Records the trace of brokers that run outside this program, for `twinboard watch`. It puts a
-//! cable in front of each broker: a proxy that reports all packets and can have faults.
+//! Records the trace of external brokers for `twinboard watch`, with a cable in front of each.
 //!
 //! ```text
 //! clients ---> port on loopback [ cable ] ---> broker

@@ -88,7 +88,7 @@ fn a_sensor_that_changes_at_the_moment_of_the_verdict_breaks_no_promise() {
 }
 
 #[test]
-fn check_says_what_its_trials_cannot_show() {
+fn check_says_what_its_simulations_cannot_show() {
     let bridge = |host: &str, rule: &str| format!("connection up\naddress {host}\ntopic {rule}\n");
     let guarded = || "listener 1883 localhost\nallow_anonymous true\nacl_file rights\n".to_owned();
     for (conf, rights, topic, expected) in [

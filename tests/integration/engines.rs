@@ -1,4 +1,4 @@
-//! Boards with rumqttd, mosquitto, nats-server or a remote broker in a live world. The state of processes is read
+//! Boards with rumqttd, mosquitto, nats-server or an external broker in a live world. The state of processes is read
 //! from `/proc`.
 
 #![cfg(target_os = "linux")]
@@ -296,7 +296,7 @@ fn mosquitto_runs_on_both_boards_and_refuses_bridge_commands() {
 }
 
 #[test]
-fn a_remote_broker_is_used_and_never_stopped() {
+fn an_external_broker_is_used_and_never_stopped() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut remote =
         Process::new(env!("CARGO_BIN_EXE_twinboard"), folder.path(), "far", free_port(), "");

@@ -149,7 +149,7 @@ const MAP: &[(&str, &[&str])] = &[
             "mqtt",
         ],
     ),
-    ("experiment", &["system", "conf", "broker", "program", "cable", "mqtt"]),
+    ("experiment", &["system", "conf", "broker", "cable", "mqtt"]),
     ("system", &["files/folder", "finding", "conf", "broker", "program", "cable", "mqtt"]),
     ("engine", &["files/folder", "net", "store", "conf", "broker", "cable", "mqtt", "os"]),
     ("program/driver", &["net", "program", "mqtt", "defect", "os"]),

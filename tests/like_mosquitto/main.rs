@@ -110,7 +110,7 @@ fn in_parallel<T: Sync, R: Send>(all: &[T], function: impl Fn(&T) -> R + Sync) -
 }
 
 /// The mosquitto to compare with, and the seeds of the systems.
-fn trials() -> (String, Vec<u64>) {
+fn mosquitto_and_seeds() -> (String, Vec<u64>) {
     let mosquitto =
         std::env::var("TWINBOARD_MOSQUITTO").expect("TWINBOARD_MOSQUITTO names a mosquitto 2.1");
     let first = number("TWINBOARD_SEED").unwrap_or(1);
@@ -121,7 +121,7 @@ fn trials() -> (String, Vec<u64>) {
 #[test]
 #[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
 fn users_see_the_same_as_with_mosquitto() {
-    let (mosquitto, seeds) = trials();
+    let (mosquitto, seeds) = mosquitto_and_seeds();
     let systems = seeds.len();
     let random = |seed: u64| System::random(&mut Random(seed));
     let differences = in_parallel(&seeds, |seed| {
@@ -143,7 +143,7 @@ fn users_see_the_same_as_with_mosquitto() {
 #[test]
 #[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
 fn messages_go_where_check_says() {
-    let (mosquitto, seeds) = trials();
+    let (mosquitto, seeds) = mosquitto_and_seeds();
     let systems = seeds.len();
     let wrong = in_parallel(&seeds, |seed| {
         let system = routes::quiet_system(*seed);
@@ -159,7 +159,7 @@ fn messages_go_where_check_says() {
 #[test]
 #[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
 fn bursts_lose_what_they_lose_with_mosquitto() {
-    let (mosquitto, seeds) = trials();
+    let (mosquitto, seeds) = mosquitto_and_seeds();
     let differing = in_parallel(&seeds, |seed| {
         let burst = bursts::Burst::random(&mut Random(*seed));
         let theirs = burst.play(&mosquitto).expect("a run with mosquitto");
@@ -176,7 +176,7 @@ fn bursts_lose_what_they_lose_with_mosquitto() {
 #[test]
 #[ignore = "needs mosquitto, and mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
 fn nothing_is_worse_after_check_fix() {
-    let (newest, seeds) = trials();
+    let (newest, seeds) = mosquitto_and_seeds();
     let results = in_parallel(&seeds, |seed| {
         let case = fixes::Case::random(&mut Random(*seed));
         let mosquitto = if seed % 2 == 0 { &newest } else { "mosquitto" };

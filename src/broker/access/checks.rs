@@ -2,7 +2,7 @@
 //! at each CONNECT, for each message, and to the connected clients after the settings were
 //! reloaded.
 //!
-//! The other brokers of a cluster, its nodes, are exempt if they know the cluster's secret.
+//! The other nodes of a cluster are exempt if they know its secret.
 
 use std::sync::Arc;
 

@@ -1,8 +1,5 @@
-//! Lets the broker imitate a public MQTT service, such as Azure IoT Hub, so that users can try
-//! their clients and bridges against its limits, which are in `assets/services`.
-//!
-//! The handlers of CONNECT, PUBLISH and SUBSCRIBE ask here whether the service would refuse, close,
-//! drop or ignore. Without the option `service`, everything is accepted.
+//! Lets the broker imitate a public [service](super::service), so that users can try their clients
+//! and bridges against its limits. Without the option `service`, everything is accepted.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The state of a bridge and of its link to the remote broker.
+//! The state of a bridge and of its *link*, its connection to the remote broker.
 //!
 //! A bridge has a session in its own broker. The session stores the messages that wait for the
 //! remote broker, and the QoS 2 handshakes of both directions. So a bridge delivers exactly once,

@@ -1,5 +1,5 @@
-//! The state of a broker that is a node of a cluster. Nodes are [peers](super::peer), brokers that
-//! share their messages. Unlike other peers they come and go, and get only what their clients want.
+//! The state of a broker that is a node of a cluster. Nodes are [peers](super::peer) that come and
+//! go, and get only what their clients want.
 //!
 //! ```text
 //! client ---SUBSCRIBE a---> node 1 ---SUBSCRIBE a---> node 2, node 3

@@ -1,5 +1,4 @@
-//! What a broker does as a node of a [cluster](super::cluster), in which each node has a bridge to
-//! every other one, and a client may connect to any of them.
+//! What a broker does as a node of a [cluster](super::cluster).
 //!
 //! A node that starts holds its clients back until it has joined: it and the others have subscribed
 //! at each other. It then repeats its clients' subscriptions at the other nodes. It also announces

@@ -1,5 +1,5 @@
-//! Decides when a bridge dials (opens a connection to its remote broker), which of its addresses it
-//! uses, how long it waits after a failure, and when it gives up a silent connection.
+//! Decides when a bridge dials, which of its addresses it uses, how long it waits after a failure,
+//! and when it gives up a silent connection.
 //!
 //! ```text
 //! Waiting --deadline--> Dialling --> AwaitingConnack --CONNACK--> Up
@@ -8,8 +8,7 @@
 //! ```
 //!
 //! A bridge that uses a fallback address probes its first address now and then, in order to return
-//! to it. `limits.has(Difference::X)` is true only in a broker that imitates mosquitto
-//! (`like_mosquitto`).
+//! to it.
 
 use std::time::Duration;
 
@@ -375,8 +374,8 @@ impl Broker {
         });
     }
 
-    /// Treats the end of a probe's connection as a refusal, because a cable (the lab's proxy
-    /// between two brokers) refuses by closing. Ignores other connections.
+    /// Treats the end of a probe's connection as a refusal, because a cable refuses by closing.
+    /// Ignores other connections.
     pub(in crate::broker) fn probe_closed(&mut self, conn: ConnId) {
         let Some(at) = self.bridges.iter().position(|bridge| bridge.probe == Some(conn)) else {
             return;

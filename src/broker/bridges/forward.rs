@@ -1,13 +1,8 @@
-//! Forwards messages over a bridge by its rules, the `topic` lines of the config file. An `out`
-//! rule subscribes the bridge's local session, and an `in` rule admits messages of the remote
-//! broker. Both can rename the topic.
+//! Forwards messages over a bridge by its rules. An `out` rule subscribes the bridge's local
+//! session, and an `in` rule admits messages of the remote broker.
 //!
 //! This file also resends retained messages that the other side lacks, and makes the notification:
 //! the retained `1` or `0` that says whether the bridge is connected.
-//!
-//! A peer is another broker that shares all messages with this one, and a node is a peer in a
-//! cluster. `limits.has(Difference::X)` is true only in a broker that imitates mosquitto
-//! (`like_mosquitto`). A planted `Defect` is a deliberate bug that only tests switch on.
 
 use std::sync::Arc;
 

@@ -1,11 +1,8 @@
-//! A bridge's link is its connection to the remote broker, on which this broker is the client.
-//! `dial.rs` opens the link. This file handles the packets that arrive on it, and its end.
+//! Handles the packets that a bridge receives from its remote broker, and the end of that
+//! connection. `dial.rs` opens it.
 //!
 //! After CONNACK, the bridge resumes its session, or starts anew if the remote broker has lost it.
 //! If CONNACK refuses a feature, such as MQTT 5, the next attempt goes without that feature.
-//!
-//! `limits.has(Difference::X)` is true only in a broker that imitates mosquitto (`like_mosquitto`).
-//! A planted `Defect` is a deliberate bug that only tests switch on.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,5 @@
-//! The connections that this broker opens to other brokers.
-//!
-//! A bridge forwards the topics that its rules name, as in mosquitto. Peers are brokers that share
-//! all messages by bridges. The nodes of a cluster are peers that come and go, and get only what
-//! their clients want. The queue of a bridge is in `sessions`, and what it receives goes to
+//! The connections that this broker opens to other brokers: bridges, also those to [`peer`]s and
+//! within a [`cluster`]. The queue of a bridge is in `sessions`, and what it receives goes to
 //! `routing`.
 
 pub(super) mod bridge;

@@ -1,8 +1,8 @@
-//! Keeps the retained messages equal among [peers](super::peer), brokers that share all messages.
+//! Keeps the retained messages equal among [peers](super::peer).
 //!
 //! Two peers can each accept a retained message for the same topic, for example while they are cut
-//! off from each other. So each such message gets a version, a timestamp, and the newest one wins
-//! everywhere. A deletion has a version, too, and is remembered until all peers have it.
+//! off from each other. So this file gives each such message and each deletion a timestamp as its
+//! version, and compares the versions.
 
 use std::time::Duration;
 
@@ -189,8 +189,8 @@ impl Broker {
         from: Option<&Publisher>,
         to: SessionKey,
     ) -> bool {
-        // Only tests plant this deliberate bug. It forwards only to peers with a greater name, so
-        // that the messages do not come back.
+        // This defect forwards only to peers with a greater name, so that the messages do not come
+        // back.
         let passes_on = defect::is_planted(Defect::PassesOnToPeers)
             && self.sessions[to].client > self.peer_name();
         from.is_some_and(|from| self.is_bridge_to_peer(from.session))

@@ -3,9 +3,6 @@
 //! The bridge's local session stores the filters that the remote broker has granted. After a
 //! reconnection, the bridge subscribes only to what is missing, because each SUBSCRIBE would bring
 //! the retained messages again. A refused filter is tried again later.
-//!
-//! A peer is another broker that shares all messages with this one, and a node is a peer in a
-//! cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,10 +1,6 @@
 //! Accepts or refuses new clients. `first_packet` checks the CONNECT and closes an older connection
 //! with the same client id. `connect` then opens or resumes the session, and answers with a CONNACK
 //! that has the broker's limits. [MQTT 5.0, sections 3.1 and 3.2]
-//!
-//! A peer is another broker that shares all messages with this one. The journal collects the
-//! changes that must be written to disk. `limits.has(Difference::X)` is true only in a broker that
-//! imitates mosquitto (`like_mosquitto`).
 
 use std::time::Duration;
 

@@ -1,8 +1,7 @@
-//! The state of flow control, which slows publishers down so that subscribers lose no messages.
+//! The state of [flow control](super::flow_control).
 //!
 //! A subscriber is congested while its queue is long or its connection takes no more. A PUBLISH for
-//! it is blocked: the broker keeps the packet, and handles it later. `flow_control.rs` has the
-//! rules.
+//! it is blocked: the broker keeps the packet, and handles it later.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

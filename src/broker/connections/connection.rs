@@ -1,9 +1,5 @@
 //! The broker's state of one network connection: who is at the other end (here called the peer),
-//! the limits that both sides have agreed on, and the outgoing packets that are held back.
-//!
-//! A commit is a batch of state changes that the store writes to disk together. A packet that
-//! confirms a change is held until its commit is durable, so that a crash loses nothing that was
-//! acknowledged.
+//! the limits that both sides have agreed on, and the outgoing packets that wait for a commit.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

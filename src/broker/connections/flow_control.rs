@@ -19,7 +19,7 @@
 //! and the bytes it reads, and the connection of a congested subscriber is always read.
 //!
 //! A connection is stalled while its socket takes no more bytes, and paused while the broker does
-//! not read it. Held packets are outgoing ones that wait until the store has written a commit.
+//! not read it.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -1,9 +1,9 @@
 //! The broker's side of HTTP requests, each of which arrives as a
 //! [marked MQTT client](super::http).
 //!
-//! Such a client can publish to `$bridge/NAME/TOPIC`: the bridge `NAME` sends the message as
-//! `TOPIC`, and the acknowledgement waits for that of the remote broker. It can also ask for the
-//! broker's health, which comes as a user property in CONNACK.
+//! A message to `$bridge/NAME/TOPIC` is acknowledged only after the remote broker has acknowledged
+//! it. Such a client can also ask for the broker's health, which comes as a user property in
+//! CONNACK.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The keep-alive of clients: a connection that is silent for too long ends. [MQTT 5.0, section 3.1.2.10]
+//! Enforces the keep-alive of clients. [MQTT 5.0, section 3.1.2.10]
 
 use std::time::Duration;
 

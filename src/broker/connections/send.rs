@@ -1,8 +1,7 @@
 //! Sends the broker's packets, or holds them back until what they confirm is on disk.
 //!
-//! A commit is a batch of state changes that the store writes to disk together. A PUBACK, for
-//! example, waits for the commit that has its message, so that a crash loses nothing that was
-//! acknowledged. Later packets of the connection wait behind it, to keep their order.
+//! A PUBACK, for example, waits for the commit that has its message, so that a crash loses nothing
+//! that was acknowledged. Later packets of the connection wait behind it, to keep their order.
 
 use super::connection::{Backlog, TracedPacket};
 use super::mount_point;

@@ -1,8 +1,8 @@
 //! An inventory lists the persistent sessions and the retained messages that a broker holds.
 //!
-//! It goes into the trace, the record of a run, when a broker starts or its standby has copied its
-//! state: no packet shows what has survived a restart. Traces are saved, so the lists are bounded,
-//! and have checksums in place of payloads, and no user names.
+//! It goes into the trace when a broker starts or its standby has copied its state: no packet shows
+//! what has survived a restart. Traces are saved, so the lists are bounded, and have checksums in
+//! place of payloads, and no user names.
 
 use serde::{Deserialize, Serialize};
 

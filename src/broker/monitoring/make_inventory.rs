@@ -1,7 +1,5 @@
-//! Makes the [`Inventory`] of a running broker: the list of its persistent sessions and retained
-//! messages, by which the trace of a run shows what has survived a restart.
-//!
-//! A broker may hold millions of messages, so each list has a limit, and only counts the rest.
+//! Makes the [`Inventory`] of a running broker. A broker may hold millions of messages, so each
+//! list has a limit, and only counts the rest.
 
 use super::inventory::{
     Inventory, Listed, ListedSubscription, MessageDigest, PayloadDigest, SessionInventory,

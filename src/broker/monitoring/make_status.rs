@@ -1,5 +1,4 @@
-//! Read-only views of a running broker. The main one is its [`Status`], the summary of sessions,
-//! queues, bridges and retained messages that the windows show.
+//! Read-only views of a running broker, above all its [`Status`].
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! What the broker tells about itself: statistics under `$SYS` for its clients, a status for the
-//! windows, and events and inventories for the trace, the record of a run.
+//! windows, and events and inventories for the trace.
 //!
 //! This folder owns the counters. It may read all other state, but never decides what happens to a
 //! client's message.

@@ -1,9 +1,8 @@
 //! Changes of a broker's state that no packet shows, such as what it has restored from disk.
-//! `standby::StateObserver` notices them for the trace, the record by which a run is judged.
+//! `standby::StateObserver` notices them for the trace.
 //!
 //! They are not variants of [`Event`](crate::broker::Event), because that enum is public, and a new
-//! variant would break its users. A standby is a second machine that copies the state of a broker,
-//! its primary, in order to take over.
+//! variant would break its users.
 
 use serde::{Deserialize, Serialize};
 

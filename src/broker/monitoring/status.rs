@@ -1,7 +1,6 @@
 //! A summary of a broker's state for display: its sessions, queues, bridges and retained messages.
-//!
-//! `Broker::status` makes it, and the windows get it in their snapshots of the running system. The
-//! lists of messages are cut short. The broker's decisions must not depend on it.
+//! The windows get it in their snapshots. The lists of messages are cut short. The broker's
+//! decisions must not depend on it.
 
 use std::fmt;
 use std::sync::Arc;

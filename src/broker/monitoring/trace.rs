@@ -1,5 +1,5 @@
 //! Makes the events that follow a single message through the broker: it is queued, sent, missed, or
-//! taken out by a bridge. They go into the trace, the record of a run.
+//! taken out by a bridge.
 //!
 //! There are several for each message, so they are made only if `Settings::trace` is on. Nothing
 //! here changes a message or a session.

@@ -2,10 +2,9 @@
 //! acknowledges it. This file also dispatches the other packets of a connected client, and handles
 //! acknowledgements. Bridges share most of it. [MQTT 5.0, sections 3.3 to 3.7, 4.3 and 4.9]
 //!
-//! A message is refused if it cannot be kept: the store fails, memory is full, or the queue of a
-//! link (a bridge, or a peer broker that shares all messages) is full. `send(.., true)` holds a
-//! packet back until the changes so far are on disk. `limits.has(Difference::X)` is true only in a
-//! broker that imitates mosquitto (`like_mosquitto`).
+//! A message is refused if it cannot be kept: the store fails, memory is full, or the queue for a
+//! bridge or a peer is full. `send(.., true)` holds a packet back until the changes so far are on
+//! disk.
 
 use std::time::Duration;
 

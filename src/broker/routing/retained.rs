@@ -1,10 +1,8 @@
 //! Holds the retained message of each topic, finds them for new subscriptions, and lets them
-//! expire. Changes are recorded in the journal, from which they are written to disk.
-//! [MQTT 3.1.1, section 3.3.1.3]
+//! expire. [MQTT 3.1.1, section 3.3.1.3]
 //!
-//! A broker with peers (brokers that share all messages) also remembers deletions, so that a peer's
-//! older message cannot bring a topic back. A planted `Defect` is a deliberate bug that only tests
-//! switch on.
+//! A broker with [peers](crate::broker::bridges::peer) also remembers deletions, so that a peer's
+//! older message cannot bring a topic back.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

@@ -2,10 +2,7 @@
 //! matching subscriptions, and hands a copy for each to its session.
 //! [MQTT 5.0, sections 3.3.1.3, 3.3.4 and 4.8.2]
 //!
-//! `origin` is `None` for the broker's own messages. A peer is another broker that shares all
-//! messages with this one, and a node is a peer in a cluster. `limits.has(Difference::X)` is true
-//! only in a broker that imitates mosquitto (`like_mosquitto`). A planted `Defect` is a deliberate
-//! bug that only tests switch on.
+//! `origin` is `None` for the broker's own messages.
 
 use smallvec::SmallVec;
 

@@ -1,8 +1,8 @@
 //! Chooses the member of a shared subscription that gets a message. [MQTT 5.0, section 4.8.2]
 //!
 //! The members take turns, but one that cannot take the message now is skipped. In a cluster,
-//! another broker (a node, whose session has `for_peer`) is a member on behalf of its own clients.
-//! Local members are preferred to it.
+//! another node's session (`for_peer`) is a member on behalf of that node's clients. Local members
+//! are preferred to it.
 
 use super::subscribers::Subscriber;
 use crate::broker::Broker;

@@ -3,8 +3,7 @@
 //!
 //! A subscription is kept twice: in its session, and in the topic tree by which messages are
 //! routed. For a persistent session it also goes through the journal to disk, before the answer
-//! leaves. A peer is another broker that shares all messages with this one. A planted `Defect` is a
-//! deliberate bug that only tests switch on.
+//! leaves.
 
 use std::collections::VecDeque;
 

@@ -1,8 +1,8 @@
 //! The subscribers of one filter: single ones, and the groups of shared subscriptions. [MQTT 5.0,
 //! sections 4.7 and 4.8.2]
 //!
-//! The broker's topic tree has one [`Subscribers`] for each filter. `a/#` and `$share/g/a/#` are in
-//! the same entry: each single subscriber gets a message, but only one member of the group `g`.
+//! The broker's topic tree has one [`Subscribers`] for each filter, so `a/#` and `$share/g/a/#` are
+//! in the same entry.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +30,7 @@ pub(crate) struct Subscribers {
     groups: BTreeMap<Box<str>, Group>,
 }
 
-/// A shared subscription: each message goes to one of the members.
+/// A shared subscription.
 #[derive(Debug, Clone, Default)]
 struct Group {
     /// In the order of their turns.

@@ -2,10 +2,7 @@
 //! why. `send_waiting` sends from the queue when there is room again.
 //! [MQTT 5.0, sections 4.3 and 4.6]
 //!
-//! A connection is `ready`, or writable, while it takes more packets. A client pauses if it is
-//! connected but does not read for a while. `for_peer` marks the session of another broker that
-//! shares all messages. `limits.has(Difference::X)` is true only in a broker that imitates
-//! mosquitto (`like_mosquitto`).
+//! A connection is `ready`, or writable, while it takes more packets.
 
 use super::pending_delivery::{DeliveryOptions, TraceInfo, make_publish, publish_properties};
 use super::queue::{NextPacket, OfferResult};

@@ -1,9 +1,6 @@
 //! What happens to a session after its connection has ended: its will is published after the Will
 //! Delay Interval, and the session is removed after its Session Expiry Interval. One timer for each
 //! session serves both. [MQTT 5.0, section 3.1.2.11.2]
-//!
-//! The journal collects the changes that must be written to disk. `limits.has(Difference::X)` is
-//! true only in a broker that imitates mosquitto (`like_mosquitto`).
 
 use std::time::Duration;
 

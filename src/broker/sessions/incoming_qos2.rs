@@ -1,8 +1,7 @@
 //! A session's QoS 2 messages from its client, from PUBLISH to PUBREL: each is passed on once. [MQTT-4.3.3-2]
 //!
-//! The session remembers the packet id and a digest (a hash of the content) of each message until
-//! PUBREL releases the id. Both go through the journal to disk, so that a repeat is recognized
-//! after a restart, too. A planted `Defect` is a deliberate bug that only tests switch on.
+//! The session remembers the packet id and a digest of each message until PUBREL releases the id.
+//! Both go through the journal to disk, so that a repeat is recognized after a restart, too.
 
 use super::session::{ReceivedQos2, Session};
 use crate::broker::storage::durable::{Digest, Record};

@@ -87,7 +87,7 @@ impl Broker {
 }
 
 /// The stored messages that wait for PUBREL: those that nothing refers to. They are keyed by their
-/// digest, a hash of topic, QoS and payload. Of equal ones the oldest is last, for `pop`.
+/// digest. Of equal ones the oldest is last, for `pop`.
 pub(in crate::broker) fn by_digest(stored: &StoredState) -> HashMap<Digest, Vec<NumberedMessage>> {
     let mut all = HashMap::<_, Vec<_>>::new();
     if stored.sessions.values().all(|session| session.received.is_empty()) {

@@ -1,7 +1,6 @@
-//! Sessions: what the broker keeps for a client or a bridge, possibly beyond its connection.
-//!
-//! This folder owns their queues, QoS handshakes and wills. It gets messages from `routing`,
-//! records changes in `storage`, and sends packets through `connections`.
+//! The sessions of clients and bridges. This folder owns their queues, QoS handshakes and wills. It
+//! gets messages from `routing`, records changes in `storage`, and sends packets through
+//! `connections`.
 
 pub(super) mod deliver;
 mod expiry;

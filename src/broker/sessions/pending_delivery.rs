@@ -1,9 +1,7 @@
 //! One message on its way to one session, and the PUBLISH or PUBREL that is made from it. All
 //! subscribers share the message itself, but each has its own QoS, retain flag and handshake stage.
 //!
-//! `for_peer` says that the receiver is another broker that shares all messages. Only such a broker
-//! sees the version (a timestamp) of a retained message. A planted `Defect` is a deliberate bug
-//! that only tests switch on.
+//! Only a [peer](crate::broker::bridges::peer) sees the version of a retained message.
 
 use std::time::Duration;
 

@@ -1,8 +1,5 @@
-//! A session: the broker's state for one client, or for one of its own bridges.
-//!
-//! It has the subscriptions, the outgoing queue, the open QoS 2 handshakes and the will. The
-//! setters also record each change of a persistent session in the journal, from which it is written
-//! to disk. `Session::restore` builds the session again after a restart.
+//! The session of one client, or of one of the broker's own bridges. The setters also record each
+//! change of a persistent session in the journal.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

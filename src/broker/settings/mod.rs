@@ -182,7 +182,8 @@ pub struct Limits {
 pub(super) const DEFAULT_QUEUED_MESSAGES: usize = 1000;
 
 impl Limits {
-    /// Whether a connected client that pauses gets a long queue: the conf file sets no limit.
+    /// Whether a client gets a long queue if it *pauses*: it is connected, but does not read for a
+    /// while. That is so unless the config file sets a limit.
     pub(super) fn allows_pauses(&self) -> bool {
         let queues = (self.max_queued_messages, self.max_queued_for_bridge, self.max_queued_bytes);
         queues == (DEFAULT_QUEUED_MESSAGES, peer::MAX_QUEUED, 0) && self.waits_for_subscribers()
@@ -370,7 +371,7 @@ pub struct Restart {
 }
 
 impl Limits {
-    /// Whether the broker does this as mosquitto does.
+    /// Whether the broker does this as mosquitto does, which needs `like_mosquitto`.
     #[inline]
     pub(crate) fn has(&self, difference: Difference) -> bool {
         self.like_mosquitto && difference.is_in(self.mosquitto_version)

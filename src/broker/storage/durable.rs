@@ -52,7 +52,7 @@ pub enum SessionKind {
     Client,
     /// One of this broker's own bridges.
     Bridge,
-    /// The bridge of a broker that shares all messages: see [`crate::broker::bridges::peer`].
+    /// The bridge of a [peer](crate::broker::bridges::peer).
     Peer,
 }
 

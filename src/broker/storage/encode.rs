@@ -1,8 +1,8 @@
-//! The binary format of a [`Record`], one change of a broker's stored state. It is used in the
-//! store's `log` table on disk, and on the connection to a standby machine.
+//! The binary format of a [`Record`]. It is used in the store's `log` table, and on the link to a
+//! standby.
 //!
 //! A record begins with a byte for its kind, from 1 to 17, and its fields follow. Existing stores
-//! have these numbers, so they must not change. `put_*` appends a value, and `take_*` reads one.
+//! have these numbers, so they must not change.
 //!
 //! Numbers are big-endian. Text and binary data follow their length, in four bytes. An optional
 //! value follows a byte that is 1 if the value is present and 0 if not.

@@ -1,7 +1,5 @@
-//! The broker's side of persistence. Each change that must survive a restart is a record
-//! (`durable`). The `journal` collects records, and knows which of them are on disk.
-//!
-//! This folder does no I/O, which is left to the module `store`, and decides nothing about MQTT.
+//! The broker's side of persistence; begin with [`journal`]. This folder does no I/O, which is left
+//! to the module `store`, and decides nothing about MQTT.
 
 pub mod durable;
 pub mod encode;

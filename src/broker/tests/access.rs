@@ -1,9 +1,4 @@
 //! Tests of passwords and access lists: what clients see, compared with mosquitto 2.0.
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
-//! completes its handshake.
 
 use std::sync::Arc;
 use std::time::Duration;

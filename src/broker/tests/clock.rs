@@ -1,10 +1,6 @@
 //! The system clock is changed while the broker is off. State without an expiry time is never lost.
 //! State with one expires when the clock shows that time. So a clock that was wrong for a while, as
 //! on a board without a battery, deletes nothing that expires later.
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time.
-//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
-//! `bench.publish` sends one and completes its handshake.
 
 use super::test_bench::*;
 

@@ -1,11 +1,5 @@
-//! Tests the option `like_mosquitto`, with which the broker imitates mosquitto. Each `Difference`
-//! has a short scenario that provokes it. It must show when the broker imitates a version of
-//! mosquitto that has it, and never otherwise.
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time.
-//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
-//! `bench.publish` sends one and completes its handshake. `bench.stored` is what the disk has. A
-//! connection takes no bytes from `Stalled` until `Drained`.
+//! Tests the option `like_mosquitto`. Each `Difference` has a short scene that provokes it. It must
+//! show when the broker imitates a version of mosquitto that has it, and never otherwise.
 
 use super::test_bench::*;
 use crate::broker::MosquittoVersion::{self, V2_0, V2_1};
@@ -16,13 +10,13 @@ use crate::broker::settings::differences::Difference;
 
 /// The setup of each scenario: a broker, a publisher, and a persistent subscriber of `t`. The
 /// broker's bridge sends the topic `out`, and has dialled the first of its two addresses.
-struct Trial {
+struct Scene {
     bench: TestBench,
     publisher: ConnId,
     subscriber: ConnId,
 }
 
-impl Trial {
+impl Scene {
     /// `like` is the mosquitto to imitate; `None` gives Twinboard's own behaviour.
     fn new(like: Option<MosquittoVersion>) -> Self {
         let mut bench = TestBench::with(|settings| {
@@ -227,7 +221,7 @@ impl Trial {
 #[test]
 fn each_difference_shows_only_where_the_table_says() {
     for (difference, ..) in Difference::ALL {
-        let shown = [None, Some(V2_0), Some(V2_1)].map(|like| Trial::new(like).shows(*difference));
+        let shown = [None, Some(V2_0), Some(V2_1)].map(|like| Scene::new(like).shows(*difference));
         assert_eq!(
             shown,
             [false, difference.is_in(V2_0), difference.is_in(V2_1)],
@@ -253,29 +247,29 @@ fn the_manual_has_the_table() {
 #[test]
 fn the_own_broker_keeps_all_for_a_subscriber_that_pauses() {
     for qos in [Q0, Q1] {
-        let mut trial = Trial::new(None);
-        let subscriber = trial.bench.connect("pauses", CLEAN);
-        let other = trial.bench.connect("other", CLEAN);
-        trial.bench.subscribe(subscriber, "s", qos);
-        trial.bench.subscribe(other, "s", Q0);
-        trial.bench.input(Input::Stalled { conn: subscriber });
-        trial.publish(1, "s", qos);
-        trial.bench.wait(secs(2));
-        trial.publish(4999, "s", qos);
-        assert_eq!(trial.count(other, "s"), 5000, "nobody waits for it");
+        let mut scene = Scene::new(None);
+        let subscriber = scene.bench.connect("pauses", CLEAN);
+        let other = scene.bench.connect("other", CLEAN);
+        scene.bench.subscribe(subscriber, "s", qos);
+        scene.bench.subscribe(other, "s", Q0);
+        scene.bench.input(Input::Stalled { conn: subscriber });
+        scene.publish(1, "s", qos);
+        scene.bench.wait(secs(2));
+        scene.publish(4999, "s", qos);
+        assert_eq!(scene.count(other, "s"), 5000, "nobody waits for it");
         // 64 MiB are the limit, and half of that for QoS 0.
         let large = publish("s", &"x".repeat(1 << 20), qos, u16::from(qos > Q0));
         for _ in 0..100 {
-            trial.bench.publish(trial.publisher, large.clone());
+            scene.bench.publish(scene.publisher, large.clone());
         }
-        trial.bench.input(Input::Drained { conn: subscriber });
+        scene.bench.input(Input::Drained { conn: subscriber });
         let mut count = 0;
         while let Some(Packet::Publish(message)) =
-            trial.bench.sent.entry(subscriber).or_default().pop_front()
+            scene.bench.sent.entry(subscriber).or_default().pop_front()
         {
             count += 1;
             if let Some(id) = message.packet_id {
-                trial.bench.send(subscriber, puback(id.get()));
+                scene.bench.send(subscriber, puback(id.get()));
             }
         }
         // All 5,000 small messages arrive, and as many of 1 MiB as fitted.
@@ -285,14 +279,14 @@ fn the_own_broker_keeps_all_for_a_subscriber_that_pauses() {
 
 #[test]
 fn the_own_broker_takes_the_21st_message_of_mosquittos_bridge() {
-    let mut trial = Trial::new(None);
-    trial.bench.subscribe(trial.subscriber, "t", Q0);
+    let mut scene = Scene::new(None);
+    scene.bench.subscribe(scene.subscriber, "t", Q0);
     let will = Some(message("$SYS/broker/connection/b/state", "0", Q1, true).into());
-    let bridge = trial.bench.send_connect(Connect { will, ..connect5("b", KEEP_SESSION, &[]) });
+    let bridge = scene.bench.send_connect(Connect { will, ..connect5("b", KEEP_SESSION, &[]) });
     for id in 1..=21 {
-        trial.bench.send(bridge, publish("t", "x", Q2, id));
+        scene.bench.send(bridge, publish("t", "x", Q2, id));
     }
-    assert_eq!((trial.arrived(), trial.bench.is_open(bridge)), (21, true));
+    assert_eq!((scene.arrived(), scene.bench.is_open(bridge)), (21, true));
 }
 
 #[test]

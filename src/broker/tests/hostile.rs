@@ -1,8 +1,8 @@
 //! Random inputs in random order: the broker does not panic, its records are consistent, it
 //! continues from its store with the same state, and its trace agrees with the packets sent.
 //!
-//! The test is at the end. It applies a list of `Step`s to a `TestBench`, which plays the broker's
-//! network, clock and disk, and compares the broker with its disk before each restart.
+//! The test is at the end. It applies a list of `Step`s to a `TestBench`, and compares the broker
+//! with its disk before each restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,10 +1,4 @@
 //! The details of what a broker with `like_mosquitto true` does. `differences.rs` has one test for each difference.
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
-//! completes its handshake. `bench.stored` is what the disk has. A bridge rule is
-//! `(pattern, direction, QoS, local prefix, remote prefix)`.
 
 use super::test_bench::*;
 use crate::broker::Autosave;

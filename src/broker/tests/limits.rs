@@ -1,11 +1,5 @@
 //! Tests the broker's limits, such as `max_inflight_messages` and `max_queued_messages`: what it
 //! keeps for a client is bounded, and what happens to the messages beyond the bound.
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
-//! completes its handshake. After `hold_commits`, changes reach the disk only at `commit`. A bridge
-//! rule is `(pattern, direction, QoS, local prefix, remote prefix)`.
 
 use super::test_bench::*;
 use crate::broker::event::DropReason;

@@ -1,7 +1,6 @@
-//! Tests of the broker core: packets and time go in, packets and records come out.
-//!
-//! The tests need no sockets and no clock. Most drive one broker through `test_bench`, and play its
-//! clients, its disk and the remote brokers of its bridges.
+//! Tests of the broker core: packets and time go in, packets and records come out. Most drive one
+//! broker through `test_bench`, and play its clients, its disk and the remote brokers of its
+//! bridges.
 
 mod access;
 mod bridges;

@@ -1,9 +1,4 @@
 //! The handshakes of QoS 1 and 2 in both directions. [MQTT 3.1.1, sections 4.3 and 4.4]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
-//! completes its handshake. `bench.stored` is what the disk has.
 
 use super::test_bench::*;
 

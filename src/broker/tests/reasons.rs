@@ -1,11 +1,5 @@
 //! Reason codes of acknowledgements, and the effect of an error code. [MQTT 5.0, sections 2.4,
 //! 4.3.2, 4.3.3 and 4.13.2]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
-//! completes its handshake. After `hold_commits`, changes reach the disk only at `commit`.
-//! `bench.stored` is what the disk has.
 
 use super::test_bench::*;
 use crate::broker::event::DropReason;

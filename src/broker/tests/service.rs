@@ -1,9 +1,5 @@
 //! Tests a broker that imitates a public MQTT service: it must refuse, disconnect or drop as the
 //! service's file in `assets/services` says.
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,10 +1,5 @@
-//! Sessions: what is kept after a connection has ended. [MQTT 3.1.1, sections 3.1.2.4 and 4.1]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
-//! completes its handshake. `bench.stored` is what the disk has. A bridge rule is
-//! `(pattern, direction, QoS, local prefix, remote prefix)`.
+//! Tests what a session keeps after its connection has ended.
+//! [MQTT 3.1.1, sections 3.1.2.4 and 4.1]
 
 use super::test_bench::*;
 use crate::broker::storage::durable::{SessionKind, StoredRole};

@@ -1,11 +1,5 @@
-//! Tests the Session Expiry Interval: how long a session outlives its connection, also across
-//! restarts of the broker. [MQTT 5.0, sections 3.1.2.4, 3.1.2.11.2 and 3.14.2.2.2]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
-//! `bench.publish` sends one and completes its handshake. `bench.stored` is what the disk has.
-//! `has_session(id, expiry_s)` reconnects, and returns Session Present.
+//! Tests the Session Expiry Interval, also across restarts of the broker.
+//! [MQTT 5.0, sections 3.1.2.4, 3.1.2.11.2 and 3.14.2.2.2]
 
 use super::test_bench::*;
 

@@ -1,10 +1,5 @@
 //! A store that fails or is full: the broker acknowledges nothing that is not durable, undoes
 //! nothing, and continues when the store works again.
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
-//! completes its handshake. After `hold_commits`, changes reach the disk only at `commit`.
 
 use super::test_bench::*;
 

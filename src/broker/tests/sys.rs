@@ -1,9 +1,4 @@
 //! Statistics that a broker publishes under `$SYS`.
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
-//! completes its handshake. `bench.stored` is what the disk has.
 
 use std::collections::BTreeMap;
 

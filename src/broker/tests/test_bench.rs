@@ -1,6 +1,6 @@
 //! A test bench for one broker: tests send packets by hand and check the answers. The bench plays
-//! the network, the clock and the disk. Each commit (a batch of state changes) is durable at once,
-//! unless a test holds commits back. The functions at the end build packets.
+//! the network, the clock and the disk. Each commit is durable at once, unless a test holds commits
+//! back. The functions at the end build packets.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! More helpers for `TestBench`, with which tests drive one broker by hand. Most are for MQTT 5:
-//! they build and check packets with properties and reason codes. `test_bench.rs` re-exports them.
+//! More helpers for `TestBench`. Most are for MQTT 5: they build and check packets with properties
+//! and reason codes. `test_bench.rs` re-exports them.
 
 use std::time::Duration;
 

@@ -5,12 +5,6 @@
 //! `m1 to s on 1/1: t 1 Live` is a delivery in the same form. Its last word is the cause: `Live`
 //! for a message that was just published, `Subscribed` or `BridgeConnected` for a retained one.
 //! `waits for` (queued) and `not for` (dropped) end with the reason.
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time.
-//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties. After
-//! `hold_commits`, changes reach the disk only at `commit`. `bench.stored` is what the disk has. A
-//! bridge rule is `(pattern, direction, QoS, local prefix, remote prefix)`. `take_bridge_sent`
-//! grants the bridge's subscriptions, and returns its other packets without its notification.
 
 use super::test_bench::*;
 use crate::broker::MessageId;

@@ -1,4 +1,4 @@
-//! The network faults that can be set on a cable, the lab's link between a client and its broker.
+//! The effects of the faults that can be set on a cable.
 //!
 //! Each fault is a struct. Its serialized fields are the settings that a user writes, as in
 //! `delay = { ms = 20 }`, and the skipped fields are what it remembers between packets. Its

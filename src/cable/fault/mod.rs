@@ -1,6 +1,6 @@
-//! The list of faults that can be set on a cable, the lab's link between a client and its broker,
-//! with their names and descriptions. `kinds.rs` has their effects. In a scenario, in a schedule
-//! and on the command line a fault is written like this:
+//! The list of faults that can be set on a cable, with their names and descriptions. `kinds.rs` has
+//! their effects. In a scenario, in a schedule and on the command line a fault is written like
+//! this:
 //!
 //! ```toml
 //! direction = "in"                              # as the dialer sees it; both, if left out

@@ -1,9 +1,8 @@
-//! Tests what the network faults of a cable (drop, delay, hold and so on) do to the packets in a
-//! queue: each fault alone, and some faults together.
+//! Tests what the faults of a cable do to the packets in a queue, alone and together.
 //!
-//! A *cable* is the lab's link between a client and its broker. A test pushes packets as (arrival
-//! in ms, bytes), and expects them as (departure in ms, first byte, outcome). Each run polls from
-//! the time 0, so a packet that no fault delays leaves at 0, whatever its arrival was.
+//! A test pushes packets as (arrival in ms, bytes), and expects them as (departure in ms, first
+//! byte, outcome). Each run polls from the time 0, so a packet that no fault delays leaves at 0,
+//! whatever its arrival was.
 
 use std::time::Duration;
 

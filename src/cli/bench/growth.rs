@@ -1,6 +1,5 @@
 //! `twinboard bench growth`: measures brokers while they hold more and more connections, retained
-//! messages and subscriptions. `crate::bench::growth` does the measuring. This file reads the
-//! options, shows the progress, and writes the table and the chart.
+//! messages and subscriptions. `crate::bench::growth` does the measuring.
 
 use std::path::PathBuf;
 use std::process::ExitCode;

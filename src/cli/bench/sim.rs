@@ -1,8 +1,5 @@
-//! `twinboard bench sim`: measures the speed of the simulator and of `twinboard check`, and prints
-//! a line for each measurement.
-//!
-//! A *world* is a running scenario, here one of the built-in `dual-board` and `counting`. The cost
-//! of copying it matters because going back in time and the searches for failures use copies.
+//! `twinboard bench sim`: measures the speed of the simulator and of `twinboard check`. The cost of
+//! copying a world matters because going back in time and the searches for failures use copies.
 
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -35,7 +32,6 @@ pub(crate) struct SimBenchArgs {
     seeds: u64,
 }
 
-/// Runs the measurements.
 pub(crate) fn run(args: &SimBenchArgs) -> anyhow::Result<ExitCode> {
     let system = |name: &str| {
         anyhow::Ok(Arc::new(open::system(&open::folder(name, &Choices::default())?, &[], "lab")?))

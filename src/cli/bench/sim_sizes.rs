@@ -35,8 +35,8 @@ fn compare(
     Ok(())
 }
 
-/// A scenario of boards (machines with a broker) that each have a client and a bridge to the first
-/// board. Each board has an expectation, and `steps` messages are published.
+/// A scenario of boards that each have a client and a bridge to the first board. Each board has an
+/// expectation, and `steps` messages are published.
 fn scenario(boards: usize, steps: usize) -> Folder {
     let mut files = BTreeMap::new();
     let mut text = "title = 'Many'\n".to_owned();

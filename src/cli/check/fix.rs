@@ -1,5 +1,5 @@
 //! `twinboard check --fix` and `--diff`: applies the fixes that `lint::safety` accepts, and lists
-//! the others with their *risk*, the reason against applying them.
+//! each of the others with its [`Risk`].
 //!
 //! One fix can reveal the next, so the files are changed in memory and checked again until no safe
 //! fix is left. Only the result is written. `--diff` prints the same patch, and writes nothing.

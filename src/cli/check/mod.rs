@@ -1,13 +1,7 @@
 //! `twinboard check`: finds problems in config files and scenarios.
 //!
-//! The checks themselves are in `lint`. They examine a *system*, the brokers that run together, and
-//! return *findings*, of which some have a *fix*: a list of edits. This file has the options, and
-//! filters out the findings that the user has allowed. The other steps have a file each:
-//!
-//! - `read` turns the arguments into systems.
-//! - `review` tries a fix on the user's files, in memory.
-//! - `answer` prints the findings for people, with one entry for all `absent_files`.
-//! - `fix` and `patch` implement `--fix` and `--diff`.
+//! The checks themselves are in `lint`. This file has the options, and leaves out the findings that
+//! the user has allowed.
 
 mod absent_files;
 mod answer;
@@ -24,9 +18,8 @@ use self::read::Checked;
 use self::review::Review;
 use super::open;
 use super::process::output::{self, errln, outln};
-use crate::conf::advice::allow::AllowedLine;
 use crate::files::folder::transaction::Contents;
-use crate::lint::{self, Advised, CHECKS, Depth, Finding, Fix, Severity, System};
+use crate::lint::{self, Advised, AllowComments, CHECKS, Depth, Finding, Fix, Severity, System};
 use crate::mqtt::Topic;
 use crate::report;
 
@@ -156,19 +149,16 @@ impl Check {
             .map(|mistake| mistake.file.clone())
             .collect();
         checked.read_named(&files);
-        let comments = checked.allowed_lines();
+        let allowed_lines = checked.allowed_lines();
+        let comments = AllowComments::new(&allowed_lines);
         let mut all = Findings { shown: Vec::new(), allowed: 0 };
         for system in &checked.systems {
             let examined = lint::examine(system, Depth::Fixes, |finding| {
                 if finding.is_loss() && !self.losses {
                     return false;
                 }
-                let is_allowed = self.allows(finding.id)
-                    || finding.is_about_a_line()
-                        && comments.iter().any(|AllowedLine { file, line, check_id }| {
-                            (file, Some(*line), check_id.as_str())
-                                == (&finding.file, finding.line, finding.id)
-                        });
+                let is_allowed =
+                    self.allows(finding.id) || finding.is_about_a_line() && comments.allow(finding);
                 all.allowed += usize::from(is_allowed);
                 !is_allowed
             });

@@ -1,8 +1,10 @@
 //! Tries a fix on the user's files before `twinboard check` calls it verified.
 //!
 //! The fix is applied to the texts in memory, and everything is read and checked again. It passes
-//! if it adds no error or warning, and does not change who can connect. Nothing is written. With large
-//! files, only the first fixes are tried, so that the answer stays fast.
+//! if it adds no error or warning, and does not change who can connect.
+//!
+//! With large files, only the first fixes are tried, so that the answer stays fast. They are then
+//! not tried together either: "verified" is always about one fix alone.
 
 use std::cell::{Cell, OnceCell};
 

@@ -1,8 +1,8 @@
 //! Finds the new output of the console in each snapshot, to be printed among a script's steps.
 //!
-//! The *console* runs commands such as `mosquitto_sub -t '#'` as clients in the lab. A snapshot
-//! has the latest output of all of them, so this file remembers what was printed before. For a
-//! command that publishes, it also reports the *outcome*: what has become of the message.
+//! A snapshot has the latest output of all commands, such as `mosquitto_sub -t '#'`, so this file
+//! remembers what was printed before. For a command that publishes, it also reports the *outcome*:
+//! what has become of the message.
 
 use std::collections::{BTreeMap, BTreeSet};
 

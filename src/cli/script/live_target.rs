@@ -1,8 +1,5 @@
-//! Lets the script player drive a *live world*: brokers and clients that run in real time.
-//!
-//! The player knows only the trait [`ScriptTarget`], so that it also works in simulated time. Here,
-//! commands go to the world over one channel, and *snapshots* of its state come back over another.
-//! A signal such as Ctrl-C ends the run.
+//! Implements [`ScriptTarget`] for a live world. Commands go to the world over one channel, and
+//! snapshots come back over another. A signal such as Ctrl-C ends the run.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -27,7 +24,6 @@ pub(in crate::cli) fn is_stopped(stopped: &Receiver<()>) -> bool {
     stopped.try_recv() == Err(TryRecvError::Disconnected)
 }
 
-/// A live world that a script is played in.
 pub(in crate::cli) struct LiveTarget<'a> {
     pub(in crate::cli) live: &'a RunningWorld,
     /// Disconnected after a signal.

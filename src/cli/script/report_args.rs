@@ -1,8 +1,8 @@
 //! Implements `--format`, `--output` and `--paths` for `twinboard run`, `sim`, `replay` and `test`:
 //! writes the report of a run, and chooses the exit status.
 //!
-//! JSON, HTML and `--paths` show single messages. They need the *history*, a record of the run in
-//! memory, which is kept only for them.
+//! JSON, HTML and `--paths` show single messages. Only for them is the history of the run kept in
+//! memory.
 
 use std::fs::File;
 use std::io::Write;

@@ -1,10 +1,8 @@
-//! Plays a script in real or simulated time, prints its steps, and makes the report.
+//! Lets the [`ScriptPlayer`] play a script in real or simulated time, prints its steps, and makes
+//! the report.
 //!
-//! A scenario's *script* is a list of steps, such as "publish" or "kill the broker". The
-//! [`ScriptPlayer`] executes them, and sees the system through snapshots. This file adds what the
-//! commands need around it. A run passes if no step has failed, the scenario's *expectations* hold,
-//! nothing has crashed, and the *verdict* on all messages has only the violations (`breaches`) that
-//! the scenario expects.
+//! A run passes if no step has failed, the expectations hold, nothing has crashed, and the verdict
+//! has only the breaches that the scenario expects.
 
 use std::time::Duration;
 

@@ -1,8 +1,6 @@
 //! `twinboard run --by-hand`: reads steps from standard input, one per line, in the syntax of a
-//! script. For a wrong step, it prints an error message, and the run continues.
-//!
-//! Each step is answered with `done:`, `not done:` or `wrong:`. The line `show` lists the *cables*,
-//! the proxies in all connections on which faults are set, and the parts that are not running.
+//! script. For a wrong step, it prints an error message, and the run continues. Each step is
+//! answered with `done:`, `not done:` or `wrong:`.
 
 use std::io::{BufRead, IsTerminal, Write};
 use std::sync::LazyLock;
@@ -26,7 +24,6 @@ use crate::world::snapshot::{CableState, CableView, NodeView, RunState};
 /// When the queue is full, the thread that reads standard input waits.
 const MAX_QUEUED_LINES: usize = 64;
 
-/// The answer to `help`.
 static HELP: LazyLock<String> = LazyLock::new(|| {
     let steps = help::lines(scenario::FORMS, "", "");
     let faults = help::lines(fault::FORMS, "fault = { cable = \"board1\", ", " }");
@@ -155,7 +152,8 @@ impl StepInput {
     }
 }
 
-/// Lists the cables with their faults and held packets, and all parts that do not run normally.
+/// Answers `show`: lists the cables with their faults and held packets, and all parts that do not
+/// run normally.
 fn show(snapshot: &Snapshot) -> String {
     let mut lines: Vec<String> = snapshot.cables.iter().flat_map(cable_lines).collect();
     for board in &snapshot.hosts {

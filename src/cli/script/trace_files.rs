@@ -1,7 +1,4 @@
 //! Implements `--trace` and `--pcapng` for all commands that have them.
-//!
-//! A *trace* has an entry for each packet and event of a run. The [`TraceSink`] passes each entry
-//! to the chosen files, and to the *history* in memory if the report needs one.
 
 use std::path::PathBuf;
 use std::sync::Arc;

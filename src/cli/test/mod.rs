@@ -1,9 +1,8 @@
 //! `twinboard test`: tests whether the user's MQTT program or device survives failures.
 //!
-//! A *trial* is one such failure, for example a restart of the broker. The [`Tester`] in
-//! `run::trials` decides what to do next, and judges the client. This file turns the options into
-//! its plan, starts a temporary broker and the program, passes snapshots of that system to the
-//! tester and its steps back, and prints the results.
+//! The [`Tester`] decides what to do next, and judges the client. This file turns the options into
+//! its plan, starts a temporary broker and the program, passes snapshots to the tester and its
+//! steps back, and prints the results.
 
 mod scripts;
 mod temp_folder;

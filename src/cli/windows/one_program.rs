@@ -1,5 +1,5 @@
-//! `twinboard --program NAME`: runs one client program of a scenario against a broker that runs
-//! elsewhere, so that a scenario can be spread over real machines.
+//! `twinboard --program NAME`: runs one program of a scenario against a broker that runs elsewhere,
+//! so that a scenario can be spread over real machines.
 //!
 //! With a display, the program has its window. Without one, it has a `status_log`.
 //! In both cases, `sensor_pipe` connects its sensors to standard input and output.

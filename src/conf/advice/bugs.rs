@@ -1,5 +1,5 @@
-//! The known bugs of mosquitto, with their versions and their cures. `check` reports them, and the
-//! files for real machines get the cures.
+//! The known bugs of mosquitto, with their versions and their fixes. `check` reports them, and the
+//! files for real machines get the fixes.
 
 use std::fmt;
 use std::ops::RangeInclusive;

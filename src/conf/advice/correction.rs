@@ -84,7 +84,7 @@ impl Config {
         let (file, line) = self.at(line);
         let help = correction.words.clone();
         let key = (file.to_owned(), line, help.clone());
-        self.origins.corrections.0.insert(key, correction);
+        self.origins.advice.corrections.0.insert(key, correction);
         help
     }
 }

@@ -72,7 +72,7 @@ fn for_anonymous_clients(line: usize, conf: &Config) -> Correction {
     let value = is_open(&ports[0]);
     let words = "rename this option to `allow_anonymous`";
     let rename = Correction::new(line, Action::Rename("allow_anonymous"), words);
-    if conf.origins.per_listener.is_some() {
+    if conf.origins.access.per_listener.is_some() {
         Correction::by_hand(format!("{words}, and keep no other one for its listener"))
     } else if ports.iter().all(|port| is_open(port) == value) {
         let Some(&other) = conf.lines.options.get("allow_anonymous") else { return rename };

@@ -2,9 +2,8 @@
 //! must be read as they are meant, and anything unclear must stop the start without showing a
 //! secret.
 //!
-//! The variables describe a *gateway*: a broker with MQTT on port 1883, HTTP on port 8080, and a
-//! bridge for each `MQTT_NAME_HOST`. Constants such as `KEYS_ENABLED` are names of variables. A
-//! *switch* is a variable that is true or false.
+//! By default, the [gateway](super) has MQTT on port 1883 and HTTP on port 8080. Constants such as
+//! `KEYS_ENABLED` are names of variables.
 
 use super::*;
 

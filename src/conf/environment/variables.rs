@@ -1,5 +1,5 @@
-//! Reads the values of environment variables strictly, as texts, switches, ports, hosts or secrets.
-//! What each variable means is decided in `conf/environment.rs`.
+//! Reads the values of environment variables strictly, as texts, switches (true or false), ports,
+//! hosts or secrets. What each variable means is decided in `conf/environment.rs`.
 //!
 //! `docker run --env-file` keeps the quotes, blanks and comments of a line, so they are removed
 //! here. No message shows a value, because a secret can be in any variable by mistake.

@@ -1,7 +1,7 @@
 //! Parses the options of `mosquitto.conf` that say who may connect and who may use which topics.
 //!
-//! [`read`] collects the lines by the listener above them. [`finish`] then reads the password and
-//! ACL files, builds the broker's [`AccessRules`], and warns if no client could connect.
+//! The password and ACL files are read only at the end, by [`finish`], which also warns if no
+//! client could connect.
 //!
 //! ```text
 //! allow_anonymous, password_file, acl_file --+-- of each listener, with per_listener_settings
@@ -81,7 +81,7 @@ pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> bool {
             section.listener_anonymous = Some(Anonymous { is_allowed: line.flag(), line: *line });
         }
         "per_listener_settings" if line.flag() => {
-            reader.config.origins.per_listener = Some(line.number);
+            reader.config.origins.access.per_listener = Some(line.number);
         }
         // `Order` keeps track of the value, because it decides to which sections lines belong.
         "per_listener_settings" => {}
@@ -112,10 +112,10 @@ fn read_file<T>(
     };
     let (parsed, found) = parse(&text);
     let file = reader.others.shown(path);
-    reader.config.origins.login_files.insert(file.clone());
+    reader.config.origins.access.files.insert(file.clone());
     // Older versions skip a wrong line of a password file, and start.
     let skips_wrong_lines = line.name() == "password_file" && reader.config.is_before_2_1();
-    reader.config.origins.allowed.extend(allowed_lines(&file, &text));
+    reader.config.origins.advice.allowed.extend(allowed_lines(&file, &text));
     for mistake in found.into_iter().map(|mistake| Mistake { file: file.clone(), ..mistake }) {
         if mistake.kind == MistakeKind::Invalid {
             reader.reject_unless_for_mosquitto(mistake);
@@ -192,7 +192,7 @@ fn rules_per_listener(
         let section = sections.remove(&(listener.index + 1)).unwrap_or_default();
         let access = section.into_access(reader, &[listener.line], has_others);
         if rules.by_port.is_empty() {
-            // In the lab, clients connect through proxies, and not to the ports of the file. They
+            // In the lab, clients connect through cables, and not to the ports of the file. They
             // get the rules of the first listener.
             rules.common = access.clone();
         }
@@ -230,7 +230,7 @@ fn shared_rules(
     if overrides.iter().any(Option::is_some) {
         for (listener, anonymous) in listeners.iter().zip(&overrides) {
             if let Some(anonymous) = anonymous {
-                reader.config.origins.logins.insert(listener.line, anonymous.line.number);
+                reader.config.origins.access.logins.insert(listener.line, anonymous.line.number);
             }
             let access = Access { allow_anonymous: is_open(anonymous), ..common.clone() };
             add_port(reader, &mut by_port, listener, access);
@@ -335,7 +335,7 @@ impl AccessSection<'_> {
         if let Some(login_line) = login_line {
             // 0 stands for a missing `listener` line.
             for listener in listeners.iter().chain(&[0]) {
-                reader.config.origins.logins.insert(*listener, login_line.number);
+                reader.config.origins.access.logins.insert(*listener, login_line.number);
             }
         }
         let (by_certificate, mut by_password): (Vec<usize>, Vec<usize>) =

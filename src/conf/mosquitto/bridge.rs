@@ -1,8 +1,8 @@
 //! Parses the bridges of a `mosquitto.conf`. A `connection` line begins a bridge, and each bridge
 //! option belongs to the last such line in the same file.
 //!
-//! [`begin`] and [`read`] collect the lines of each bridge. At the end of the text, [`finish`]
-//! checks each bridge as a whole, and fills in the defaults that depend on other options.
+//! At the end of the text, [`finish`] checks each bridge as a whole, and fills in the defaults that
+//! depend on other options.
 
 use core::num::NonZeroU16;
 use std::collections::{BTreeMap, BTreeSet};

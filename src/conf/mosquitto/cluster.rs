@@ -1,5 +1,5 @@
-//! Parses the config options of a broker that is a node of a cluster: a group of brokers that find
-//! each other and forward messages to each other's clients. Mosquitto does not know these options.
+//! Parses the config options of a broker that is a node of a [cluster](crate::broker::cluster).
+//! Mosquitto does not know these options.
 //!
 //! ```text
 //! cluster_node NAME                this broker's name in the cluster; default: that of the machine

@@ -1,16 +1,15 @@
 //! A config file as a document that can be edited, for fixes, the editor, and the copies that the
 //! lab runs. What is not edited stays byte for byte: comments, order, blanks and line ends.
 //!
-//! A [`Row`] is any line of the text. An [`Entry`] is a line with an option, and knows its
-//! *section*: the listener, bridge or plugin to which it belongs. This module reads no other file,
-//! and reports no mistakes.
+//! A [`Row`] is any line of the text, and an [`Entry`] knows its option and its
+//! [section](super::order). This module reads no other file, and reports no mistakes.
 
 use std::fmt;
 
-use super::include::Origins;
 use super::line::Line;
 use super::options::{self, ConfOption, Section};
 use super::order::Sections;
+use super::origins::Origins;
 use crate::conf::characters::MARK;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -1,27 +1,22 @@
 //! Joins a config file and the files that it includes into one text, which the parser then reads.
 //!
 //! As in mosquitto, only the main file may have `include_dir` lines. The included lines take the
-//! place of such a line. [`Origins`] maps each line of the joined text back to its file, for
-//! messages.
+//! place of such a line.
 //!
 //! All files are read through [`OtherFiles`], because they may be on the disk, in memory, or at
 //! another path than the one that they have on the broker's machine.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use super::line::Line;
-use super::plugin::Plugin;
+use super::origins::Origins;
 use super::value::{Kind, surplus_text_remark};
 use crate::compat::markers::unreadable;
-use crate::conf::advice::allow::{AllowedLine, allowed_lines};
-use crate::conf::advice::correction::Corrections;
+use crate::conf::advice::allow::allowed_lines;
 use crate::conf::characters::{MARK, first_odd};
 use crate::conf::error::Mistake;
-use crate::conf::reach::Reach;
-use crate::conf::site::{Image, Site};
 use crate::conf::{text_file, vernemq};
 
 /// Reads the files that a conf file names.
@@ -182,115 +177,6 @@ impl OtherFiles for ScenarioFiles<'_> {
     }
 }
 
-/// Where a configuration comes from: the file and the line behind each line of the joined text.
-///
-/// It also carries the facts about a broker for which `Config` has no public field.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Origins {
-    parts: Vec<Part>,
-    /// If the text is not a file of its own, the line at which all its mistakes are reported.
-    only_line: Option<usize>,
-    /// What the comments in all files of the broker allow, also in its ACL and its compose file.
-    pub(crate) allowed: Vec<AllowedLine>,
-    pub(crate) corrections: Corrections,
-    /// The names of its password files and ACLs, as mistakes have them.
-    pub(crate) login_files: BTreeSet<String>,
-    /// Whether the file only describes a broker that runs elsewhere.
-    pub(crate) is_remote: bool,
-    /// The line that decides how clients log in, by the line of their listener.
-    pub(crate) logins: BTreeMap<usize, usize>,
-    /// The line with `per_listener_settings true`.
-    pub(crate) per_listener: Option<usize>,
-    /// The listeners with `protocol text`, by their indexes in the configuration.
-    pub(crate) text_listeners: BTreeSet<usize>,
-    /// Whether the clients of text listeners can connect while the broker is a standby.
-    pub(crate) holds_text_clients: bool,
-    /// The line of a certificate without its key, or of a key without its certificate, by the line
-    /// of their listener.
-    pub(crate) half_certificates: BTreeMap<usize, usize>,
-    pub(crate) plugins: Vec<Plugin>,
-    /// The `include_dir` lines whose files cannot be read.
-    pub(crate) unread_includes: Vec<usize>,
-    /// The mosquitto of the real broker's container; none if it has no container, or another image.
-    pub(crate) image: Option<Image>,
-    /// Where the user's real broker runs; none for the broker of a scenario.
-    pub(crate) site: Option<Arc<Site>>,
-    /// The name of the real broker, if it is neither Twinboard's nor mosquitto. Its failures cannot
-    /// be simulated.
-    pub(crate) other_broker: Option<&'static str>,
-    /// The lines of that broker's config file that are not read, each with the name of its option.
-    pub(crate) unexamined: Vec<(usize, String)>,
-    /// The authority of the broker's certificate, if it is remote and has TLS.
-    pub(crate) cafile: Option<std::path::PathBuf>,
-    /// Who can reach the real broker.
-    pub(crate) reach: Vec<Reach>,
-    /// The password files and access lists that may be on no disk, by their names.
-    pub(crate) unsaved: BTreeMap<String, String>,
-    /// The user name and the port with which each program of a scenario connects.
-    pub(crate) programs: BTreeMap<String, (Option<String>, u16)>,
-    /// The names of the programs that the user has written. What they publish is not known.
-    pub(crate) commands: Vec<String>,
-}
-
-/// Consecutive lines of the joined text that come from one file.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Part {
-    /// The number of the part's first line in the joined text.
-    first: usize,
-    /// The number of the same line in `file`.
-    first_in_file: usize,
-    file: String,
-}
-
-impl Origins {
-    /// Whether both have the same text listeners, with the same behaviour.
-    pub(crate) fn has_same_text(&self, other: &Self) -> bool {
-        self.text_listeners == other.text_listeners
-            && self.holds_text_clients == other.holds_text_clients
-    }
-
-    /// The file and the line from which a line of the joined text comes. `main` is the main file.
-    pub fn locate<'a>(&'a self, main: &'a str, line: usize) -> (&'a str, usize) {
-        let after = self.parts.partition_point(|part| part.first <= line);
-        match after.checked_sub(1).map(|at| &self.parts[at]) {
-            Some(part) => (&part.file, part.first_in_file + line - part.first),
-            None => (main, self.only_line.unwrap_or(line)),
-        }
-    }
-
-    /// The files from which the text has lines, unless it is only the main file.
-    pub(crate) fn files(&self) -> impl Iterator<Item = &str> {
-        self.parts.iter().map(|part| part.file.as_str())
-    }
-
-    /// Sets the file and the line number of each line of the text, from the first line on.
-    pub(crate) fn point_to(&mut self, lines: impl IntoIterator<Item = (String, usize)>) {
-        let parts = lines.into_iter().zip(1..).map(|((file, first_in_file), first)| Part {
-            first,
-            first_in_file,
-            file,
-        });
-        self.parts = parts.collect();
-    }
-
-    /// Makes messages about any line of the file `main` point to `line`.
-    pub(crate) fn place_all(&mut self, main: &str, line: usize) {
-        for allowed in self.allowed.iter_mut().filter(|allowed| allowed.file == main) {
-            allowed.line = line;
-        }
-        self.only_line = Some(line);
-    }
-
-    /// Gives a mistake the file and the line from which its line comes.
-    pub(crate) fn place(&self, mistake: &mut Mistake) {
-        if let Some(line) = mistake.line {
-            let (file, line) = self.locate(&mistake.file, line);
-            mistake.file = file.to_owned();
-            mistake.line = Some(line);
-        }
-    }
-}
-
 /// A conf file with the files that it includes.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Joined {
@@ -316,18 +202,15 @@ impl Joined {
 pub(crate) fn join(file: &str, text: &str, others: &dyn OtherFiles) -> Joined {
     if let Some(lines) = vernemq::as_conf(text) {
         let mut joined = Joined::of_lines(file, &lines);
-        joined.origins.allowed = allowed_lines(file, text);
+        joined.origins.advice.allowed = allowed_lines(file, text);
         return joined;
     }
     let mut joined = Joined { text: text.to_owned(), ..Joined::default() };
-    joined.origins.allowed = allowed_lines(file, text);
+    joined.origins.advice.allowed = allowed_lines(file, text);
     if !super::parse_lines(text).any(|line| line.option == "include_dir") {
         return joined;
     }
     let mut lines = Vec::new();
-    let mut begin_part = |first: usize, first_in_file, file: &str| {
-        joined.origins.parts.push(Part { first, first_in_file, file: file.to_owned() });
-    };
     for (index, raw) in text.split('\n').enumerate() {
         let line = Line::parse(lines.len() + 1, raw);
         let Some(line @ Line { option: "include_dir", .. }) = line else {
@@ -345,18 +228,19 @@ pub(crate) fn join(file: &str, text: &str, others: &dyn OtherFiles) -> Joined {
         match read_included(&line, others) {
             Ok(files) => {
                 for (name, text) in files {
-                    begin_part(lines.len() + 1, 1, &others.shown(&name));
+                    let shown = others.shown(&name);
+                    joined.origins.begin_part(lines.len() + 1, &shown, 1);
                     lines.extend(text.split('\n').map(str::to_owned));
-                    joined.origins.allowed.extend(allowed_lines(&others.shown(&name), &text));
+                    joined.origins.advice.allowed.extend(allowed_lines(&shown, &text));
                     joined.included.push((name, text));
                 }
             }
             Err(mistake) => {
-                joined.origins.unread_includes.push(line.number);
+                joined.origins.unread.includes.push(line.number);
                 joined.mistakes.push(line.mistake(file, mistake.with_cause(first_odd(line.text))));
             }
         }
-        begin_part(lines.len() + 1, index + 2, file);
+        joined.origins.begin_part(lines.len() + 1, file, index + 2);
     }
     joined.text = lines.join("\n");
     joined

@@ -1,6 +1,5 @@
-//! Parses the listeners of a `mosquitto.conf`. A `listener` line begins one, and the listener
-//! options below it belong to it. [`read`] collects the lines, and [`Listeners::finish`] checks the
-//! listeners together, for example for two on one port.
+//! Parses the listeners of a `mosquitto.conf`. At the end, [`Listeners::finish`] checks them
+//! together, for example for two on one port.
 //!
 //! The *default listener* is mosquitto's older form, without a `listener` line: `port` and
 //! `bind_address` describe it. A *text listener* has Twinboard's `protocol text`, and speaks lines
@@ -287,7 +286,7 @@ impl Listeners {
                 Some(index) => {
                     let listener = &mut self.found[index];
                     if let Some(line) = options.half_certificate() {
-                        reader.config.origins.half_certificates.insert(listener.line, line);
+                        reader.config.origins.access.half_certificates.insert(listener.line, line);
                     }
                     let (transport, mistake) = options.listener();
                     listener.transport = transport;
@@ -396,7 +395,7 @@ impl Listeners {
         }
         let indexes =
             (0..self.found.len()).filter(|index| text_listeners.contains(&self.found[*index].line));
-        reader.config.origins.text_listeners = indexes.collect();
+        reader.config.origins.settings.text_listeners = indexes.collect();
         reader.config.listeners = self.found;
     }
 
@@ -446,8 +445,8 @@ impl Listeners {
         reader.config.notes.push(reader.mistake(&reader.line(early), note));
     }
 
-    /// Gives each listener its limits. In the lab, clients connect through proxies, and not to
-    /// these ports: they get the limits of the first listener.
+    /// Gives each listener its limits. In the lab, clients connect through cables, and not to these
+    /// ports: they get the limits of the first listener.
     fn set_limits(&self, settings: &mut Settings) {
         let common = settings.limits.clone();
         let limits_of = |listener: usize| {

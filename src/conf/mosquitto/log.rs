@@ -1,5 +1,4 @@
-//! Parses the options of `mosquitto.conf` that say where the broker logs, and what: `log_dest`,
-//! `log_type`, `log_timestamp`, `log_timestamp_format` and `connection_messages`.
+//! Parses the options of `mosquitto.conf` that say where the broker logs, and what.
 
 use std::path::PathBuf;
 

@@ -35,6 +35,7 @@ pub mod log;
 pub(crate) mod named_files;
 pub(crate) mod options;
 mod order;
+mod origins;
 mod plugin;
 mod reader;
 mod service;
@@ -55,11 +56,12 @@ pub use address::address;
 pub(crate) use address::is_host;
 pub use cluster::{Discovery, GOSSIP_PORT};
 pub(crate) use document::{Document, Edit, Entry};
-pub use include::{Beside, Disk, Origins, OtherFiles};
+pub use include::{Beside, Disk, OtherFiles};
 pub use line::Line;
 pub use line_numbers::LineNumbers;
 pub use log::LogOptions;
 pub use options::{is_bridge_option, is_new_in_2_1, is_own_option};
+pub use origins::Origins;
 pub(crate) use reader::{read_for, read_with};
 pub(crate) use service::{BECAUSE, HOST};
 pub(crate) use topic::{comment, with_qos};
@@ -159,7 +161,7 @@ impl Config {
 
     /// Where the user's real broker runs; none for the broker of a scenario.
     pub(crate) fn site(&self) -> Option<&Site> {
-        self.origins.site.as_deref()
+        self.origins.deployment.site.as_deref()
     }
 
     /// Whether the main config file of the real broker is not among the user's files, so that its
@@ -174,8 +176,8 @@ impl Config {
             self.listeners.is_empty() && self.lines.options.contains_key("listener");
         has_unread_line
             || self.has_unseen_main_file()
-            || !self.origins.unread_includes.is_empty()
-            || self.origins.unexamined.iter().any(|(_, option)| option.starts_with("listener."))
+            || !self.origins.unread.includes.is_empty()
+            || self.origins.unread.options.iter().any(|(_, option)| option.starts_with("listener."))
     }
 
     /// The names of the main file and the included files. A name may occur more than once.
@@ -195,7 +197,7 @@ impl Config {
     /// The version of mosquitto in the broker's container; none if there is no container, or its
     /// image is not mosquitto's.
     pub(crate) fn image(&self) -> Option<Image> {
-        self.origins.image
+        self.origins.deployment.image
     }
 
     pub(crate) fn is_before_2_1(&self) -> bool {
@@ -219,7 +221,7 @@ impl Config {
         let mut options = self.lines.options.keys().chain(of_bridges);
         // `like_mosquitto` does not count: who writes it wants an answer about mosquitto.
         options.any(|option| is_own_option(option) && *option != "like_mosquitto")
-            || !self.origins.text_listeners.is_empty()
+            || !self.origins.settings.text_listeners.is_empty()
     }
 
     pub fn listens_on(&self, port: u16) -> bool {
@@ -237,7 +239,7 @@ impl Config {
     /// The listeners that expect MQTT or HTTP, not lines of text.
     pub(crate) fn listeners_without_text(&self) -> impl Iterator<Item = &Listener> {
         let all = self.listeners.iter().enumerate();
-        all.filter(|(index, _)| !self.origins.text_listeners.contains(index))
+        all.filter(|(index, _)| !self.origins.settings.text_listeners.contains(index))
             .map(|(_, listener)| listener)
     }
 

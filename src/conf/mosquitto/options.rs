@@ -24,6 +24,10 @@ pub(crate) struct ConfOption {
     pub old_name: Option<&'static str>,
     pub section: Section,
     pub(crate) kind: Kind,
+    /// What the help for a wrong word adds to the list of choices.
+    pub(super) about_choices: Option<&'static str>,
+    /// The help for a word too many, in place of the advice to remove it.
+    pub(super) extra_word_help: Option<&'static str>,
     pub(super) twice: Twice,
     /// Options that must not be above it in its section.
     pub(super) not_after: &'static [&'static str],
@@ -139,7 +143,7 @@ pub(super) static OPTIONS: &[ConfOption] = &[
     broker("log_facility", Number(0, 7)).no_effect("there is no syslog"),
     broker("log_timestamp", Flag),
     broker("log_timestamp_format", Text).once_in_mosquitto(),
-    broker("log_type", Choice(LOG_TYPES)).adds(),
+    broker("log_type", Choice(LOG_TYPES)).adds().extra_word_help("give each type its own `log_type` line"),
     broker("max_inflight_bytes", INT),
     broker("max_inflight_messages", Number(MIN_INT, 65_535)),
     broker("max_keepalive", SHORT),
@@ -190,7 +194,8 @@ pub(super) static OPTIONS: &[ConfOption] = &[
     any_listener("max_connections", INT),
     any_listener("max_qos", Number(0, 2)).old_name("maximum_qos"),
     any_listener("port", Number(1, 65_535)),
-    any_listener("protocol", Choice(&["mqtt", "websockets", "http_api", "text"])).in_2_0("does not accept http_api"),
+    any_listener("protocol", Choice(&["mqtt", "websockets", "http_api", "text"])).in_2_0("does not accept http_api")
+        .about_choices("http_api needs mosquitto 2.1, and only Twinboard knows text"),
     any_listener("psk_hint", Text).once_in_mosquitto().unsupported().tls(),
     any_listener("require_certificate", Flag).tls(),
     any_listener("socket_domain", Choice(&["ipv4", "ipv6"])),
@@ -287,6 +292,8 @@ const fn option(section: Section, name: &'static str, kind: Kind) -> ConfOption 
         old_name: None,
         section,
         kind,
+        about_choices: None,
+        extra_word_help: None,
         twice: Twice::Replaces,
         not_after: &[],
         needs: None,
@@ -320,6 +327,14 @@ const fn bridge(name: &'static str, kind: Kind) -> ConfOption {
 impl ConfOption {
     const fn old_name(self, name: &'static str) -> Self {
         Self { old_name: Some(name), ..self }
+    }
+
+    const fn about_choices(self, text: &'static str) -> Self {
+        Self { about_choices: Some(text), ..self }
+    }
+
+    const fn extra_word_help(self, help: &'static str) -> Self {
+        Self { extra_word_help: Some(help), ..self }
     }
 
     const fn adds(self) -> Self {

@@ -51,13 +51,14 @@ impl Plugin {
 impl Config {
     /// The line of a plugin that is made to save the broker's state, even if it is not active.
     pub(crate) fn persistence_plugin_line(&self) -> Option<usize> {
-        Some(self.origins.plugins.iter().find(|plugin| plugin.is_for_persistence())?.line)
+        Some(self.origins.settings.plugins.iter().find(|plugin| plugin.is_for_persistence())?.line)
     }
 
     /// The plugin that saves the broker's state. The SQLite plugin stays inactive until it has a
     /// place for its file.
     pub(crate) fn persistence_plugin(&self) -> Option<&Plugin> {
-        self.origins.plugins.iter().filter(|plugin| plugin.is_for_persistence()).find(|plugin| {
+        let plugins = &self.origins.settings.plugins;
+        plugins.iter().filter(|plugin| plugin.is_for_persistence()).find(|plugin| {
             plugin.name != SQLITE
                 || plugin.db_folder.is_some()
                 || self.persistence_location.is_some()
@@ -77,13 +78,13 @@ impl Config {
 
     /// Whether a plugin may decide who can connect.
     pub(crate) fn has_security_plugin(&self) -> bool {
-        self.origins.plugins.iter().any(|plugin| !plugin.is_harmless())
+        self.origins.settings.plugins.iter().any(|plugin| !plugin.is_harmless())
     }
 
     /// Why Twinboard's broker must not be reachable from the network with this file; none if it may
     /// be.
     pub(crate) fn unenforced_security(&self) -> Option<String> {
-        let plugin = self.origins.plugins.iter().find(|plugin| !plugin.is_harmless())?;
+        let plugin = self.origins.settings.plugins.iter().find(|plugin| !plugin.is_harmless())?;
         let (file, line) = self.at(plugin.line);
         Some(format!(
             "{file}:{line}: Twinboard cannot load the plugin `{}`, which may decide who can \
@@ -115,7 +116,7 @@ impl Config {
 
 /// Notes a line that loads a plugin, or that gives it an option.
 pub(super) fn read(reader: &mut ConfReader<'_>, line: &Line<'_>, loads_plugin: bool) {
-    let plugins = &mut reader.config.origins.plugins;
+    let plugins = &mut reader.config.origins.settings.plugins;
     if loads_plugin {
         let file = line.value.trim_ascii().rsplit(['/', '\\', ' ']).next().unwrap_or_default();
         let name = file.split('.').next().unwrap_or_default().to_owned();

@@ -2,14 +2,9 @@
 //! and then offered to the `read` function of each subject (listeners, bridges, and so on), until
 //! one returns `true`. At the end, the `finish` functions check the file as a whole.
 //!
-//! The parser goes on after a problem, and collects all of them:
-//!
-//! - A *mistake* keeps the broker from starting.
-//! - A *note* is only shown.
-//! - A *remark* is a note about the current line that does not have its file and line number yet.
-//!
-//! What counts as a mistake depends on the *engine*, the broker software that will run with the
-//! file.
+//! The parser goes on after a problem, and collects all [mistakes and notes](super). The
+//! [remarks](super::value::Remarks) about a line become notes. What counts as a mistake depends on
+//! the engine that will run with the file.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -279,7 +274,7 @@ impl<'a> ConfReader<'a> {
             _ if option.section == options::Section::Plugin => {}
             Support::No if line.value != "false" => return Err(unsupported(line.option)),
             _ => {
-                let last_plugin = self.config.origins.plugins.last();
+                let last_plugin = self.config.origins.settings.plugins.last();
                 let is_for_store = last_plugin.is_some_and(plugin::Plugin::is_for_persistence);
                 let what = if option.loads_plugin() && is_for_store {
                     "Twinboard does not load this plugin, and saves the broker's state itself"

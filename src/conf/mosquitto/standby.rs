@@ -1,6 +1,5 @@
-//! Parses the config options of a broker on two machines. The *primary* serves the clients. The
-//! *standby* keeps a copy of its state, and takes over when the primary falls silent. Mosquitto
-//! does not know these options.
+//! Parses the config options of a [broker on two machines](crate::standby). Mosquitto does not know
+//! these options.
 //!
 //! ```text
 //! standby HOST:PORT             the other machine is this broker's standby
@@ -57,7 +56,7 @@ pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> Result<b
         }
         "hold_text_clients" => {
             options.first.get_or_insert(*line);
-            reader.config.origins.holds_text_clients = line.flag();
+            reader.config.origins.settings.holds_text_clients = line.flag();
         }
         _ => return Ok(false),
     }

@@ -1,9 +1,7 @@
 //! Tests of the parser of `mosquitto.conf`: the settings from correct files, and the messages for
 //! mistakes.
 //!
-//! Each text is read as the file `b.conf` on a machine called `host`. A *mistake* makes parsing
-//! fail, and a *note* is only a warning. Peers, standbys and clusters are Twinboard's own
-//! additions.
+//! Each text is read as the file `b.conf` on a machine called `host`.
 
 use std::time::Duration;
 

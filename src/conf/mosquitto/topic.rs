@@ -1,4 +1,4 @@
-//! Parses the `topic` lines of a bridge, which say what it forwards:
+//! Parses the `topic` lines of a bridge:
 //! `topic pattern [[[out|in|both] qos] local-prefix remote-prefix]`. As in mosquitto, the defaults
 //! are `out` and QoS 0, and `""` stands for an empty pattern or prefix.
 

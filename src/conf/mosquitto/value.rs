@@ -9,6 +9,7 @@ use std::fmt;
 use std::ops::RangeInclusive;
 
 use super::line::Line;
+use super::options;
 use crate::conf::error::Mistake;
 
 /// The kinds of values.
@@ -57,8 +58,8 @@ pub(crate) enum Content {
 /// The maximum length of a [`Kind::ShortText`], in bytes.
 const SHORT_TEXT: usize = 50;
 
-/// Problems of a line that do not stop Twinboard's broker: mosquitto refuses the line, or reads it
-/// differently from how it is meant.
+/// Notes about the current line, which do not have their file and line number yet: mosquitto
+/// refuses the line, or reads it differently from how it is meant.
 pub(super) type Remarks = Vec<Mistake>;
 
 impl Kind {
@@ -97,13 +98,13 @@ impl Kind {
                 return Err(Mistake::new(format!("`{option}` takes {self}, not `{word}`")));
             }
             Self::Choice(words) | Self::WholeChoice(words) if !words.contains(&word) => {
-                let own = if option == "protocol" {
-                    "; http_api needs mosquitto 2.1, and only Twinboard knows text"
-                } else {
-                    ""
+                let help = match options::find(option).and_then(|row| row.about_choices) {
+                    Some(more) => format!("it takes {self}; {more}"),
+                    None => format!("it takes {self}"),
                 };
-                return Err(Mistake::new(format!("`{option}` does not accept `{word}`"))
-                    .with_help(format!("it takes {self}{own}")));
+                return Err(
+                    Mistake::new(format!("`{option}` does not accept `{word}`")).with_help(help)
+                );
             }
             Self::WholeChoice(_) => {
                 remarks.extend(surplus_text_remark(raw, option, word));
@@ -125,11 +126,11 @@ impl Kind {
             Self::LooseNumber => drop(loose_number::<i64>(option, word, &(0..=i64::MAX), remarks)?),
             Self::Flag | Self::Word | Self::Choice(_) => {}
         }
-        match extra_word_remark(line.words().nth(1)) {
-            Some(remark) if option == "log_type" => {
-                remarks.push(remark.with_help("give each type its own `log_type` line"));
+        if let Some(remark) = extra_word_remark(line.words().nth(1)) {
+            match options::find(option).and_then(|row| row.extra_word_help) {
+                Some(help) => remarks.push(remark.with_help(help)),
+                None => remarks.push(remark),
             }
-            remark => remarks.extend(remark),
         }
         Ok(word)
     }
@@ -225,7 +226,7 @@ pub(super) fn extra_word_remark(word: Option<&str>) -> Option<Mistake> {
 /// The number that mosquitto 2.0 reads from a value with a unit, such as `10MB`, which 2.1 refuses.
 pub(crate) fn number_in_2_0(line: &Line<'_>) -> Option<i64> {
     let (Kind::Number(least, most) | Kind::WiderNumber { mosquitto: (least, most), .. }) =
-        super::options::find(line.option)?.kind
+        options::find(line.option)?.kind
     else {
         return None;
     };

@@ -1,12 +1,11 @@
-//! The kinds of *breach*: violations of what an MQTT system promises, such as a lost message. The
-//! verdict at the end of a run lists the breaches that happened. A scenario that causes one on
-//! purpose expects it with `breach = "lost"`. How they are found is the subject of `verdict`.
+//! The kinds of breach. They are here, and not in `verdict`, because a scenario that causes one on
+//! purpose expects it with `breach = "lost"`.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A kind of broken promise, ordered from the most serious to the least.
+/// A kind of breach, ordered from the most serious to the least.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum BreachKind {

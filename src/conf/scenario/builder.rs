@@ -19,7 +19,7 @@ pub(crate) struct ScenarioBuilder {
     pub expectations: Vec<Condition>,
 }
 
-/// A `[[board]]`: a simulated machine, with its broker's config file and its MQTT clients.
+/// A `[[board]]`.
 #[derive(Debug, Serialize)]
 pub(crate) struct NewBoard {
     pub name: String,
@@ -29,8 +29,7 @@ pub(crate) struct NewBoard {
     pub programs: Vec<NewProgram>,
 }
 
-/// A `[[board.program]]`: an MQTT client. A field that is `None` is left out, and so has its
-/// default.
+/// A `[[board.program]]`. A field that is `None` is left out, and so has its default.
 #[derive(Debug, Clone, Default, Serialize)]
 pub(crate) struct NewProgram {
     pub name: String,

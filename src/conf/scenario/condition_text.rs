@@ -27,7 +27,7 @@ impl fmt::Display for Condition {
                 write!(f, "{program} has not received {topic}")?;
                 write_payload(f, payload.as_deref())
             }
-            // This holds as soon as the tally (a subscriber that counts messages) has subscribed.
+            // This holds as soon as the tally has subscribed.
             Self::Counted { program, counts } if *counts == Counts::ANY => {
                 write!(f, "{program} has subscribed")
             }

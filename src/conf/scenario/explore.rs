@@ -1,9 +1,6 @@
 //! The table `[explore]` of `scenario.toml`. `twinboard sim --seeds` tries a system with many
 //! random *schedules*: sequences of clicks, messages and failures. This table limits their length,
 //! and which failures they may have.
-//!
-//! A *board* is a simulated machine, and a *cable* is the network connection of one client or
-//! bridge.
 
 use std::fmt;
 

@@ -1,13 +1,5 @@
-//! The types of `scenario.toml`, which describes an MQTT system and a test of it.
-//!
-//! - A [`Board`] is a simulated machine, with at most one broker and any number of programs.
-//! - A [`Program`] is an MQTT client. For example, a *counter* publishes rising numbers, and a
-//!   *tally* counts which of them arrive.
-//! - A *cable* is the network connection of a program or a bridge, on which faults can be set.
-//! - The script is a list of [`Step`]s, after which each [`Expectation`] must hold.
-//!
-//! `read` parses and checks the file. Names are strings here, and `system` resolves them.
-//! `assets/manual/scenario.md` describes all keys.
+//! The types of `scenario.toml`, whose keys `assets/manual/scenario.md` describes. `read` parses
+//! and checks the file. Names are strings here, and `system` resolves them.
 
 mod breach;
 pub(crate) mod builder;
@@ -20,6 +12,8 @@ mod raw;
 pub(crate) mod read;
 mod read_faults;
 mod read_programs;
+mod read_script;
+mod read_task;
 pub(crate) mod source;
 mod step;
 pub mod write;
@@ -75,7 +69,7 @@ pub struct Scenario {
     pub breaches: Vec<BreachKind>,
 }
 
-/// A board: a broker and programs that connect to it.
+/// A `[[board]]` table.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Board {
     /// Letters, digits, `_` and `-`, because a folder has the same name.
@@ -83,7 +77,7 @@ pub struct Board {
     /// The title for users: "Board 1". The default is the name.
     pub title: String,
     /// The broker's config file, in the folder of the scenario. Without it, a board has no broker,
-    /// unless the broker is remote.
+    /// unless the broker is external.
     pub conf: Option<String>,
     pub engine: Engine,
     /// The programs. Their names are unique in the scenario.
@@ -96,7 +90,7 @@ pub struct Board {
     pub line: usize,
 }
 
-/// A program of a board.
+/// A `[[board.program]]` table.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Program {
     /// Letters, digits, `_` and `-`.
@@ -142,7 +136,7 @@ impl Balancer {
     }
 }
 
-/// One action of the script.
+/// A `[[step]]` table.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Step {
     /// A text that is shown to the user before the step.
@@ -167,7 +161,7 @@ impl Board {
         self.conf.is_some() || matches!(self.engine, Engine::Remote(_))
     }
 
-    /// Whether the board works without a config file: its broker is remote, or it has only a
+    /// Whether the board works without a config file: its broker is external, or it has only a
     /// balancer and programs that connect to other brokers.
     pub(crate) fn needs_no_conf(&self) -> bool {
         let has_nodes = !self.programs.is_empty() || self.balancer.is_some();
@@ -176,7 +170,7 @@ impl Board {
     }
 }
 
-/// A condition that must hold at the end.
+/// An `[[expect]]` table with a condition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Expectation {
     pub condition: Condition,

@@ -21,7 +21,7 @@ pub(crate) enum PrivateStep {
     Console(String),
     /// Give a board an empty disk. Its broker must not run.
     EraseDisk(String),
-    /// Let a counter, the program that publishes rising numbers, go on beyond its limit.
+    /// Let a counter go on beyond its limit.
     KeepCounting(String),
 }
 

@@ -1,6 +1,5 @@
 //! What serde needs to read `scenario.toml` and to write steps. Most actions and conditions are
-//! read and written as their own types; this file has those that look different in TOML. A
-//! [`Spanned`] value has its position in the text, for error messages.
+//! read and written as their own types; this file has those that look different in TOML.
 
 use std::time::Duration;
 
@@ -67,8 +66,7 @@ pub(super) struct RawInlineStep {
     pub(super) step: Entries,
 }
 
-/// How steps write the actions on a cable, the network connection of a program or a bridge. Each
-/// becomes a [`StepAction::Cable`].
+/// How steps write the actions on a cable. Each becomes a [`StepAction::Cable`].
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(super) enum CableAction {

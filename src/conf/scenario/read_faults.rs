@@ -1,5 +1,4 @@
-//! Checks the steps of a scenario that act on a *cable*, the network connection of a program or a
-//! bridge. Such a step sets or clears a fault:
+//! Checks the steps of a scenario that set or clear a fault:
 //! `fault = { cable = "display", delay = { ms = 20 } }`. Whether the cable exists is checked later,
 //! because bridges are defined in the config files.
 

@@ -1,6 +1,6 @@
-//! Reads the `[[board.program]]` tables of `scenario.toml`. A *program* is an MQTT client on a
-//! board, a simulated machine. This file reads the keys that all programs have, and finds conflicts
-//! between programs. Each kind of program reads its own keys: see [`crate::program::kind`].
+//! Reads the `[[board.program]]` tables of `scenario.toml`. This file reads the keys that all
+//! programs have, and finds conflicts between programs. Each kind of program reads its own keys:
+//! see [`crate::program::kind`].
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

@@ -1,9 +1,6 @@
 //! The actions that a step of a scenario's script can have, such as `kill = { broker = "board1" }`.
 //! This file has their forms in `scenario.toml`, their words in reports, and the checks that the
 //! names in them exist. It executes nothing: `system/command.rs` makes a command of each action.
-//!
-//! A *board* is a simulated machine, a *program* is an MQTT client on a board, and a *cable* is the
-//! network connection of a program or a bridge.
 
 use std::fmt;
 use std::time::Duration;

@@ -1,10 +1,6 @@
 //! Tests of `scenario.toml`: each kind of step is read, described and written back unchanged, and
-//! each mistake is reported with its line and a help. Most tests add steps to the two boards
-//! (simulated machines) of [`BOARDS`].
-//!
-//! A scenario describes boards, the programs (MQTT clients) on them, and a script of steps. A
-//! *cable* is the proxy on a connection, where a step sets faults; `b` stands for a bridge and its
-//! cable.
+//! each mistake is reported with its line and a help. Most tests add steps to the two boards of
+//! [`BOARDS`]. The name `b` stands for a bridge and its cable.
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -15,9 +11,8 @@ use crate::cable::{CableCommand, fault};
 use crate::mqtt::{Message, QoS, Topic};
 use crate::random::Random;
 
-/// `c1` has the sensors 1 to 3, `c2` has 4 to 6, and `all` displays them. The counter `n` publishes
-/// numbers, and the tally `t` counts them. The text has 11 lines, so an added `[[step]]` is line
-/// 12.
+/// `c1` has the sensors 1 to 3, `c2` has 4 to 6, and `all` displays them. `n` is a counter, and `t`
+/// is its tally. The text has 11 lines, so an added `[[step]]` is line 12.
 const BOARDS: &str = "title = 'T'
 [[board]]
 name = 'one'
@@ -301,7 +296,6 @@ fn mistakes_in_steps_are_reported_with_line_and_help() {
     check("[[step]\n", "s.toml:12: ");
 }
 
-/// A *breach* is a broken promise of a broker, such as a lost message. A scenario may expect one.
 #[test]
 fn expected_breaches_are_read() {
     let parse = |text: &str| Scenario::parse("s.toml", &format!("{BOARDS}{text}"));

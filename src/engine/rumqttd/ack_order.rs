@@ -1,9 +1,9 @@
 //! Keeps acknowledgements in the order of their packets, because rumqttd closes a connection
 //! otherwise.
 //!
-//! `bridge_flag` and the relays that run bridges for rumqttd stand between a sender and a receiver,
-//! and answer some packets themselves. If packet 1 was passed on and packet 2 was not, their answer
-//! to 2 must wait here until the receiver has answered 1.
+//! `bridge_flag` and the relays stand between a sender and a receiver, and answer some packets
+//! themselves. If packet 1 was passed on and packet 2 was not, their answer to 2 must wait here
+//! until the receiver has answered 1.
 
 use std::collections::VecDeque;
 

@@ -1,11 +1,10 @@
-//! Lets rumqttd accept the bridge flag in CONNECT, which the lab's relay sets. As in mosquitto, such a client gets live
-//! messages with their retain flag, and does not get its own. Other clients see no difference.
+//! Lets rumqttd accept the bridge flag in CONNECT, which the lab's relay sets. As in mosquitto,
+//! such a client gets live messages with their retain flag, and does not get its own. Other clients
+//! see no difference.
 //!
-//! rumqttd's router clears the retain flag and does not remember the publisher, but it keeps the properties of MQTT 5. So
-//! these two facts pass through it as user properties, which no client gets.
-//!
-//! rumqttd has no bridges like mosquitto's. A *relay* is the pair of clients with which the lab
-//! runs such a bridge for it.
+//! rumqttd's router clears the retain flag and does not remember the publisher, but it keeps the
+//! properties of MQTT 5. So these two facts pass through it as user properties, which no client
+//! gets.
 
 use std::cell::RefCell;
 
@@ -21,7 +20,8 @@ use crate::mqtt::packet::{self, ProtocolLevel};
 
 const RETAIN: &str = "retain";
 const FROM_BRIDGE: &str = "bridge";
-/// How the body of a bridge's CONNECT begins: the protocol name, and level 4 with the highest bit set.
+/// How the body of a bridge's CONNECT begins: the protocol name, and level 4 with the highest bit
+/// set.
 const BRIDGE_PROTOCOL: &[u8] = b"\0\x04MQTT\x84";
 
 /// rumqttd's codec for MQTT 3.1.1, extended by the flag. rumqttd makes a copy for each connection.

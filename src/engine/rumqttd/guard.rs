@@ -1,15 +1,18 @@
-//! Keeps from rumqttd what is known to crash it. A packet that would do so closes its own connection, and the log says why.
+//! Keeps from rumqttd what is known to crash it. A packet that would do so closes its own
+//! connection, and the log says why.
 //!
-//! rumqttd also panics at a CONNECT if it could not write the CONNACK of the last connection with that client id, because it
-//! cleans up only after later errors [rumqttd 0.20, `server/broker.rs`]. So the CONNACK is held back here, and leaves with the
-//! next packet. A PINGREQ that the client has not sent makes sure that there is one.
+//! rumqttd also panics at a CONNECT if it could not write the CONNACK of the last connection with
+//! that client id, because it cleans up only after later errors [rumqttd 0.20, `server/broker.rs`].
+//! So the CONNACK is held back here, and leaves with the next packet. A PINGREQ that the client has
+//! not sent makes sure that there is one.
 //!
-//! After a burst of 199 packets, a connection asks the router for more. The router panics if it has removed that connection
-//! meanwhile [`router/scheduler.rs`]. So after DISCONNECT, the next write fails, which ends the connection before it can ask.
+//! After a burst of 199 packets, a connection asks the router for more. The router panics if it has
+//! removed that connection meanwhile [`router/scheduler.rs`]. So after DISCONNECT, the next write
+//! fails, which ends the connection before it can ask.
 //!
-//! rumqttd forgets the handshakes of a connection that ends, and closes the next one at the repeated PUBREL
-//! [`router/routing.rs`]. A persistent client would never get in again. So such a PUBREL becomes a PINGREQ, whose answer becomes
-//! the PUBCOMP. Its message stays lost.
+//! rumqttd forgets the handshakes of a connection that ends, and closes the next one at the
+//! repeated PUBREL [`router/routing.rs`]. A persistent client would never get in again. So such a
+//! PUBREL becomes a PINGREQ, whose answer becomes the PUBCOMP. Its message stays lost.
 //!
 //! rumqttd checks no login here, but logs a second CONNECT whole. So it is given no password.
 //!
@@ -79,7 +82,8 @@ fn check_raw_topic(topic: &[u8]) -> Result<(), Refusal> {
     check_topic(&String::from_utf8_lossy(topic))
 }
 
-/// The packet id of the next packet, if that is a PUBLISH with QoS 2. rumqttd's type does not show it.
+/// The packet id of the next packet, if that is a PUBLISH with QoS 2. rumqttd's type does not show
+/// it.
 fn peek_qos2_id(stream: &[u8]) -> Option<u16> {
     const TYPE_AND_QOS: u8 = 0b1111_0110;
     const PUBLISH_WITH_QOS_2: u8 = 0b0011_0100;
@@ -124,7 +128,8 @@ impl<P: Protocol> Protocol for Guarded<P> {
             Packet::Disconnect(..) => self.has_disconnected = true,
             Packet::PingReq(_) => return Ok(self.ping(Ping::OfClient)),
             Packet::Publish(publish, _) => {
-                // These are slices of a read buffer of 10 KiB, which would stay in memory as long as the message.
+                // These are slices of a read buffer of 10 KiB, which would stay in memory as long
+                // as the message.
                 publish.topic = Bytes::copy_from_slice(&publish.topic);
                 publish.payload = Bytes::copy_from_slice(&publish.payload);
                 self.unreleased.extend(qos2_id);

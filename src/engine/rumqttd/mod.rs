@@ -1,8 +1,10 @@
 //! Runs rumqttd 0.20, in one of two ways. It does not depend on boards and cables.
 //!
-//! - To be measured, it runs as it is, with settings for high load: large segments, so that a slow subscriber still finds old
-//!   messages, and one thread for each processor, which is faster for most loads than the single one of its own program.
-//! - For a board, it has small segments, accepts the lab's relays (`bridge_flag`), and is kept from known crashes (`guard`).
+//! - To be measured, it runs as it is, with settings for high load: large segments, so that a slow
+//!   subscriber still finds old messages, and one thread for each processor, which is faster for
+//!   most loads than the single one of its own program.
+//! - For a board, it has small segments, accepts the lab's relays (`bridge_flag`), and is kept from
+//!   known crashes (`guard`).
 //!
 //! rumqttd has no call to stop it, so its process is ended. It refuses keep-alive 0. A listener
 //! accepts one version of MQTT: for a board 3.1.1, the default of the boards' programs and bridges.
@@ -66,14 +68,15 @@ pub fn run(port: u16, mqtt5: bool) -> io::Result<()> {
 
 /// As [`run`] for MQTT 3.1.1, but for a board.
 pub(crate) fn run_for_board(port: u16) -> io::Result<()> {
-    // A new connection blocks its thread until the router has accepted it. With a second thread, another connection could
-    // take it over or close it meanwhile, and rumqttd would panic at the next CONNECT with that client id.
+    // A new connection blocks its thread until the router has accepted it. With a second thread,
+    // another connection could take it over or close it meanwhile, and rumqttd would panic at the
+    // next CONNECT with that client id.
     let runtime = Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(serve(port, Guarded::<WithBridgeFlag>::default(), BOARD_SEGMENTS))
 }
 
-/// Starts rumqttd for a board, as a second process of this program, whose file is `own_executable`, on a free
-/// port and in the folder `state`.
+/// Starts rumqttd for a board, as a second process of this program, whose file is `own_executable`,
+/// on a free port and in the folder `state`.
 ///
 /// # Errors
 /// When rumqttd does not start.

@@ -19,7 +19,7 @@ const EXAMPLES: [&str; 12] = [
 const TEMPLATES: [&str; 7] = ["template", "templates", "tmpl", "tpl", "j2", "jinja", "erb"];
 /// Brokers whose config files look like those of mosquitto.
 const OTHER_BROKERS: [&str; 4] = ["rsmb", "moquette", "flashmq", "nanomq"];
-/// Words that mark a *variant*: one of several config files for the same broker.
+/// Words that mark a [variant](super::variants).
 const VARIANTS: [&str; 22] = [
     "dev",
     "development",

@@ -7,7 +7,8 @@
 
 use std::path::{Path, PathBuf};
 
-use super::compose::{CONF, DATA, effect_text, note_commands, set_command, set_image, startup};
+use super::compose::{CONF, DATA};
+use super::container::{effect_text, note_commands, set_command, set_image, startup};
 use super::startup::{Startup, words};
 use super::tree::Tree;
 use super::understood::{self, Knowledge};

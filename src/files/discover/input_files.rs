@@ -88,7 +88,7 @@ impl Found {
             Some((entry.line.number, path))
         });
         // In the joined text, an `include_dir` line is a comment.
-        let includes = self.conf.origins.unread_includes.iter().filter_map(|number| {
+        let includes = self.conf.origins.unread.includes.iter().filter_map(|number| {
             let text = self.joined.text.lines().nth(number - 1)?;
             Some((*number, text.split_whitespace().last()?))
         });

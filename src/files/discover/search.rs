@@ -14,7 +14,7 @@ use super::dockerfile;
 use super::paths::Paths;
 use super::startup::Stop;
 use super::tree::{LeftOut, Objection, Tree};
-use super::{Found, compose};
+use super::{Found, compose, container};
 use crate::compat::markers::unreadable;
 use crate::conf::cluster_toml;
 use crate::conf::error::{Mistake, MistakeKind};
@@ -125,7 +125,7 @@ impl<'a> Search<'a> {
         let with_image_config = self.found.iter().filter(|found| found.source == Source::Image);
         let containers: Vec<_> = with_image_config
             .filter_map(|found| found.paths.container.clone())
-            .filter(|container| compose::startup(container).conf.is_none())
+            .filter(|container| container::startup(container).conf.is_none())
             .collect();
         self.found.retain(|found| {
             if found.paths.container.is_some() || name(&found.path) != name(Path::new(CONF)) {
@@ -257,7 +257,7 @@ impl<'a> Search<'a> {
         for path in dockerfiles.into_iter().chain(above) {
             let Some(mut container) = dockerfile::container(self.tree, &path) else { continue };
             let reads_image_config =
-                container.source(CONF).is_none() && compose::startup(&container).conf.is_none();
+                container.source(CONF).is_none() && container::startup(&container).conf.is_none();
             let misplaced = confs.iter().find(|file| {
                 reads_image_config
                     && name(file) == name(Path::new(CONF))
@@ -291,7 +291,7 @@ impl<'a> Search<'a> {
         confs: &[PathBuf],
         mistakes: &mut Vec<Mistake>,
     ) -> Option<Found> {
-        let startup = compose::startup(container);
+        let startup = container::startup(container);
         if startup.is_client {
             return None;
         }

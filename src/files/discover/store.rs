@@ -1,5 +1,4 @@
-//! Works out whether the *store* of a broker in the user's folder survives a restart. The store is
-//! the file, usually `mosquitto.db`, in which `persistence true` saves sessions and messages.
+//! Works out whether the store of a broker in the user's folder survives a restart.
 //!
 //! It is lost if its folder is missing, read-only or a tmpfs, or if another broker (a *rival*)
 //! writes the same file. `twinboard check` reports that. The questions are also answered for a
@@ -17,13 +16,14 @@ use crate::conf::error::Mistake;
 use crate::conf::mosquitto::value::{Content, Kind};
 use crate::conf::mosquitto::{Document, named_files};
 use crate::conf::paths::{clean, name, parent};
-use crate::conf::site::{Image, Location, Mount, Source, Store, StoreFault, StoreRival};
+use crate::conf::site::{
+    Image, Location, Mount, PACKAGE_LOCATION, Source, Store, StoreFault, StoreRival,
+};
 use crate::text::with_slashes;
 
 /// In mosquitto's image, the user `mosquitto` may write only below these folders, and to volumes.
 const WRITABLE: [&str; 2] = ["/mosquitto", "/tmp"];
 const IMAGE_LOCATION: &str = "/mosquitto/data/";
-const PACKAGE_LOCATION: &str = "/var/lib/mosquitto/";
 
 /// Folders that show how a broker was installed, each with the folder for the store there, if all
 /// such systems agree on it.

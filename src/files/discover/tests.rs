@@ -1,10 +1,10 @@
 //! Tests the search for brokers with folders as people have them, with compose files, examples and
 //! unrelated files: which brokers are found, where their bridges lead, and who can reach them.
 //!
-//! Each test gives [`project`] a folder as pairs of a path and a text. `reach()` has an item for
-//! each listener of a broker, which says from where clients can connect.
+//! Each test gives [`project`] a folder as pairs of a path and a text.
 
 use super::*;
+use crate::conf::Engine;
 use crate::files::folder::Folder;
 
 const OPEN: &str = "listener 1883\nallow_anonymous true\n";
@@ -67,8 +67,8 @@ fn only_the_files_of_brokers_are_taken() {
     assert_eq!(found.left_out, left_out);
 }
 
-/// *Variants* are alternative files for one broker, as for tests and for production. Each case has
-/// the file that is taken by default, another file with its text, and the number of brokers.
+/// Each case has the file that is taken by default, another file with its text, and the number of
+/// brokers.
 #[test]
 fn variants_are_one_broker_unless_a_bridge_tells_them_apart() {
     for (usual, other, text, brokers) in [

@@ -1,7 +1,4 @@
 //! Adds, changes and removes bridges in the config files of a system, for the window's editor.
-//!
-//! A bridge is a `connection` section in the file of the board (the simulated machine) whose broker
-//! connects. Its rules are its `topic` lines. All other lines of the file stay as they are.
 
 use std::collections::BTreeSet;
 

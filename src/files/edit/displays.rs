@@ -1,4 +1,4 @@
-//! Generates the display with which a board (one simulated machine) shows the sensors of others.
+//! Generates the display with which a board shows the sensors of others.
 //!
 //! The user only chooses sensors. This file writes one `[[board.program]]` for them into
 //! `scenario.toml`, which subscribes to each sensor's topic as it arrives at that board, after
@@ -11,7 +11,7 @@ use toml_edit::{
     Array, ArrayOfTables, DocumentMut, InlineTable, Item, Table, TableLike, Value, value,
 };
 
-use super::boards::{find_board, plain, programs, text};
+use super::tables::{find_board, plain, programs, text};
 use crate::files::folder::Folder;
 use crate::mqtt::{BridgeRules, Direction, Topic};
 

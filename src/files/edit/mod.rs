@@ -3,16 +3,6 @@
 //!
 //! Each edit that the window offers is a method of [`Folder`], and changes only texts in memory.
 //! This file has what the edits share: rewriting `scenario.toml`, and finding free names.
-//!
-//! ```text
-//! boards.rs     boards (the simulated machines) and their sensors
-//! programs.rs   single keys of a program
-//! bridges.rs    `connection` and `topic` lines in config files
-//! displays.rs   the generated program that shows the sensors of other boards
-//! tiles.rs      one more value on a display
-//! rename.rs     a sensor's name, wherever it is used
-//! paste.rs      copy and paste of a board
-//! ```
 
 mod boards;
 mod bridges;
@@ -20,6 +10,8 @@ mod displays;
 mod paste;
 mod programs;
 mod rename;
+mod sensors;
+mod tables;
 #[cfg(test)]
 mod tests;
 mod tiles;
@@ -34,8 +26,9 @@ use crate::conf::scenario::SCENARIO_FILE;
 use crate::files::discover::names::unique;
 use crate::files::folder::Folder;
 
-pub use boards::{SensorText, Template};
+pub use boards::Template;
 pub(crate) use displays::SensorId;
+pub use sensors::SensorText;
 pub(crate) use tiles::NewTile;
 
 impl Folder {

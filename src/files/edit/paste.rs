@@ -1,16 +1,15 @@
 //! Copies a board to the clipboard as text, and pastes such a text into a system.
 //!
-//! A board is one simulated machine. Its text is its section of `scenario.toml`, followed by its
-//! config file and the files which that one names. A pasted board must not collide with the boards
-//! that are there: a second `door` becomes `door_2`, gets a free port, and publishes `door_2/state`
-//! instead of `door/state`.
+//! A board's text is its section of `scenario.toml`, followed by its config file and the files
+//! which that one names. A pasted board must not collide with the boards that are there: a second
+//! `door` becomes `door_2`, gets a free port, and publishes `door_2/state` instead of `door/state`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use toml_edit::{DocumentMut, Item, Value, visit_mut::VisitMut};
 
-use super::boards::{section_of, set, text};
+use super::tables::{section_of, set, text};
 use crate::broker::Address;
 use crate::conf::mosquitto::{Config, DEFAULT_PORT, Document, Edit, Entry, HOST, bridge_address};
 use crate::conf::paths::is_conf;

@@ -1,11 +1,8 @@
 //! Changes single keys of a program in `scenario.toml`, for the editor in the window.
-//!
-//! A program is an MQTT client on a board. Its `kind` is either built into Twinboard, or `command`
-//! for a process of the user.
 
 use toml_edit::{DocumentMut, Item, Value};
 
-use super::boards::{find_program, set};
+use super::tables::{find_program, set};
 use crate::files::folder::Folder;
 use crate::program::command::COMMAND;
 use crate::program::{self, sensors};

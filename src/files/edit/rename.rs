@@ -7,7 +7,8 @@
 use toml_edit::visit_mut::{VisitMut, visit_table_like_mut};
 use toml_edit::{Item, TableLike};
 
-use super::boards::{SensorText, plain, set, text};
+use super::sensors::SensorText;
+use super::tables::{plain, set, text};
 use crate::conf::scenario::Board;
 use crate::files::folder::Folder;
 use crate::mqtt::{BridgeRule, Topic};

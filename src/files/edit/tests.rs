@@ -2,10 +2,7 @@
 //! bridges. The edited system must open without mistakes, and only the lines that an edit is about
 //! may change.
 //!
-//! A [`Folder`] holds the texts of a system in memory: `scenario.toml`, which lists the *boards*
-//! (simulated machines) with their programs and a script of steps, and the brokers' config files.
-//! Each test starts from a built-in one. `change_rule(bridge, old, new)` replaces a `topic` line;
-//! it adds one if `old` is `None`, and removes one if `new` is.
+//! Each test starts from a built-in system.
 
 use super::*;
 use crate::conf::builtin;

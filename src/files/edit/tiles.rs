@@ -1,13 +1,12 @@
 //! Adds a tile to a display, when the user picks a value in the messages of a device.
 //!
-//! A display is a program that shows values, and a tile is the box for one of them. In
-//! `scenario.toml`, a tile is an entry in the program's `sensors`. For example, the JSON key
+//! In `scenario.toml`, a tile is an entry in the program's `sensors`. For example, the JSON key
 //! `AM2301.Temperature` on `tele/plug/SENSOR` becomes a tile called `Temperature`.
 
 use toml_edit::{Array, DocumentMut, InlineTable, Item, Table};
 
-use super::boards::{add_program, find_program, push, set, text};
 use super::displays::is_generated;
+use super::tables::{add_program, find_program, push, set, text};
 use crate::files::folder::Folder;
 use crate::mqtt::Topic;
 use crate::program::Setup;

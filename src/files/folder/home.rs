@@ -16,8 +16,7 @@ use crate::files::localize::originals::Originals;
 
 /// The file beside `scenario.toml` that stores the [`Home`].
 pub(crate) const HOME_FILE: &str = "machines.json";
-/// The file in which a draft (an unsaved system) notes the folder that it came from, and the texts
-/// of the files there.
+/// The file in which a draft notes the folder that it came from, and the texts of the files there.
 pub(crate) const ORIGIN_FILE: &str = "origin.json";
 /// The folder with a folder of files for each real machine.
 pub(crate) const MACHINES: &str = "machines";

@@ -1,10 +1,9 @@
 //! A [`Folder`] holds the texts that describe one system: `scenario.toml`, and a config file for
-//! the broker of each board (each simulated machine).
+//! the broker of each board.
 //!
 //! It is read from the disk or is built into the program. If the user opens a project that has no
-//! `scenario.toml`, it holds a generated one, and *copies* of the user's config files that can run
-//! on this machine. `read.rs` loads the texts, `open.rs` parses them, and `transaction.rs` writes
-//! several files as one change.
+//! `scenario.toml`, it holds a generated one, and [copies](crate::files::localize) of the user's
+//! config files.
 
 pub(crate) mod home;
 mod open;

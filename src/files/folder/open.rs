@@ -1,9 +1,6 @@
 //! Opens a [`Folder`]: parses its `scenario.toml` and the config file of each board, and collects
-//! their mistakes.
-//!
-//! A board is one simulated machine, and its *engine* is the broker that it runs, such as
-//! Twinboard's own or mosquitto. The engine decides which options are valid, and the command line
-//! can override it.
+//! their mistakes. A board's engine decides which options are valid, and the command line can
+//! override it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -111,7 +108,7 @@ impl Folder {
                     let conf = self.parse_conf(&board.engine, text, host, &mut mistakes);
                     // Who can connect depends on the user's real file, and not on the lab's copy.
                     let real_conf = originals.get(&board.name).copied().unwrap_or(&conf);
-                    text.origins.reach = real_conf.reach();
+                    text.origins.deployment.reach = real_conf.reach();
                     Some(conf)
                 }
                 None if board.needs_no_conf() => Some(Config::default()),
@@ -119,7 +116,7 @@ impl Folder {
             });
             let mut text = text.unwrap_or_default();
             let folder = self.path().unwrap_or(Path::new(""));
-            text.origins.cafile = cafiles.get(&board.name).map(|file| folder.join(file));
+            text.origins.deployment.cafile = cafiles.get(&board.name).map(|file| folder.join(file));
             texts.push(text);
         }
         if mistakes.is_empty() {
@@ -149,10 +146,10 @@ impl Folder {
         text.text = joined.text;
         text.origins = joined.origins;
         crate::conf::compatibility::ignore_logins(engine, text, &mut conf);
-        text.origins.text_listeners.clone_from(&conf.origins.text_listeners);
-        text.origins.holds_text_clients = conf.origins.holds_text_clients;
+        text.origins.settings.text_listeners.clone_from(&conf.origins.settings.text_listeners);
+        text.origins.settings.holds_text_clients = conf.origins.settings.holds_text_clients;
         mistakes.extend(self.leaving_bridges(&conf));
-        text.origins.unsaved = crate::conf::mosquitto::parse_lines(&text.text)
+        text.origins.access.unsaved = crate::conf::mosquitto::parse_lines(&text.text)
             .filter(|line| matches!(line.option, "password_file" | "acl_file"))
             .filter_map(|line| self.files.get_key_value(line.value))
             .map(|(name, text)| (name.clone(), text.clone()))
@@ -174,7 +171,7 @@ impl Folder {
         files.filter(|file| is_conf(Path::new(file)) && !used.contains(file)).collect()
     }
 
-    /// The text of a board's conf file; none for a remote broker without one. If the file is
+    /// The text of a board's conf file; none for an external broker without one. If the file is
     /// missing, one of `unused` may be meant.
     fn conf_text(
         &self,

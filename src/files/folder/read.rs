@@ -1,8 +1,8 @@
 //! Makes a [`Folder`] from files on the disk or in memory. Parsing it is left to `open.rs`.
 //!
 //! A folder with a `scenario.toml` is read as it is. Any other folder is taken for the user's own
-//! project: its brokers are discovered, and the result has copies of their config files that can
-//! run on this machine, with a generated `scenario.toml`.
+//! project: its brokers are discovered, and their config files are
+//! [localized](crate::files::localize).
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -24,8 +24,7 @@ use crate::files::discover::{Choices, KnownAddress, Project};
 use crate::files::localize::{Localized, with_scenario};
 use crate::text::with_slashes;
 
-/// A draft keeps the files of a changed system until the user saves them. The path of its folder
-/// ends with this text, followed by the date and the time.
+/// The path of a draft's folder ends with this text, followed by the date and the time.
 pub const DRAFT: &str = "unsaved/system";
 
 /// The day and the time in the name of a draft's folder; none if it is no draft.

@@ -1,8 +1,5 @@
 //! Finds the mistakes that show only when the files of a scenario are compared: a step names a
 //! bridge or a cable that does not exist, two bridges have one name, or two boards have one port.
-//!
-//! A board is one simulated machine. A cable is a network connection, such as that of a program or
-//! a bridge, which the steps in `scenario.toml` can cut or disturb.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
 //! Saves several files as one change: after an error or a kill, all are old or all are new.
 //!
-//! To *stage* a text is to write it to a hidden file beside its target (see `staged.rs`). The
-//! *journal* is a file that lists the targets, and shows that all texts are staged.
+//! The *journal* is a file that lists the targets, and shows that all texts are
+//! [staged](super::staged).
 //!
 //! ```text
 //! stage each new text ---> write the journal ---> replace each file ---> remove the journal

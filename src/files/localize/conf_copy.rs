@@ -1,4 +1,4 @@
-//! Copies one of the user's config files, so that Twinboard (*the lab*) can run it on this machine.
+//! Copies one of the user's config files, so that the lab can run it on this machine.
 //!
 //! Each listener moves to 127.0.0.1 and to a port that no other copy has. Password files and ACLs
 //! are copied, too. A line that cannot work here, such as a `certfile` whose file is missing,

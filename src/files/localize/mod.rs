@@ -1,6 +1,5 @@
-//! Makes a scenario that Twinboard (*the lab*) can run from the user's own config files. It has a
-//! board, which is a simulated machine, for each broker and for each other host that a bridge leads
-//! to.
+//! Makes a scenario that the lab can run from the user's own config files. It has a board for each
+//! broker and for each other host that a bridge leads to.
 //!
 //! ```text
 //! east.conf                    east        127.0.0.1:1883
@@ -10,9 +9,10 @@
 //!
 //! The copies of the files have other ports and addresses, so that all brokers run on this machine
 //! and no bridge leaves it. Passwords, ACLs and certificates stay, if their files are here.
-//! `probes.rs` adds test clients, and `originals.rs` carries later edits back to the user's files.
+//! `probes.rs` adds test clients, and `merge.rs` carries later edits back to the user's files.
 
 pub(crate) mod conf_copy;
+pub(crate) mod merge;
 pub(crate) mod originals;
 pub(crate) mod probes;
 

@@ -1,12 +1,11 @@
 //! Adds test clients to a system that was made from the user's config files, which have no clients.
 //!
-//! A *probe* is a pair of programs: a `counter` publishes numbers, and a `tally` subscribes and
-//! counts what arrives. Each rule of a bridge gets a probe, and so does each broker that has no
-//! client after that. For `topic sensors/+ out`, the counter publishes `sensors/x` at the local
-//! broker, and the tally subscribes at the remote one. Where a broker needs a login, the client
-//! gets its own, with the rights of one of the broker's users.
+//! A *probe* is a counter with its tally. Each rule of a bridge gets a probe, and so does each
+//! broker that has no client after that. For `topic sensors/+ out`, the counter publishes
+//! `sensors/x` at the local broker, and the tally subscribes at the remote one. Where a broker
+//! needs a login, the client gets its own, with the rights of one of the broker's users.
 //!
-//! A *board* is the simulated machine of one broker. Here it is an index into the config files.
+//! Boards are identified by the indexes of their config files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -60,7 +59,6 @@ pub(super) struct Client {
     rules: Vec<Rule>,
 }
 
-/// A test publisher and its subscriber.
 struct Probe {
     counter: Client,
     /// The subscriber; none if no user may read the topic.

@@ -1,5 +1,5 @@
-//! A *draft* is the unsaved work on a system, kept on the disk for a later start. This file has its
-//! format, and applies it to files that may have changed since. It does not choose its place.
+//! Reads and writes a draft, and applies it to files that may have changed since. The caller
+//! chooses its place on the disk.
 //!
 //! A draft's folder is a scenario with the files that ran last, so it can always be opened. Text
 //! that was typed but not applied may have mistakes, and is in `origin.json`, with the [`Origin`].

@@ -1,8 +1,8 @@
 //! Saves the files of a scenario as they are, with their comments: to a new folder, as a draft that
 //! survives a crash, or one file at a time.
 //!
-//! Twinboard may run a *copy* of the user's config file, with other ports and addresses. [`merge`]
-//! carries the lines that were edited in such a copy over to the original.
+//! [`merge`] carries the lines that were edited in the lab's copy of a config file over to the
+//! original.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -1,6 +1,6 @@
 //! Computes where the windows open. The programs' windows ("monitors") stand side by side above the
-//! Lab, which is the main window. On the screen of a laptop, they stand one below the other beside
-//! it. This file only computes; `geometries` moves the windows.
+//! Lab. On the screen of a laptop, they stand one below the other beside it. This file only
+//! computes; `geometries` moves the windows.
 //!
 //! ```text
 //! +--------+--------+---------+      +----------------+--------+

@@ -1,6 +1,6 @@
-//! Opens the windows on a desktop with eframe, and runs them until they close. The *world*, which
-//! runs the brokers and programs, is on another thread: it sends snapshots, and then calls a
-//! [`Waker`] so that the windows repaint. `web_page` is the counterpart for a browser.
+//! Opens the windows on a desktop with eframe, and runs them until they close. The world is on
+//! another thread: it sends snapshots, and then calls a [`Waker`] so that the windows repaint.
+//! `web_page` is the counterpart for a browser.
 
 use std::cell::Cell;
 use std::path::PathBuf;
@@ -72,8 +72,8 @@ impl Waker {
     }
 }
 
-/// Opens the main window (the Lab) and those of the programs, and blocks until they close. Returns
-/// the scenario that the user wants to open next, or `None` if the user quits.
+/// Opens the Lab and the windows of the programs, and blocks until they close. Returns the scenario
+/// that the user wants to open next, or `None` if the user quits.
 pub(crate) fn open(
     options: Options,
     snapshots: Receiver<Arc<Snapshot>>,

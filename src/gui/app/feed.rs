@@ -1,8 +1,8 @@
-//! Hands the snapshots of the running system (the *world*) to the windows, and decides how soon
-//! they repaint: at once after a command, and less often during steady traffic.
+//! Hands the snapshots of the world to the windows, and decides how soon they repaint: at once
+//! after a command, and less often during steady traffic.
 //!
-//! Every window reads the newest snapshot by itself, and not through the main window (the Lab),
-//! because a desktop gives no frames to a window that is out of sight.
+//! Every window reads the newest snapshot by itself, and not through the Lab, because a desktop
+//! gives no frames to a window that is out of sight.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};

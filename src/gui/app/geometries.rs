@@ -1,6 +1,6 @@
 //! Remembers the positions and sizes of the windows, saves them for the next start, and moves the
-//! windows when the user switches between one window and several. The Lab is the main window; the
-//! others are known by the names of their programs. The default places come from `arrangement`.
+//! windows when the user switches between one window and several. The default places come from
+//! `arrangement`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,5 @@
-//! The application decides which windows exist, and shows them: the *Lab*, which is the main
-//! window, and one window for each program that has something to show. It knows the *world*, which
-//! runs the brokers and programs, only by its snapshots.
+//! The application decides which windows exist, and shows them: the Lab, and one window for each
+//! program that has something to show. It knows the world only by its snapshots.
 //!
 //! ```text
 //! world --- Snapshot ---> Feed ---> the Lab, and each program's window (deferred viewports)

@@ -1,6 +1,6 @@
 //! Hides from `desktop` what differs between Linux, macOS and Windows: how the event loop is
 //! started, which part of the screen is free, and whether windows can be placed. Most of it is for
-//! Linux, where X11 and Wayland treat the main window (the Lab) differently.
+//! Linux, where X11 and Wayland treat the Lab's window differently.
 
 use std::cell::Cell;
 

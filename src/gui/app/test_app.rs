@@ -1,6 +1,6 @@
 //! [`TestApp`] runs the whole application without native windows. Tests operate it as a user does,
 //! with pointer and keyboard, and find its elements by their accessible names. It shows either
-//! snapshots that the test makes, or a system in simulated time. "The Lab" is the main window.
+//! snapshots that the test makes, or a system in simulated time.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

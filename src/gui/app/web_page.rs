@@ -1,6 +1,6 @@
 //! The web version of the application. Each frame first advances a simulated run of the system, and
 //! then shows it. So the page needs no other thread, no sockets and no files. The run and the
-//! *drafts* (systems with unsaved edits) are kept in the browser's storage, and survive a reload.
+//! drafts are kept in the browser's storage, and survive a reload.
 //!
 //! ```text
 //! App --- Command ---> Controller --- Snapshot ---> App

@@ -1,8 +1,5 @@
-//! Chooses what the window of a program (an MQTT client on a board) shows.
-//!
-//! A running program shows its sensors, or its counts if it has no sensors. Any other program shows
-//! why it does not run, and a button that makes it run. The application calls this for each open
-//! window, and the inspector shows the same body for the selected program.
+//! Chooses what the window of a program shows: its sensors, or else its counts, or why it does not
+//! run. The inspector shows the same body for the selected program.
 
 use egui::{Label, RichText, Ui};
 use lucide_icons::Icon;

@@ -1,9 +1,5 @@
 //! The keys that act on the system from every window: 1 to 6 click a sensor, C cuts or mends a
 //! bridge, and R restarts a part.
-//!
-//! A node is a broker, a program or a balancer. A cable is the network path of one bridge or
-//! client, which the user can cut and mend. Each key becomes a command in the `Outbox`, which the
-//! application sends to the running system.
 
 use egui::{Event, Key, Ui};
 
@@ -68,8 +64,8 @@ pub(crate) fn handle(
     true
 }
 
-/// Cuts an intact cable, or mends a cut one. Two peers (brokers that share all messages) have a
-/// bridge in each direction, and the command goes to the cables of both.
+/// Cuts an intact cable, or mends a cut one. Two peers have a bridge in each direction, and the
+/// command goes to the cables of both.
 pub(crate) fn cut_or_mend(snapshot: &Snapshot, cable: &CableName, outbox: &Outbox) {
     let opposite = snapshot.system.opposite_bridge(&BridgeName::new(cable.as_str()));
     let both = [Some(cable.clone()), opposite.map(|bridge| CableName::new(bridge.as_str()))];

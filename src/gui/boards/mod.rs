@@ -1,8 +1,5 @@
-//! The windows of the programs. A board is one computer of the system, and a program is an MQTT
-//! client that runs on it, such as a panel of sensor buttons. Each window shows the state of one
-//! program: its sensors (`sensors`), or else its counts and messages (`numbers`).
-//!
-//! `open_windows` keeps track of which windows are open.
+//! The windows of the programs. Each shows the state of one program: its sensors (`sensors`), or
+//! else its counts and messages (`numbers`).
 
 pub(super) mod content;
 pub(super) mod keys;

@@ -1,7 +1,5 @@
-//! A small chart for a subscriber of numbered messages. It shows when each number arrived, and
-//! marks the longest time in which none did.
-//!
-//! The window of a program that counts shows the chart, so that an outage can be seen as a gap.
+//! A small chart of when each number arrived at a tally. It marks the longest time in which none
+//! did, so that an outage can be seen as a gap.
 
 use std::collections::VecDeque;
 use std::time::Duration;

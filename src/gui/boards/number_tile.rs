@@ -1,7 +1,5 @@
-//! Paints one count of a program as a tile: a large number above a caption, such as "Received".
-//!
-//! `numbers` arranges these tiles in the program's window. The colour of a tile tells whether its
-//! count is normal, pending or bad.
+//! Paints one count of a program: a large number above a caption, such as "Received". The colour
+//! tells whether the count is normal, pending or bad.
 
 use egui::{Align2, FontId, Stroke, StrokeKind, Ui, Vec2, vec2};
 

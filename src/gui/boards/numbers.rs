@@ -1,8 +1,5 @@
-//! Draws the window of a program (an MQTT client) without sensors, such as a test publisher or a
-//! test subscriber of numbered messages.
-//!
-//! The program itself says what to show, in its `Shown`: counts, which become tiles, lines of text,
-//! and the last messages. So this file needs to know no kind of program.
+//! Draws the window of a program without sensors, such as a counter or a tally. The program itself
+//! says what to show, in its `Shown`, so this file needs to know no kind of program.
 
 use egui::{Grid, Label, RichText, ScrollArea, Ui, vec2};
 use lucide_icons::Icon;
@@ -103,7 +100,7 @@ fn lines(ui: &mut Ui, window: &ProgramWindow<'_>, shown: &Shown) {
     }
 }
 
-/// Lists the last messages, without the fences: markers that a program publishes to itself.
+/// Lists the last messages, without the fences.
 fn messages(ui: &mut Ui, window: &ProgramWindow<'_>, shown: &Shown) {
     let name = window.program.name.as_str();
     let palette = theme::palette(ui);

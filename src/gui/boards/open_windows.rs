@@ -1,8 +1,8 @@
-//! Keeps track of which programs (MQTT clients on the boards) have their window open.
+//! Keeps track of which programs have their window open.
 //!
 //! Some windows are open from the start, and the others open when the user asks for them. Closing a
-//! window stops its program, and the window opens again when the program is restarted. The
-//! application learns of such starts from snapshots of the system. This file does not know egui.
+//! window stops its program, and the window opens again when the program is restarted. This file
+//! does not know egui.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +32,6 @@ enum Closed {
 }
 
 impl Windows {
-    /// Whether this program's window is open.
     pub(crate) fn is_open(&self, name: &NodeName) -> bool {
         self.known.contains(name) && !self.closed.contains_key(name)
     }
@@ -53,7 +52,6 @@ impl Windows {
         }
     }
 
-    /// Opens the window.
     pub(crate) fn open(&mut self, name: &NodeName) {
         self.closed.remove(name);
     }

@@ -1,9 +1,8 @@
 //! Draws what the windows of all programs share: the title, the connection and the buttons at the
 //! top, and the totals and notes at the bottom. `sensors` or `numbers` fills the middle.
 //!
-//! A program is an MQTT client on a board, which is one computer of the system. Its window shows
-//! the program's own state. Of the rest of the system, the window reads only what keeps messages
-//! from the program, and the true states of the sensors.
+//! A window shows the program's own state. Of the rest of the system, the window reads only what
+//! keeps messages from the program, and the true states of the sensors.
 
 use std::time::Duration;
 
@@ -37,7 +36,6 @@ pub(crate) struct ProgramWindow<'a> {
     pub board_title: &'a str,
     /// Whether the board has power.
     pub power: bool,
-    /// The program and its state.
     pub program: &'a ProgramView,
 }
 
@@ -48,7 +46,6 @@ impl<'a> ProgramWindow<'a> {
         Some(Self::new(cx, board, program))
     }
 
-    /// The window of `program` on `board`.
     pub(crate) fn new(cx: &'a ViewContext, board: &'a HostView, program: &'a ProgramView) -> Self {
         let power = board.power;
         let board_title = board.title.as_str();

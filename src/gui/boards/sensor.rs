@@ -1,5 +1,5 @@
 //! Paints one sensor, in a program's window and on the map. Colour, symbol and text all show its
-//! state: OK, KO (failed) or unknown.
+//! state.
 //!
 //! A program's own sensor is a raised button, which the user clicks to change the state. A sensor
 //! of another board, whose state the program has received over MQTT, is a flat, pale tile. With

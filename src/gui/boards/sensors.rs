@@ -1,9 +1,5 @@
-//! Draws the window of a program (an MQTT client) that has sensors. The program's own sensors are
-//! buttons. Below them are the sensors whose states it has received, grouped by the board (the
-//! computer) that they belong to.
-//!
-//! This file arranges the rows and keeps the captions and totals visible at every window size.
-//! `sensor` paints each sensor.
+//! Draws the window of a program that has sensors: its own, and below them those whose states it
+//! has received, grouped by board. The captions and totals stay visible at every window size.
 
 use egui::{Align2, ScrollArea, Ui, pos2, vec2};
 

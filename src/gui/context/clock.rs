@@ -8,7 +8,6 @@ use time::OffsetDateTime;
 
 use crate::world::Snapshot;
 
-/// The clock of one snapshot.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Clock {
     epoch: OffsetDateTime,

@@ -1,6 +1,5 @@
-//! Connects all windows to the running system. `view` holds its newest snapshot, `clock` and
-//! `truth` derive the time and the outdated sensor states from that snapshot, and `outbox` takes
-//! the user's commands back.
+//! Connects all windows to the world: its newest snapshot, what is derived from that, and the way
+//! back for the user's commands.
 
 pub(super) mod clock;
 pub(super) mod outbox;

@@ -1,6 +1,5 @@
-//! The [`Outbox`] is how a window acts on a click. It has one channel to the *world*, which runs
-//! the brokers and programs, and one to the application, which opens and closes the windows. Only
-//! [`Outbox::send_quit`] may block.
+//! The [`Outbox`] is how a window acts on a click. It has one channel to the world, and one to the
+//! application, which opens and closes the windows. Only [`Outbox::send_quit`] may block.
 //!
 //! ```text
 //! window --- Request ----> world

@@ -1,6 +1,5 @@
-//! Tells the windows which tiles to mark as wrong or late. A *tile* is the place where a program
-//! (its *viewer*) shows the state of a sensor, which it may have received late or not at all. The
-//! *truth* is the state at the sensor's *owner*: another program, or a device of the user's.
+//! Tells the windows which tiles to mark as wrong or late, compared with the true states of their
+//! sensors.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

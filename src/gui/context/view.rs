@@ -1,6 +1,6 @@
-//! A [`ViewContext`], called `cx` throughout `gui`, is one snapshot of the running system together
-//! with what the windows derive from it. All windows share it, so each thing is derived at most
-//! once for a snapshot, however many frames show it.
+//! A [`ViewContext`], called `cx` throughout `gui`, is one snapshot together with what the windows
+//! derive from it. All windows share it, so each thing is derived at most once for a snapshot,
+//! however many frames show it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,7 +21,7 @@ use crate::world::reading::lost_states::{LostState, lost_states};
 use crate::world::reading::truth::{self, Tile};
 use crate::world::snapshot::ProgramView;
 
-/// A snapshot with the caches for what is derived from it. It dereferences to the snapshot.
+/// It dereferences to its snapshot.
 pub(crate) struct ViewContext {
     snapshot: Arc<Snapshot>,
     pub clock: Clock,
@@ -80,17 +80,17 @@ impl ViewContext {
         cell.borrow_dependent()
     }
 
-    /// Each place where a program shows a sensor, with the true state of that sensor.
+    /// Each tile, with the true state of its sensor.
     pub(crate) fn tiles(&self) -> &[Tile<'_>] {
         &self.borrowed().tiles
     }
 
-    /// Both directions of each bridge, for questions about which topics get where.
+    /// For questions about which topics get where.
     pub(crate) fn crossings(&self) -> &Crossings<'_> {
         &self.borrowed().crossings
     }
 
-    /// The follower, which finds out where a message went, and where it is held up.
+    /// For questions about where a message went, and where it is held up.
     pub(crate) fn follower(&self) -> &Follower<'_> {
         &self.borrowed().follower
     }

@@ -1,7 +1,7 @@
 //! Lets the user choose what to open in place of the running system: with the dialogs *Open a
 //! system* and *Lessons*, or by dropping a folder on the window. It opens nothing itself: the
 //! caller gets a [`Choice`]. [`Scenarios`] hides what differs between the desktop and the web
-//! version ("the page").
+//! version.
 
 use std::fmt;
 
@@ -27,7 +27,7 @@ pub struct Scenarios {
     pub forget_lessons: fn(),
     /// Lets the user choose a folder, where the program cannot read one by its name.
     pub choose_folder: Option<fn()>,
-    /// The names of the lessons that a teacher has added to the page.
+    /// The names of the lessons that a teacher has added to the web version.
     pub added_lessons: Vec<String>,
     /// Opens one of the added lessons.
     pub open_lesson: fn(&str),

@@ -1,6 +1,6 @@
 //! Asks whether the commands and broker plugins that a system's files name may be executed. The
-//! files may come from anybody, so the program or broker (the *node*) that needs such code does not
-//! start until the user agrees.
+//! files may come from anybody, so the node that needs such code does not start until the user
+//! agrees.
 
 use egui::{Label, RichText, Ui};
 use lucide_icons::Icon;

@@ -9,7 +9,7 @@ pub(super) fn usual_folder() -> PathBuf {
     downloads.or_else(|| std::env::current_dir().ok()).unwrap_or_default()
 }
 
-/// Writes a new file, and returns its name. If the name is taken, a number is added to `stem`.
+/// Writes a new file, and returns its name.
 #[cfg(not(target_arch = "wasm32"))]
 pub(super) fn save(
     folder: &Path,
@@ -17,24 +17,10 @@ pub(super) fn save(
     extension: &str,
     bytes: &[u8],
 ) -> Result<String, String> {
-    use std::io::{ErrorKind, Write};
-
     let failed =
         |why| format!("{stem}.{extension} cannot be written to {}: {why}", folder.display());
     std::fs::create_dir_all(folder).map_err(failed)?;
-    let mut number = 1;
-    loop {
-        let name = if number == 1 {
-            format!("{stem}.{extension}")
-        } else {
-            format!("{stem}-{number}.{extension}")
-        };
-        match std::fs::File::create_new(folder.join(&name)) {
-            Ok(mut file) => return file.write_all(bytes).map(|()| name).map_err(failed),
-            Err(why) if why.kind() == ErrorKind::AlreadyExists => number += 1,
-            Err(why) => return Err(failed(why)),
-        }
-    }
+    crate::report::new_file::write(folder, stem, extension, bytes).map_err(failed)
 }
 
 /// The browser chooses the folder, and makes the name unique.

@@ -1,6 +1,5 @@
-//! Keeps the *drafts* of the web version: systems that the user has edited and not saved. They go
-//! into the browser's storage, so that they survive a reload, and *Open* lists them by their
-//! labels. The desktop keeps its drafts in folders instead.
+//! Keeps the drafts of the web version in the browser's storage, so that they survive a reload, and
+//! *Open* lists them by their labels. The desktop keeps its drafts in folders instead.
 
 use std::collections::BTreeMap;
 

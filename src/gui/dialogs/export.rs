@@ -42,7 +42,6 @@ const KINDS: [(Kind, Icon, &str, &str); 4] = [
     (Kind::Picture, Icon::Image, "Picture of the map", "png"),
 ];
 
-/// The state of the dialog, and of an export that is in progress.
 #[derive(Debug, Default)]
 pub(crate) struct Export {
     is_open: bool,

@@ -17,14 +17,12 @@ use crate::text::{counted, visible};
 use crate::world::Snapshot;
 use crate::world::snapshot::BrokerCounts;
 
-/// Whether the dialog is open.
 #[derive(Debug, Default)]
 pub(crate) struct FreshStart {
     open: bool,
 }
 
 impl FreshStart {
-    /// Opens the dialog.
     pub(crate) fn open(&mut self) {
         self.open = true;
     }

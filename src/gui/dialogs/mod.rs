@@ -1,5 +1,5 @@
-//! The dialogs of the main window (the Lab), and their helpers. Each dialog keeps what was entered
-//! in it, and the Lab calls its `show` in every frame. Their common frame is `widgets::dialog`.
+//! The dialogs of the Lab, and their helpers. Each dialog keeps what was entered in it, and the Lab
+//! calls its `show` in every frame. Their common frame is `widgets::dialog`.
 
 pub(super) mod chooser;
 pub(super) mod consent;

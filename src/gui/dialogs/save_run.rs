@@ -13,7 +13,6 @@ use crate::gui::widgets::{IN_BROWSER, controls, dialog};
 use crate::system::Command;
 use crate::system::run_control::{RunControl, RunStatus, Shared};
 
-/// Whether the dialog is open, and the file name that was entered.
 #[derive(Debug, Default)]
 pub(crate) struct SaveRun {
     open: bool,

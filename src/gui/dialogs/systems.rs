@@ -1,6 +1,6 @@
 //! Shows the content of the dialog *Open a system*: the choice of a folder, the last folders, the
-//! unsaved systems (*drafts*), and a card with a small map for each built-in system. `chooser`
-//! opens the dialog, and passes the choice on.
+//! drafts, and a card with a small map for each built-in system. `chooser` opens the dialog, and
+//! passes the choice on.
 
 use std::sync::Arc;
 
@@ -32,7 +32,6 @@ use crate::world::sim::World;
 const PICTURE: egui::Vec2 = vec2(96.0, 64.0);
 const CARD_WIDTH: f32 = 380.0;
 
-/// The state of the dialog while it is open.
 #[derive(Debug)]
 pub(super) struct Systems {
     cards: Vec<Card>,

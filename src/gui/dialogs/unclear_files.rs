@@ -1,6 +1,5 @@
-//! Asks the user what a folder of config files leaves open, before its system can run. A broker may
-//! have several alternative config files (*variants*), and the `address` of a bridge may not tell
-//! which of the brokers is meant. The desktop and the web version both show this form.
+//! Asks the user what a folder of config files leaves open, before its system can run. The desktop
+//! and the web version both show this form.
 
 use egui::Ui;
 
@@ -10,7 +9,8 @@ use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::dialog;
 
-/// Asks either where the unclear addresses of bridges lead, or which of several config files each broker uses.
+/// Asks either where the unclear addresses of bridges lead, or which variant of its config file
+/// each broker uses.
 #[derive(Clone)]
 pub(crate) struct Question {
     unclear: Vec<UnclearAddress>,

@@ -1,7 +1,7 @@
-//! Shows the dialog that explains why the sensors have their states back after a restart. Each
-//! mechanism that can bring a state back, such as retained messages, is a [`Support`]. The dialog
-//! searches for the fewest supports without which a state is lost, and shows the restart with and
-//! without them side by side. It simulates copies, and leaves the running system alone.
+//! Shows the dialog that explains why the sensors have their states back after a restart. It
+//! searches for the fewest [`Support`]s, such as retained messages, without which a state is lost,
+//! and shows the restart with and without them side by side. It simulates copies, and leaves the
+//! running system alone.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,6 +1,5 @@
-//! Shows the settings of the selected *board*: one machine of the system, with its broker and its
-//! programs. The form edits the board's title, sensors and programs, and adds bridges. Each edit
-//! goes through [`Files::change`], so it runs at once and can be undone.
+//! The form of the selected board, which edits its title, sensors and programs, and adds bridges.
+//! Each edit goes through [`Files::change`], so it runs at once and can be undone.
 
 use egui::{CollapsingHeader, Key, Role, Ui, WidgetInfo};
 use lucide_icons::Icon;

@@ -1,6 +1,6 @@
-//! Shows the settings of the selected bridge: its rules (the `topic` lines of its config file) with
-//! their prefixes, and its session. [`show`] turns the user's input into a [`Change`]. [`apply`]
-//! makes that change in the config file, also for the switches on the map.
+//! Shows the settings of the selected bridge: its rules with their prefixes, and its session.
+//! [`show`] turns the user's input into a [`Change`]. [`apply`] makes that change in the config
+//! file, also for the switches on the map.
 
 use egui::{Label, Sense, Ui, vec2};
 use lucide_icons::Icon;

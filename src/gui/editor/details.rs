@@ -1,7 +1,5 @@
-//! Adds the editor's sections to the *inspector*, the pane about the part that is selected on the
-//! map. They are the linter's findings, the form of a board (a machine) or a bridge, and *Routes
-//! and losses*. The kind of the part decides which are shown. On the map, a bridge is selected as
-//! its *cable*, and a broker or a program as a *node*.
+//! Adds the editor's sections to the inspector: the findings, the form of a board or a bridge, and
+//! *Routes and losses*. The kind of the selected part decides which are shown.
 
 use egui::{Id, Ui, UiBuilder};
 

@@ -1,5 +1,5 @@
-//! Shows two lists that tell what the edited config files would do: to which boards (machines) the
-//! bridges forward each topic, and which messages a failure would lose. `reading` computes both.
+//! Shows two lists that tell what the edited config files would do: to which boards the bridges
+//! forward each topic, and which messages a failure would lose. `reading` computes both.
 
 use egui::{Grid, Label, RichText, TextStyle, Ui};
 

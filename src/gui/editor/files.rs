@@ -1,9 +1,6 @@
 //! Holds the texts of the system's config files and its `scenario.toml`, with the history for
 //! *Undo*. [`Files::change`] edits them, checks the result, and tells the running system to follow.
 //! Text that the user types is different: it does not run until it is applied.
-//!
-//! `unsaved.rs` keeps the texts for the next start. A folder's `home` has what only the real machines
-//! need, such as passwords and TLS.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

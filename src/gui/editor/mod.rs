@@ -10,16 +10,15 @@
 //! ```
 //!
 //! This folder owns the tab *Files*, and the settings in the inspector.
-//!
-//! The *Lab* is the main window, and the *inspector* its pane about the selected part. A *board*,
-//! or host, is one machine of the system. *Findings* are what the linter says about the files.
 
 mod board;
 mod bridge;
+mod check;
 mod details;
 mod draft_writer;
 mod effects;
 mod files;
+mod files_tab;
 mod new_board;
 pub(crate) mod program;
 mod reading;
@@ -36,16 +35,11 @@ mod unsaved;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
-use egui::{
-    Align, CentralPanel, ComboBox, Frame, Label, Margin, Panel, RichText, Role, ScrollArea, Ui,
-    WidgetInfo,
-};
+use egui::Ui;
 
 use self::board::{BoardForm, add_bridge};
-
-use self::files::{APPLIED_TEXT, Message};
+use self::files::Message;
 pub use self::files::{Disk, Source};
 pub(crate) use self::files::{Files, Step};
 use self::new_board::NewBoard;
@@ -59,33 +53,22 @@ use self::saving::Saving;
 pub(crate) use self::suggestion::Suggestion;
 use super::context::outbox::Outbox;
 use super::map::Selection;
-use super::style::theme;
-use super::style::tokens::NARROW;
-use super::widgets::button::Button;
-use super::widgets::dialog;
-use super::widgets::findings::{self, show_findings};
-use super::widgets::job::{self, Job};
+use super::widgets::job::Job;
 use super::widgets::rule_switch::Switch;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::files::edit::NewTile;
 use crate::files::folder::Folder;
-use crate::mqtt::{BridgeRule, Topic};
+use crate::mqtt::BridgeRule;
 use crate::system::{BridgeName, HostName, System};
 use crate::text::counted;
 use crate::world::Snapshot;
 
-/// How long after the last keystroke the system is built and simulated, in seconds. Building it may
-/// look up the host name of a listener.
-const PAUSE: f64 = 0.3;
-/// If the width is more than this times the height, the effects are beside the text, not below it.
-const WIDE: f32 = 1.6;
-/// The part of the width or height for the effects.
-const EFFECTS_PART: f32 = 0.45;
 /// How many frames scroll to a bridge: in the first one, the text may not have its final width.
 const SCROLL_FRAMES: u8 = 3;
 
-/// The editor as the Lab sees it. A run may have no [`Source`]. Then there is nothing to edit, and each edit fails with a
-/// sentence that says so.
+/// The editor as the Lab sees it. A run may have no [`Source`]. Then there is nothing to edit, and
+/// each edit fails with a sentence that says so. An edit also fails if the changed system cannot
+/// run.
 #[derive(Debug, Default)]
 pub(crate) struct SystemEditor {
     editor: Option<Editor>,
@@ -131,9 +114,6 @@ impl SystemEditor {
     }
 
     /// Adds a plain client to the broker of a host, and runs the system with it.
-    ///
-    /// # Errors
-    /// In words, when the system cannot run.
     pub(crate) fn add_client(&mut self, host: &HostName, outbox: &Outbox) -> Result<(), String> {
         self.edit(|files| {
             let system = files.system()?;
@@ -143,9 +123,6 @@ impl SystemEditor {
     }
 
     /// Adds a tile for a value of a device.
-    ///
-    /// # Errors
-    /// In words, when the system cannot run.
     pub(crate) fn add_tile(&mut self, tile: &NewTile, outbox: &Outbox) -> Result<(), String> {
         self.edit(|files| {
             let system = files.system()?;
@@ -171,9 +148,6 @@ impl SystemEditor {
     }
 
     /// Adds a bridge from the broker of a host to that of another one. Returns its name.
-    ///
-    /// # Errors
-    /// In words, when the system cannot run.
     pub(crate) fn add_bridge(
         &mut self,
         snapshot: &Snapshot,
@@ -185,9 +159,6 @@ impl SystemEditor {
     }
 
     /// Changes the direction or the QoS of a bridge's rule, which is named by its index.
-    ///
-    /// # Errors
-    /// In words, when the system cannot run.
     pub(crate) fn switch_rule(
         &mut self,
         bridge: &str,
@@ -243,17 +214,11 @@ impl SystemEditor {
     }
 
     /// Undoes the last change, or does it again.
-    ///
-    /// # Errors
-    /// In words, when the system from then cannot run.
     pub(crate) fn step(&mut self, step: Step, outbox: &Outbox) -> Result<(), String> {
         self.edit(|files| files.step(step, outbox))
     }
 
     /// Returns to the files of the built-in system, or to those that were last saved. Returns whether that changes any.
-    ///
-    /// # Errors
-    /// In words, when that system cannot run.
     pub(crate) fn reset(&mut self, outbox: &Outbox) -> Result<bool, String> {
         let Some(editor) = &mut self.editor else { return Ok(false) };
         let has_changed = editor.files.reset(outbox)?;
@@ -463,257 +428,9 @@ impl Editor {
         self.build_when_due(ui);
     }
 
-    /// Shows the tab *Files*: a row of buttons, the text, and its effects beside or below it.
-    fn show_files(&mut self, ui: &mut Ui, system: &System, outbox: &Outbox) {
-        let is_lesson = self.is_of_lesson();
-        ui.horizontal_wrapped(|ui| {
-            self.show_file_choice(ui);
-            // In a lesson, *Try it* runs the files.
-            if !is_lesson {
-                self.show_buttons(ui, outbox);
-            }
-        });
-        let size = ui.available_size();
-        let (effects, margin, length) = if size.x > WIDE * size.y {
-            (Panel::right("effects beside"), Margin { left: 10, ..Margin::ZERO }, size.x)
-        } else {
-            (Panel::bottom("effects below"), Margin { top: 8, ..Margin::ZERO }, size.y)
-        };
-        let effects = effects.frame(Frame::new().inner_margin(margin)).show_separator_line(false);
-        // On a phone and in a lesson, the text needs all the room.
-        if is_lesson || ui.ctx().content_rect().width() < NARROW {
-            let mistake =
-                if self.reading.has_mistakes { self.reading.findings.first() } else { None };
-            Panel::bottom("first mistake")
-                .frame(Frame::new())
-                .show_separator_line(false)
-                .resizable(false)
-                .show(ui, |ui| show_findings(ui, mistake.into_iter()));
-        } else {
-            effects.resizable(false).exact_size((length * EFFECTS_PART).round()).show(ui, |ui| {
-                // With a wide table, a panel without a horizontal scroll bar would grow.
-                let area = ScrollArea::both().id_salt("effects").auto_shrink([false, false]);
-                area.show(ui, |ui| {
-                    self.show_findings(ui, true, outbox);
-                    self.show_effects(ui, system);
-                });
-            });
-        }
-        CentralPanel::default().frame(Frame::new()).show(ui, |ui| self.show_text(ui, is_lesson));
-    }
-
-    /// After an edit that was not typed: reads the files again, and has them checked at once.
-    fn files_changed(&mut self) {
-        self.read();
-        self.board_form.forget();
-        self.build_at = Some(0.0);
-    }
-
     fn choose(&mut self, chosen: BridgeIndex) {
         self.chosen = chosen;
         self.wanted_line = None;
         self.scroll_frames = SCROLL_FRAMES;
-    }
-
-    /// The number of the `connection` line of the chosen bridge; none if the text has no such bridge.
-    fn bridge_line(&self) -> Option<usize> {
-        let (_, line) =
-            self.reading.files.get(self.chosen.file)?.bridges.get(self.chosen.bridge)?;
-        Some(*line)
-    }
-
-    /// After a keystroke: reads the files again, and has them checked after [`PAUSE`].
-    fn text_changed(&mut self, ui: &Ui) {
-        self.read();
-        self.system = None;
-        self.keystrokes += 1;
-        self.build_at = Some(ui.input(|input| input.time) + PAUSE);
-    }
-
-    /// Finds the mistakes in the present texts, and abandons the check of the earlier ones.
-    fn read(&mut self) {
-        self.reading.update(&self.files.source);
-        self.check = None;
-    }
-
-    /// Starts the job that builds and simulates the edited system. It replaces a job that still
-    /// runs.
-    fn begin_check(&mut self) {
-        let mut reading = self.reading.clone();
-        let source = self.files.source.clone();
-        let topic = Topic::parse(&self.topic).ok();
-        self.check = Some(Job::new(async move {
-            let system = source.system().map(Arc::new);
-            reading.simulate(&source, topic.as_ref()).await;
-            (reading, system)
-        }));
-    }
-
-    fn is_checking(&self) -> bool {
-        self.build_at.is_some() || self.check.is_some()
-    }
-
-    /// Begins the check once the user has paused, and takes its result when that is ready.
-    fn build_when_due(&mut self, ui: &Ui) {
-        if let Some(at) = self.build_at {
-            let wait = at - ui.input(|input| input.time);
-            if wait > 0.0 {
-                ui.ctx().request_repaint_after(Duration::from_secs_f64(wait));
-                return;
-            }
-            self.build_at = None;
-            self.begin_check();
-        }
-        let Some((reading, system)) = job::take_result(&mut self.check, ui.ctx()) else { return };
-        self.reading = reading;
-        self.system = Some(system);
-    }
-
-    fn show_file_choice(&mut self, ui: &mut Ui) {
-        let files = &self.reading.files;
-        let mut chosen = self.chosen;
-        let selected = files.get(chosen.file).map_or("", |file| &file.name);
-        let choice = ComboBox::from_id_salt("bridge to edit")
-            .selected_text(selected)
-            .show_ui(ui, |ui| {
-                for (index, file) in files.iter().enumerate() {
-                    for (bridge, (name, _)) in file.bridges.iter().enumerate() {
-                        let text = format!("{}: {name}", file.title);
-                        ui.selectable_value(&mut chosen, BridgeIndex { file: index, bridge }, text);
-                    }
-                    // A bridge can also be added to a file that has none.
-                    if file.bridges.is_empty() {
-                        let text = file.title_without_bridge();
-                        ui.selectable_value(&mut chosen, BridgeIndex::first_in(index), text);
-                    }
-                }
-            })
-            .response
-            .on_hover_text("The file that is shown: that of a bridge, or that of the programs");
-        choice.widget_info(|| WidgetInfo::labeled(Role::ComboBox, true, "Bridge to edit"));
-        if chosen != self.chosen {
-            self.choose(chosen);
-        }
-    }
-
-    fn show_buttons(&mut self, ui: &mut Ui, outbox: &Outbox) {
-        let is_changed = self.files.is_edited();
-        let (system, status) = match &self.system {
-            _ if !is_changed => (None, "Running now."),
-            None => (None, "Checking…"),
-            Some(Err(_)) => (None, "Has errors."),
-            Some(Ok(system)) => (Some(system), "Not applied."),
-        };
-        let apply = Button::primary("Apply")
-            .hint("Apply the text. The brokers and programs whose settings have changed restart.");
-        if apply.enabled(system.is_some()).clicked(ui)
-            && let Some(system) = system
-        {
-            self.files.run(APPLIED_TEXT, system, outbox);
-            self.board_form.forget();
-        }
-        if Button::new("Revert")
-            .hint("Discard the changes that are not applied yet")
-            .enabled(is_changed)
-            .clicked(ui)
-        {
-            self.files.revert();
-            self.text_changed(ui);
-        }
-        self.saving.show_button(ui, &mut self.files);
-        let status = RichText::new(status).color(theme::palette(ui).weak);
-        ui.add(Label::new(status).extend());
-    }
-
-    fn show_text(&mut self, ui: &mut Ui, is_lesson: bool) {
-        let mut scroll_to = self.changed_line.take().map(|line| (line, None));
-        if self.scroll_frames > 0 {
-            self.scroll_frames -= 1;
-            let line = self.wanted_line.or_else(|| self.bridge_line());
-            scroll_to = line.map(|line| (line, Some(Align::Min)));
-            ui.ctx().request_repaint();
-        }
-        let Some(file) = self.reading.files.get(self.chosen.file) else {
-            ui.label("The files cannot be read.");
-            return;
-        };
-        let Some(text) = self.files.source.folder.files.get_mut(&file.name) else { return };
-        let findings = self
-            .reading
-            .findings
-            .iter()
-            .filter(|found| !is_lesson && found.file == file.shown_name);
-        self.changed_line = text::show(ui, &file.name, text, findings, scroll_to);
-        if self.changed_line.is_some() {
-            self.files.source.folder.forget_removed_bridges();
-            self.files.keep_draft();
-            self.text_changed(ui);
-        }
-    }
-
-    /// Applies the fix with this index in the reading.
-    fn apply_fix(&mut self, index: usize, outbox: &Outbox) {
-        let (finding, fix) = &self.reading.fixes[index];
-        let what = format!("Applied the fix for \"{}\"", finding.id);
-        let applied = self.files.change(&what, outbox, |folder| {
-            for edits in fix.edits.chunk_by(|one, other| one.file == other.file) {
-                let file = self.reading.files.iter().find(|file| file.shown_name == edits[0].file);
-                let text = file
-                    .and_then(|file| folder.files.get_mut(&file.name))
-                    .ok_or("the file is gone")?;
-                *text = crate::lint::Edit::apply_all(edits, text);
-            }
-            Ok(())
-        });
-        match applied {
-            Ok(()) => self.files_changed(),
-            Err(why) => self.files.error = Some(why),
-        }
-    }
-
-    /// Lists the findings, first those with a fix. Beside the text of a file, those at its lines are left out, because the
-    /// text shows them. Elsewhere, each finding is folded.
-    fn show_findings(&mut self, ui: &mut Ui, is_beside_text: bool, outbox: &Outbox) {
-        let file = if is_beside_text { self.reading.files.get(self.chosen.file) } else { None };
-        let shown_file = file.map(|file| &file.shown_name);
-        let fixable = self.reading.fixes.iter().map(|(finding, _)| finding);
-        let others = self.reading.findings.iter().filter(|finding| {
-            let has_fix = fixable.clone().any(|other| other == *finding);
-            let is_in_text = finding.line.is_some() && Some(&finding.file) == shown_file;
-            !has_fix && !is_in_text
-        });
-        let mut clicked = None;
-        for (index, finding) in fixable.clone().chain(others).enumerate() {
-            if is_beside_text || ui.push_id(index, |ui| findings::show_folded(ui, finding)).inner {
-                show_findings(ui, [finding].into_iter());
-                if index < fixable.len() && findings::fix_button(ui, finding) {
-                    clicked = Some(index);
-                }
-            }
-        }
-        if let Some(index) = clicked {
-            self.apply_fix(index, outbox);
-        }
-        if let Some(Err(why)) = &self.system
-            && !self.reading.has_mistakes
-        {
-            dialog::error(ui, why);
-        }
-    }
-
-    /// Shows the *effects* of the files: where topics are forwarded, and what failures lose.
-    fn show_effects(&mut self, ui: &mut Ui, system: &System) {
-        if effects::show_routes(ui, system, &self.reading.routes, &mut self.topic) {
-            self.begin_check();
-            ui.ctx().request_repaint();
-        }
-        if self.is_checking() && !self.reading.has_losses() && !self.reading.has_mistakes {
-            return job::show_progress(ui, "Simulating failures…");
-        }
-        if let Some(file) = self.reading.files.get(self.chosen.file)
-            && !file.board.is_empty()
-        {
-            effects::show_losses(ui, system, &self.reading.losses_around(file, self.chosen.bridge));
-        }
     }
 }

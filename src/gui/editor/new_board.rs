@@ -1,5 +1,4 @@
-//! Shows the dialog *Add a board*. A board is one machine of the system, with a broker and its
-//! programs. The user names it and chooses a template, which is then added to the system's files.
+//! The dialog *Add a board*, in which the user names a board and chooses its template.
 
 use egui::{Key, Ui, ViewportCommand};
 use lucide_icons::Icon;

@@ -1,6 +1,6 @@
-//! Shows a form for a *program*, one of the system's MQTT clients: its topics, its QoS and its
-//! session. `keys` is always the program's table in `scenario.toml`. The form only returns the new
-//! values; its callers, the form of a board and the lessons, [`check`] and write them.
+//! Shows a form for a program: its topics, its QoS and its session. `keys` is always the program's
+//! table in `scenario.toml`. The form only returns the new values; its callers, the form of a board
+//! and the lessons, [`check`] and write them.
 
 use egui::Ui;
 use toml::{Table, Value};

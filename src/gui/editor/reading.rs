@@ -2,9 +2,6 @@
 //! and runs after each keystroke: it finds the bridges and the mistakes. [`Reading::simulate`] runs
 //! in the background after a pause: it adds the linter's findings, where each topic is forwarded,
 //! and what each failure would lose.
-//!
-//! `open_partial` reads as much of the files as is valid. At each `end_slice`, the background job
-//! can pause or be abandoned.
 
 use crate::conf::ConfError;
 use crate::conf::scenario::SCENARIO_FILE;
@@ -57,7 +54,7 @@ pub(crate) struct Loss {
     pub on_mosquitto: Option<Outcome>,
 }
 
-/// A file that can be edited: the config file of a board (a machine), or `scenario.toml`.
+/// A file that can be edited: the config file of a board, or `scenario.toml`.
 #[derive(Debug, Clone)]
 pub(crate) struct File {
     /// The name of its board; empty for `scenario.toml`.

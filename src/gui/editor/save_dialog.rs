@@ -1,7 +1,6 @@
-//! Shows the dialog of *Save as…* and *Real machines…*. Saving can write a `mosquitto.conf` for
-//! each real machine on which a board of the system is to run. So the dialog asks for a new folder,
-//! and for addresses, passwords and TLS, and shows what the linter finds in the resulting files. It
-//! writes nothing: `saving` does that.
+//! The dialog of *Save as…* and *Real machines…*. It asks for a new folder, and for the addresses,
+//! passwords and TLS of the real machines, and shows the findings in the resulting files. It writes
+//! nothing: `saving.rs` does that.
 
 use egui::{Key, Label, Ui};
 use lucide_icons::Icon;
@@ -57,7 +56,7 @@ impl Dialog {
             machines: folder.machines(),
             security,
             can_secure,
-            is_about_machines: !asks_for_path || !folder.machine_confs().is_empty(),
+            is_about_machines: !asks_for_path || folder.has_machine_confs(),
             findings: Vec::new(),
             check: None,
             fixed: Texts::new(),

@@ -1,12 +1,8 @@
 //! Writes the edited system to the disk. A system with a folder of its own is saved there, and one
-//! that was opened from the user's config files (the *originals*) is saved back into them. For any
-//! other, a dialog asks for a new folder. A folder also gets files for the *machines*: the real
-//! computers on which the brokers are to run.
+//! that was opened from the user's config files is saved back into them. For any other, a dialog
+//! asks for a new folder. A folder also gets files for the real machines.
 //!
 //! If another program has changed a file meanwhile, the user is asked before it is overwritten.
-//!
-//! A [`Transaction`] has the `old` texts that the disk is thought to have, and the `new` ones. A
-//! file that is only in `old` is removed. The *place* is the system's own folder.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -123,8 +119,8 @@ impl Saving {
         };
         // An undo can take all addresses away, and saving would then remove the files of all machines.
         let has_lost_addresses = !folder.machines().is_empty()
-            && folder.machine_confs().is_empty()
-            && !self.saved.machine_confs().is_empty();
+            && !folder.has_machine_confs()
+            && self.saved.has_machine_confs();
         let needs_no_dialog = action == SaveAction::Save
             && !has_lost_addresses
             && !lacks_address()
@@ -243,7 +239,7 @@ impl Saving {
 
     /// Notes that the present files are saved, and says so with `message`.
     fn done(&mut self, mut message: String, files: &mut Files) {
-        if (self.place.is_some() || IN_BROWSER) && !files.source.folder.machine_confs().is_empty() {
+        if (self.place.is_some() || IN_BROWSER) && files.source.folder.has_machine_confs() {
             message = format!("For the real machines, read {README}. {message}");
         }
         self.saved = files.source.folder.clone();

@@ -1,10 +1,9 @@
 //! Tests what gets to the disk when a system is edited and saved, and what never does: only the
-//! change reaches the user's config files, secrets stay private, and unsaved work (a *draft*) can
-//! be resumed. The tests use temporary folders, and no window.
+//! change reaches the user's config files, secrets stay private, and a draft can be resumed. The
+//! tests use temporary folders, and no window.
 //!
 //! A test begins with a system that is built in the editor (`Builder::garden`), or with a user's
-//! existing config files (`site`). A *board* is one machine of a system. Saving in a new folder
-//! writes the lab's files, and in `machines/BOARD/` the files for each real machine.
+//! existing config files (`site`).
 
 use std::path::{Path, PathBuf};
 

@@ -1,6 +1,5 @@
-//! Suggests a next edit after the user has made one. The line at the bottom of the main window
-//! shows the suggestion, with a button that applies it. After a board (a machine) was added, for
-//! example, it offers to show that board's sensor as a *tile* on a display.
+//! Suggests a next edit after the user has made one, for the Lab's notice line. After a board was
+//! added, for example, it offers a tile for that board's sensor on a display.
 
 use super::Files;
 use crate::files::edit::NewTile;

@@ -1,6 +1,5 @@
-//! Tests the tab *Files*: typed text shows its errors and effects, and can be applied or fixed. The
-//! tests edit the built-in system `dual-board`, two brokers with a bridge between them. They find
-//! the controls by accessible role and name, and write no files.
+//! Tests the tab *Files* with the dual board: typed text shows its errors and effects, and can be
+//! applied or fixed. The tests write no files.
 
 use crossbeam_channel::Receiver;
 use egui::accesskit::Role;

@@ -100,7 +100,7 @@ pub(crate) fn show<'a>(
     .inner
 }
 
-/// Breaks the text into rows (egui calls the result a galley), with its comments in a pale colour.
+/// Breaks the text into rows, with its comments in a pale colour.
 fn lay_out(ui: &Ui, text: &str, width: f32) -> Arc<Galley> {
     let font = TextStyle::Monospace.resolve(ui.style());
     let palette = theme::palette(ui);

@@ -1,15 +1,8 @@
-//! Carries out *Play demo*. A scenario can have a script, whose steps are commands ("kill the
-//! broker") and waits, some with a sentence for the user. The demo plays those steps slowly enough
-//! to read the sentences in the line at the bottom of the main window (the Lab). If a simulated run
-//! plays the script by itself, this file only shows the sentences.
+//! Carries out *Play demo*: after a fresh start, it plays the scenario's script slowly enough to
+//! read the sentences of its steps in the notice line. If a simulated run plays the script by
+//! itself, this file only shows the sentences.
 //!
-//! ```text
-//! Snapshot ---> Script ---> Command, and the sentence of the step
-//! ```
-//!
-//! A demo begins with a *fresh start*, which archives the data of all brokers and restarts them. A
-//! snapshot has a `run_status` only in simulated time. Its `commands_done` counts the commands that
-//! the system has carried out, so a change of it shows that another command has taken effect.
+//! The demo sees that a command has taken effect when the snapshot's `commands_done` changes.
 
 use std::time::Duration;
 

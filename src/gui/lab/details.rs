@@ -1,6 +1,5 @@
-//! Places the *inspector*, which shows the state, the buttons and the settings of the part that is
-//! selected on the map. It takes the right half of the main window's lower pane, or the tab
-//! *Details* in a window without room for that. Its content comes from `inspector` and the editor.
+//! Places the [`inspector`]. It takes the right half of the Lab's lower pane, or the tab *Details*
+//! in a window without room for that.
 
 use egui::{Align2, Key, Rect, ScrollArea, Ui, vec2};
 use lucide_icons::Icon;
@@ -103,7 +102,10 @@ impl Lab {
         let button =
             Button::choice("Slow motion", is_slow).icon(Icon::Snail).of(&format!("on {cable}"));
         let button = button.hint("Show each packet on its way, so that you can click it");
-        if self.map.has_wires() && frame.cx.bridge_of(cable).is_some() && button.clicked(ui) {
+        if self.map.is_too_full_for_cable_cards()
+            && frame.cx.bridge_of(cable).is_some()
+            && button.clicked(ui)
+        {
             self.handle_map_request(ui, Request::SlowMotion(cable.clone(), !is_slow), frame);
         }
     }

@@ -1,9 +1,5 @@
-//! Chooses the *callouts*: the speech bubbles on the map that tell the *fate* of a message, which
-//! is where it is now and why ("queued at the broker, for 12 s"). It also carries out their
-//! buttons.
-//!
-//! Two subjects are followed: the user's last click or message, and the sensor of the first wrong
-//! tile. A *tile* shows a sensor's state in a program, and is wrong if the sensor has another one.
+//! Chooses the [`Callout`]s that tell the [`Fate`] of a message, and carries out their buttons. Two
+//! subjects are followed: the user's last click or message, and the sensor of the first wrong tile.
 
 use std::time::Duration;
 
@@ -142,7 +138,7 @@ impl Lab {
             }
             callouts.push(callout);
         }
-        self.map.callouts = callouts;
+        self.map.callouts.of_last_click = callouts;
     }
 
     /// Offers to publish a state again if a tile stays wrong, although a new message would reach it now.
@@ -209,7 +205,7 @@ impl Lab {
                 self.line.failure =
                     self.editor.switch_rule(bridge.as_str(), index, switch, outbox).err();
             }
-            Some(Request::ReplayLoop) => self.map.replay(ui, cx, None),
+            Some(Request::ReplayLoop) => self.map.traffic.replay(ui, cx, None),
             Some(Request::Close(began)) => self.fates.closed.push(began),
             _ => {}
         }

@@ -1,6 +1,5 @@
-//! Shows the badge in the header of the main window that counts the problems, and lists them after
-//! a click. *Findings* are what the linter says about the config files, and *mistakes* are what the
-//! user's own clients were seen to do wrong. Both come ready-made with the snapshot.
+//! The badge in the header that counts the findings in the config files and the mistakes of the
+//! user's clients, and lists them after a click.
 
 use std::collections::BTreeSet;
 

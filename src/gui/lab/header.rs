@@ -1,6 +1,5 @@
-//! Shows the bar at the top of the main window (the Lab), and carries out its buttons. It has the
-//! system's title, the *verdict* (a badge that says whether all is well), the main buttons, and a
-//! menu. As the window narrows, the buttons first lose their texts, and then move into the menu.
+//! Shows the bar at the top of the Lab, and carries out its buttons. As the window narrows, the
+//! buttons first lose their texts, and then move into the menu.
 
 use egui::{Align2, Id, Rect, ThemePreference, Ui};
 use lucide_icons::Icon;
@@ -343,7 +342,7 @@ impl Lab {
             Entry::Why => self.handle_action(ui, Action::Why, frame),
             Entry::StoredData => self.fresh_start.open(),
             Entry::ArrangeMap => {
-                self.map.rearrange(None);
+                self.map.layout.rearrange(None);
                 self.line.confirm(ui, "Arranged the map.");
             }
             Entry::ToggleWindows => outbox.request(AppRequest::ToggleWindows),

@@ -1,7 +1,6 @@
-//! Chooses what the line at the bottom of the main window tells a user who has just started. It
-//! says what was found in the user's folder, whose brokers run here as copies. Otherwise it gives
-//! two hints, each until it was followed: to cause a message, and to cut and mend a bridge, or to
-//! switch off a primary.
+//! Chooses what the notice line tells a user who has just started. It says what was found in the
+//! user's folder, whose brokers run here as copies. Otherwise it gives two hints, each until it was
+//! followed: to cause a message, and to cut and mend a bridge, or to switch off a primary.
 
 use lucide_icons::Icon;
 

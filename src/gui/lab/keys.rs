@@ -1,5 +1,5 @@
-//! Handles the keyboard shortcuts of the main window (the Lab). A lesson has only those for the
-//! size and for help. The keys that work in every window are in `boards/keys.rs`.
+//! Handles the keyboard shortcuts of the Lab. A lesson has only those for the size and for help.
+//! The keys that work in every window are in `boards/keys.rs`.
 
 use egui::{Event, Key, Modifiers, Ui};
 

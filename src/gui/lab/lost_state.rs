@@ -1,7 +1,5 @@
-//! Tells the user which sensors have lost their state in a restart, and why. A program has no disk,
-//! so it must get its sensors' states (such as OK, or KO for "not OK") back from a broker. This
-//! file only finds the words: a notice for the line at the bottom of the main window, and a title
-//! for its header.
+//! Finds the words that tell which sensors have lost their state in a restart, and why: a notice,
+//! and a title for the header. A program has no disk, so it must get its states back from a broker.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,9 +1,6 @@
 //! Finds the packet to show, and its cause, when the user clicks a verdict such as "1 missing, as MQTT allows". The
 //! header has only counts, so this searches the newest messages for one that was lost or
 //! duplicated.
-//!
-//! A *journey* is all that happened to one message, and a *hop* is its way to one receiver. A
-//! *tally* is a test subscriber, which notices gaps in the numbers that it receives.
 
 use crate::broker::event::DropReason;
 use crate::gui::context::view::ViewContext;

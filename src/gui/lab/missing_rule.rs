@@ -1,6 +1,5 @@
-//! Warns of a tile that no message can reach. A *tile* shows the value that a device publishes,
-//! possibly at the broker of another board (machine). If no bridge rule forwards that topic, the
-//! line at the bottom of the main window says so, and offers to add the rules that are missing.
+//! Warns of a tile that no message can reach, because its device publishes at another board's
+//! broker and no rule forwards the topic. The notice offers to add the missing rules.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,5 @@
-//! The Lab is the main window. It has a header, the map of the system's boards (machines) and
-//! bridges, an inspector for the selected part, tabs, and one line for hints and errors. While a
-//! program's window shows what that program believes, the Lab shows the true state of all parts,
-//! which it takes from a snapshot.
+//! Shows the Lab: its header, the map, the inspector, the tabs and the notice line. While a
+//! program's window shows what that program believes, the Lab shows the true state of all parts.
 //!
 //! This folder owns the layout of that window. It may use all folders of `gui` but `app`.
 
@@ -79,22 +77,20 @@ pub(crate) struct Lab {
     split: Split,
     topics: Topics,
     timeline: Timeline,
-    /// The badge in the header, which says whether the displays show the true sensor states.
+    /// The badge in the header.
     pub verdict: Verdict,
-    /// The speech bubbles on the map that tell where a message is now, and why.
+    /// The messages that have callouts on the map.
     fates: Fates,
-    /// The tab *Packets*, a sequence diagram.
+    /// The tab *Packets*.
     ladder: LadderView,
     console: Console,
     pub editor: SystemEditor,
     map: Map,
-    /// The line at the bottom, for hints and errors.
     line: Line,
     pub hints: Hints,
     earlier_work: EarlierWork,
-    /// *Play demo*, which plays the scenario's script step by step.
     demos: Demos,
-    /// The button *Test*, which checks that a user's MQTT client recovers from failures.
+    /// The button *Test*, and its results.
     testing: Testing,
     /// `None` unless there is a reset that can be undone.
     before_reset: Option<BeforeReset>,
@@ -160,14 +156,14 @@ impl Lab {
         let mut lab = Self { answers, ..Self::default() };
         lab.hints.are_done = knows_hints;
         lab.earlier_work.declined_draft = declined_draft;
-        lab.map.rearrange(grid);
+        lab.map.layout.rearrange(grid);
         lab.console.kept = console_buttons;
         lab
     }
 
     pub(crate) fn save(&self, storage: &mut dyn Storage) {
         let saved = Saved {
-            grid: self.map.custom_grid().cloned(),
+            grid: self.map.layout.custom_grid().cloned(),
             knows_hints: self.hints.are_done,
             declined_draft: self.earlier_work.declined_draft.clone(),
             answers: self.answers.clone(),
@@ -300,7 +296,7 @@ impl Lab {
         self.export.take_picture(ui, rect.with_min_y(ui.max_rect().top()), cx);
         if let Some((from, to)) = self.map.new_bridge.drawn.take() {
             match self.editor.add_bridge(cx, &from, &to, outbox) {
-                // The map shows a bridge as its cable: the connection, which has the same name.
+                // The map shows a bridge as its cable, which has the same name.
                 Ok(bridge) => self.select(Selection::Cable(CableName::new(bridge.as_str()))),
                 Err(why) => self.line.failure = Some(why),
             }

@@ -1,5 +1,4 @@
-//! Lays out and paints a [`Notice`] in the line at the bottom of the main window. `notice_line`
-//! decides which notice is shown, and carries out its buttons.
+//! Lays out and paints a [`Notice`]. `notice_line.rs` decides which one is shown.
 
 use std::sync::Arc;
 

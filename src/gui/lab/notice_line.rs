@@ -1,8 +1,8 @@
-//! Decides what the line at the bottom of the main window (the Lab) says, and carries out its
-//! buttons. The line has room for one notice. Errors come first, then what the user has just done,
-//! and hints last: see [`Lab::choose_notice`].
+//! Decides what the *notice line* at the bottom of the Lab says, and carries out its buttons. The
+//! line has room for one notice. Errors come first, then what the user has just done, and hints
+//! last: see [`Lab::choose_notice`].
 //!
-//! The line also shows a *callout* (a speech bubble about a message) that has no room on the map.
+//! The line also shows a callout that has no room on the map.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::gui::context::outbox::AppRequest;
 use crate::gui::context::view::ViewContext;
 use crate::gui::dialogs::why_restore::WhyRestore;
 use crate::gui::editor::Suggestion;
-use crate::gui::map::Map;
+use crate::gui::map;
 use crate::gui::map::Request;
 use crate::gui::texts::event_text::{EventText, Level};
 use crate::gui::texts::names;
@@ -324,7 +324,7 @@ impl Lab {
             .or(hint)
             .or_else(|| self.unplaced_callout(Callouts::All))
             .unwrap_or_default();
-        if Map::can_replay(snapshot, self.line.start.as_deref()) {
+        if map::can_replay(snapshot, self.line.start.as_deref()) {
             let hint = "Show the packets of the last start, click, message or loop again (S)";
             let replay = Button::quiet("Replay slowly").icon(Icon::Repeat).hint(hint);
             notice.buttons.insert(0, (replay, Action::Replay));
@@ -334,8 +334,12 @@ impl Lab {
 
     /// Ends the last confirmation, after a second, if a new callout has no room on the map. That callout matters more.
     fn make_way_for_callout(&mut self, ui: &Ui) {
-        let unplaced =
-            self.map.unplaced.as_ref().map(|callout| (callout.place.clone(), callout.tone));
+        let unplaced = self
+            .map
+            .callouts
+            .unplaced
+            .as_ref()
+            .map(|callout| (callout.place.clone(), callout.tone));
         let is_new = unplaced.is_some() && self.line.unplaced != unplaced;
         if is_new && !self.line.has_suggestion() {
             let time = ui.input(|input| input.time);
@@ -388,7 +392,7 @@ impl Lab {
 
     /// The callout for which the map has no room, as a notice.
     fn unplaced_callout(&self, wanted: Callouts) -> Option<Notice> {
-        let callout = self.map.unplaced.clone()?;
+        let callout = self.map.callouts.unplaced.clone()?;
         let is_urgent = callout.tone != Tone::Delivered && !self.demos.is_open();
         if wanted == Callouts::OnlyUrgent && !is_urgent {
             return None;
@@ -460,7 +464,7 @@ impl Lab {
                 self.line.declined_rules.insert(title);
             }
             Action::Replay => {
-                self.map.replay(ui, cx, self.line.start.as_deref());
+                self.map.traffic.replay(ui, cx, self.line.start.as_deref());
                 self.covers_map = false;
                 self.split.is_large = false;
             }

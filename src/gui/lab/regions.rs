@@ -1,6 +1,5 @@
-//! Divides the main window (the Lab) among the bars, the map of the system, the tabs, and the
-//! inspector of the selected part. Its size decides between three layouts. "Line" is the bar for
-//! hints and errors, and the *body* is all between the bars.
+//! Divides the Lab among the bars, the map, the tabs and the inspector. The window's size decides
+//! between three layouts. The *body* is all between the bars.
 //!
 //! ```text
 //! +------------------+     +-------------------+     +-----------+
@@ -111,7 +110,7 @@ impl Lab {
         let room = Room { width: body.width(), heights: Rangef::point(height - names.height()) };
         let arranged = self.map.arrange(ui, frame.cx, room);
         if self.covers_map {
-            self.map.unplaced = None;
+            self.map.callouts.unplaced = None;
             self.tab_content(ui, content, frame);
         } else {
             self.show_map(ui, content, arranged, frame);

@@ -1,11 +1,8 @@
-//! Carries out the buttons *Reset*, *Undo* and *Redo* of the main window.
+//! Carries out the buttons *Reset*, *Undo* and *Redo*.
 //!
 //! The editor keeps the history of the files. A reset changes two more things: the layout of the
-//! map, and the brokers' data, which a *fresh start* moves into an archive. So this file remembers
+//! map, and the brokers' data, which a fresh start moves into an archive. So this file remembers
 //! those two, and brings them back when the reset is undone.
-//!
-//! A snapshot lists the archives in `archived_states`, newest first. It has a `run_status` only in
-//! simulated time.
 
 use std::path::PathBuf;
 
@@ -24,7 +21,7 @@ use crate::world::Snapshot;
 pub(super) struct BeforeReset {
     /// Where the user had put the boards on the map; `None` for the automatic layout.
     grid: Option<Grid>,
-    /// The archives at that time.
+    /// The archives at that time, newest first.
     older_archives: Vec<PathBuf>,
     /// The one that the reset has added, once a snapshot has shown it. After *Save as*, snapshots
     /// list those of the new folder.
@@ -42,7 +39,7 @@ impl Lab {
     pub(super) fn reset(&mut self, ui: &Ui, frame: FrameContext<'_>) {
         // A second click must not replace what the first one has archived.
         let is_repeated = self.is_reset_last()
-            && self.map.custom_grid().is_none()
+            && self.map.layout.custom_grid().is_none()
             && self.before_reset.as_ref().is_some_and(|before| before.sent == frame.outbox.sent());
         if is_repeated && frame.cx.run_status.is_none() {
             // Clients from outside may have published since.
@@ -53,7 +50,7 @@ impl Lab {
         } else if !is_repeated && let Err(why) = self.archive_and_reset(frame) {
             return self.command_failed(why);
         }
-        self.map.rearrange(None);
+        self.map.layout.rearrange(None);
         self.demos.act(DemoAction::End, frame);
         self.map.selected = None;
         self.line.failure = None;
@@ -80,7 +77,7 @@ impl Lab {
         }
         self.export.keep(cx, outbox);
         self.before_reset = Some(BeforeReset {
-            grid: self.map.custom_grid().cloned(),
+            grid: self.map.layout.custom_grid().cloned(),
             older_archives: cx.archived_states.clone(),
             archive: None,
             has_changed_files,
@@ -152,7 +149,7 @@ impl Lab {
         if let Some(aside) = archive {
             outbox.send(Command::RestoreState { aside });
         }
-        self.map.rearrange(grid);
+        self.map.layout.rearrange(grid);
         self.editor.take_message();
         self.line.confirm(ui, "Undid the reset: your files, state and layout are back.");
     }

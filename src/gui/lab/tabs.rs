@@ -1,6 +1,6 @@
-//! Shows the tab bar of the main window (the Lab), and lets the panel of the chosen tab draw
-//! itself. The bar is also the handle that divides the room between the tabs and the map of the
-//! system. In a small window, the map is one of the tabs.
+//! Shows the tab bar of the Lab, and lets the panel of the chosen tab draw itself. The bar is also
+//! the handle that divides the room between the tabs and the map. In a small window, the map is one
+//! of the tabs.
 
 use egui::{CursorIcon, Rect, Sense, Ui, pos2, vec2};
 use lucide_icons::Icon;
@@ -118,7 +118,7 @@ impl Lab {
                         _ => None,
                     };
                     if let Some(hops) = self.topics.show(ui, cx, folder, outbox) {
-                        self.map.show_hops(ui, &hops);
+                        self.map.traffic.show_hops(ui, &hops);
                     }
                     if let Some(tile) = self.topics.new_tile.take() {
                         self.line.failure = self.editor.add_tile(&tile, outbox).err();

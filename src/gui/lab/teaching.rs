@@ -1,6 +1,5 @@
-//! Fits a lesson into the main window (the Lab). `gui::lesson` draws the lesson's page. This file
-//! gives that page its room beside or below the map, carries out what it asks of the map and the
-//! editor, and keeps the learner's answers for the next start.
+//! Fits a [`LessonPage`] into the Lab: gives it room beside or below the map, carries out what it
+//! asks of the map and the editor, and keeps the learner's answers for the next start.
 
 use egui::{Ui, vec2};
 
@@ -40,7 +39,7 @@ impl Lab {
             self.line.failure = Some("a lesson needs the files of its scenario".to_owned());
         }
         self.tab = Tab::Packets;
-        self.map.is_of_lesson = true;
+        self.map.lesson.get_or_insert_default();
     }
 
     #[cfg(test)]
@@ -120,12 +119,13 @@ impl Lab {
         } else {
             vec2(space::M, space::S)
         };
-        let unplaced = &self.map.unplaced_scenes;
+        let overlay = self.map.lesson.get_or_insert_default();
+        let unplaced = &overlay.unplaced_scenes;
         let mut lab = Surroundings { snapshot: cx, clicked, unplaced, files, outbox };
         let requests =
             controls::show_in(ui, "lesson", page.shrink2(margin), |ui| lesson.show(ui, &mut lab));
-        self.map.hides_arrows = lesson.is_asking();
-        self.map.scenes = lesson.scenes(cx);
+        overlay.hides_arrows = lesson.is_asking();
+        overlay.scenes = lesson.scenes(cx);
         self.is_selection_new = false;
         for request in requests {
             match request {

@@ -1,7 +1,6 @@
-//! Shows the button *Test* for one of the user's own MQTT clients, and the results. This is
-//! `twinboard test` inside the window: each *trial* causes one failure, such as a cut connection or
-//! a restart of the broker, and checks that the client (the *subject*) recovers. A [`Tester`]
-//! decides the steps, and this file sends them, frame by frame.
+//! Shows the button *Test*, which plays the trials of `twinboard test` with one of the user's own
+//! clients, and their results. A [`Tester`] decides the steps, and this file sends them, frame by
+//! frame.
 
 use egui::Ui;
 use lucide_icons::Icon;

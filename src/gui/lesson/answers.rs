@@ -1,6 +1,5 @@
 //! Records what a learner has answered in a lesson. The record is saved between starts, decides
-//! whether the learner may go on, and can be copied as a list for the teacher. Each part of a
-//! lesson has at most one task: a question, or a *goal* to reach by changing the system.
+//! whether the learner may go on, and can be copied as a list for the teacher.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,5 @@
-//! Plays the result of a lesson's task on the map. That result is a *story*: a finished simulation,
-//! cut into *scenes* such as one packet on its way. Each scene gets a few seconds. The simulated
-//! run that the map shows jumps to the time of each scene, so the map gives nothing away early.
+//! Plays a [`Story`] on the map, with a few seconds for each [`Scene`]. The simulated run that the
+//! map shows jumps to the time of each scene, so the map gives nothing away early.
 
 use std::sync::Arc;
 use std::time::Duration;

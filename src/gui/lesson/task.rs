@@ -1,7 +1,5 @@
-//! Shows the buttons and fields for the task on a lesson's page. A task is a question, whose answer
-//! is a choice, a place on the map or a number. Or it is a *goal*, which the learner reaches by
-//! changing the system or by typing a `mosquitto_pub` or `mosquitto_sub` line. The lesson's own
-//! solution of a goal decides which fields are offered.
+//! Shows the buttons and fields with which the learner answers a question or reaches a goal. The
+//! lesson's own solution of a goal decides which fields are offered.
 
 use egui::{Key, Ui};
 

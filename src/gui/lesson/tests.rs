@@ -1,14 +1,8 @@
 //! Tests the page of a lesson: questions, second tries, goals, and that the map shows a message's
-//! way before the page tells the result. The tests take built-in lessons in simulated time, as a
-//! learner does, and find buttons and fields by their names.
+//! way before the page tells the result.
 //!
-//! A lesson opens with its introduction, and *Next* leads to each part. A part has a question, or a
-//! *goal*, for which the learner changes the system and clicks *Try it*. After either, the map
-//! plays the *story* of the messages, scene by scene, and *Skip* jumps to its end. Most other
-//! clicked names are answers from the lesson's text; Anna and Ben are clients.
-//!
-//! `shows_part` says whether the name of any element contains a text, and `expect` asserts that.
-//! `painted` has only the texts that are fully in view. A `*` ends a name that may go on.
+//! The tests take built-in lessons in a [`TestApp`], as a learner does. Apart from *Next*, *Try it*
+//! and *Skip*, most clicked names are answers from the lesson's text; Anna and Ben are clients.
 
 use egui_kittest::kittest::Queryable;
 

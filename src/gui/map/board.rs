@@ -1,14 +1,8 @@
-//! The card of a board on the map: its title and its buttons, with the cards of its nodes inside.
+//! The card of a board: its title and its buttons, with the cards of its nodes inside.
 //!
-//! A board is one computer of the system, and its nodes are the broker, the programs and the
-//! balancers that run on it. The card is built from a snapshot in each frame, measured by `layout`,
-//! and then painted. In a system of many boards it shrinks to a tile: a title and one line.
-//!
-//! A `Look` is the scale and the amount of detail of all cards. *Guests* are the clients that come
-//! and go: those from outside, and those of the console. The layout makes no room for them, so that
-//! nothing moves. They get cards where there is room, and else one button beside the board's title.
-//! Wires are the lines between boards
-//! on a map with more than two.
+//! *Guests* are the clients that come and go: those from outside, and those of the console. The
+//! layout makes no room for them, so that nothing moves. They get cards where there is room, and
+//! else one button beside the board's title.
 
 use std::collections::BTreeSet;
 

@@ -1,12 +1,8 @@
-//! The card of a cable between two boards (computers) on the map. A cable is the network path of a
-//! bridge, of a balancer or of a program. The user can cut it, mend it, or let it hold packets.
+//! The card of a cable between two boards, on which the user cuts it, mends it, or lets it hold
+//! packets. Two peers share one card for their two bridges.
 //!
-//! `cables` builds the cards from a snapshot. With up to two boards, a card is painted here in
-//! full, with the rules of its bridge. With more boards, `wires` and `label` show the same data as
-//! a line with a label. Two peers, which are brokers with a bridge in each direction, share a card.
-//!
-//! A `Look` is the scale and the amount of detail of all cards. Where a text is a list, it has
-//! wordings from the longest to the shortest, and the first that fits is painted.
+//! With up to two boards, the card is painted here in full, with the rules of its bridge. With more
+//! boards, `wires.rs` and `label.rs` show the same data.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +43,7 @@ const MAX_RULES: usize = 4;
 #[derive(Debug)]
 pub(super) struct CableCard {
     pub id: CableName,
-    /// The cable of the bridge in the other direction, between two peers. They share the card.
+    /// The cable of the bridge in the other direction, between two peers.
     pub opposite: Option<CableName>,
     pub name: String,
     /// The config file that defines its bridge.
@@ -65,7 +61,7 @@ pub(super) struct CableCard {
     can_edit: bool,
     /// Whether it holds all packets.
     is_held: bool,
-    /// Whether a remote broker runs its bridge, which the lab cannot cut.
+    /// Whether an external broker runs its bridge, so that it cannot be cut.
     is_remote: bool,
     /// The cable's state, from the longest wording to the shortest, and how serious it is.
     pub state: (Vec<String>, Level),
@@ -95,7 +91,7 @@ pub(super) fn cables(sources: &Sources<'_>, hosts: &[&HostView]) -> Vec<CableCar
         let leads_to_spare = to.is_none() && cable.target.as_board().is_some();
         let shares_a_card = all.iter().any(|card| card.opposite.as_ref() == Some(&cable.name));
         let is_inside_board = bridge.is_none() && to == Some(from);
-        // A spare board, which the user may start later, is not on the map until it has power.
+        // A spare board is not on the map until it has power.
         if !leads_to_spare && !shares_a_card && !is_inside_board {
             all.push(CableCard::new(sources, hosts, cable, bridge, from, to));
         }

@@ -1,8 +1,5 @@
-//! Places and paints callouts: speech bubbles on the map, which explain a packet or the effect of a
-//! click in a few sentences.
-//!
-//! A callout points at the card of the broker, client or connection that it is about. It stands in
-//! the nearest free room, so that it covers no text. If there is no such room, the caller is told.
+//! Places and paints each [`Callout`]. It stands in the free room nearest to its card, so that it
+//! covers no text. If there is no such room, the caller is told.
 
 use std::sync::Arc;
 
@@ -13,10 +10,11 @@ use egui::{
 };
 use lucide_icons::Icon;
 
+use super::Request;
 use super::canvas::Canvas;
+use super::cards::Cards;
 use super::cluster::network;
 use super::layout::Places;
-use super::{Cards, Request};
 use crate::gui::style::tokens::{radius, space};
 use crate::gui::texts::scene_text;
 use crate::gui::widgets::button::{self, Button};
@@ -28,7 +26,8 @@ const NEAR: f32 = 28.0;
 /// The distance of a callout's content from its edge.
 const PADDING: Vec2 = vec2(space::M, space::S);
 
-/// The content of a speech bubble. Each button has the request that a click on it makes.
+/// A speech bubble that points at a card, and explains a packet or the effect of a click. Each
+/// button has the request that a click on it makes.
 #[derive(Debug, Clone)]
 pub(crate) struct Callout {
     /// The id of the node or the cable that it is about; may be empty.
@@ -50,6 +49,43 @@ impl Callout {
     pub(crate) fn with(mut self, button: Button<'static>, request: Request) -> Self {
         self.buttons.push((button, request));
         self
+    }
+}
+
+/// The callouts that the Lab hands to the map, and the one that it gets back.
+#[derive(Debug, Default)]
+pub(crate) struct Callouts {
+    /// They explain the effects of the last click.
+    pub of_last_click: Vec<Callout>,
+    /// The first callout for which the map had no room. The notice line shows it instead.
+    pub unplaced: Option<Callout>,
+}
+
+impl Callouts {
+    /// Shows the callout of a packet, and then those about the last click.
+    pub(super) fn show(
+        &mut self,
+        canvas: &mut Canvas<'_>,
+        cards: &Cards,
+        places: &Places,
+        packet: Option<&Callout>,
+    ) {
+        let goes_with_packet = |callout: &&Callout| {
+            packet.is_none_or(|packet| {
+                packet.place != callout.place && callout.tone != Tone::Delivered
+            })
+        };
+        let before = self.unplaced.take().map(|callout| callout.title);
+        for callout in packet.into_iter().chain(self.of_last_click.iter().filter(goes_with_packet))
+        {
+            if !canvas.callout(callout, cards, places) && self.unplaced.is_none() {
+                self.unplaced = Some(callout.clone());
+            }
+        }
+        if before.as_ref() != self.unplaced.as_ref().map(|callout| &callout.title) {
+            // The line at the bottom was painted before the map.
+            canvas.ui.ctx().request_repaint();
+        }
     }
 }
 

@@ -1,8 +1,7 @@
-//! The `Canvas`, with which the cards of the map paint themselves and report clicks.
+//! The [`Canvas`], with which the cards paint themselves and report clicks.
 //!
-//! A card is the box that stands for a board, a broker, a client or a connection. Cards use no egui
-//! layout: they pass a rectangle, the `room`, and most helpers return the part of it that is still
-//! free. The map makes a canvas for each frame, and reads the clicks from it afterwards.
+//! Cards use no egui layout: they pass a rectangle, the `room`, and most helpers return the part of
+//! it that is still free. The map reads the clicks from the canvas at the end of the frame.
 
 use egui::{
     Align2, Color32, Id, Pos2, Rect, Response, Role, Sense, Stroke, StrokeKind, Ui, WidgetInfo,

@@ -2,8 +2,7 @@
 //! outside clients, which connect to a broker's public port; programs of the kind `command`, which
 //! the lab starts; and the `mosquitto_pub` and `mosquitto_sub` lines of the console.
 //!
-//! The lab knows their sessions only from their packets. A card also counts the client's mistakes:
-//! the wrong uses of MQTT that these packets show.
+//! The lab knows their sessions only from their packets. A card also counts the client's mistakes.
 
 use lucide_icons::Icon;
 
@@ -69,7 +68,7 @@ fn outside_card(snapshot: &Snapshot, host: &HostView, client: &OutsideClient<'_>
 }
 
 impl NodeCard {
-    /// Describes a program of the user, or a client of the console. Its session is known only from its packets.
+    /// Describes a program of the user, or a client of the console.
     pub(super) fn describe_own(&mut self, snapshot: &Snapshot, program: &ProgramView) {
         let command_line = program.setup.command().map(|setup| command::shown(&setup.words));
         let console_flags = program.setup.line().map(|line| console::without_passwords(&line.text));

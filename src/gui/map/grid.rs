@@ -1,6 +1,6 @@
-//! Assigns each board (computer) of the system a cell on the map, so that the lines between the
-//! boards are short and a ring or a tree looks like one. A branch-and-bound search finds the
-//! arrangement with the lowest cost. This file knows no sizes: `layout` turns cells into points.
+//! Assigns each board a cell on the map, so that the lines between the boards are short and a ring
+//! or a tree looks like one. A branch-and-bound search finds the arrangement with the lowest cost.
+//! This file knows no sizes: `layout` turns cells into points.
 //!
 //! A board is two columns wide, so a row can be offset by half a board against the one above it.
 //!
@@ -261,7 +261,7 @@ impl<'a> Search<'a> {
                 continue;
             }
             let columns = u32::from(cell.column.abs_diff(there.column));
-            // The cost of the wire (the line) between the two, by how many rows they are apart.
+            // The cost of the wire between the two, by how many rows they are apart.
             cost += match u32::from(cell.row.abs_diff(there.row)) {
                 // A detour below the first row would cross the wires to the second one.
                 0 if columns >= 4 => DETOUR + LEAN * (columns + u32::from(cell.row <= 0)),

@@ -1,10 +1,10 @@
-//! Shows on the map the packets that cables hold back. A cable is the network path of a bridge or a
-//! client, and with the fault `Hold` it keeps each packet until that is released (let pass).
+//! Shows the packets that cables with the fault `Hold` keep back.
 //!
-//! A held packet is a dot on its cable's line, with a callout (a speech bubble) in which the user
-//! reads it. The buttons that release or drop it are apart from the callout, whose place changes with
-//! its text. Slow motion is built on the same fault: the dot moves onto the line
-//! and waits for *Next*, or it plays on, and the packet is released when the dot reaches the end.
+//! A held packet is a dot on its cable's line, with a [`Callout`] in which the user reads it. The
+//! buttons that release or drop it are apart from the callout, whose place changes with its text.
+//!
+//! Slow motion is built on the same fault: the dot moves onto the line and waits for *Next*, or it
+//! plays on, and the packet is released when the dot reaches the end.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,8 +1,5 @@
-//! Measures and paints the label of a wire. On a map with more than two boards, a wire is the line
-//! that stands for a cable: the connection of a bridge or a client.
-//!
-//! The label has a name, and below it a note such as "cut, 3 queued". A click on it selects the
-//! cable. `link` chooses the words, and `wires` finds a place for the longest form that fits.
+//! Measures and paints the label of a [wire](super::wires::Wire): a name, and below it a note such
+//! as "cut, 3 queued". `link.rs` chooses the words, and `wires.rs` finds their place.
 
 use egui::{Align2, Painter, Rect, Sense, Stroke, StrokeKind, Vec2, vec2};
 use lucide_icons::Icon;

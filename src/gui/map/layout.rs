@@ -1,22 +1,17 @@
-//! Computes the rectangles of the cards on the map: one for each board (computer), and with up to
-//! two boards an open card for each cable (connection) between them.
+//! Computes the rectangles of the cards on the map.
 //!
-//! `grid` proposes arrangements of the boards in cells, the plans. This file chooses a plan, and
-//! the largest `Look` (scale and amount of detail) with which the cards fit. The choice is kept
-//! until the system or the room changes, so that nothing moves while the user watches.
-//!
-//! The `Style` says how cables are shown: as cards (`Open`), as lines with labels (`Wires`), as the
-//! shared bar of a cluster (`Network`), or as marks in boards that have shrunk to `Tiles`. A board
-//! is two columns of the grid wide, so neighbours have the columns 0, 2, 4. `Layout::update` is the
-//! entry point.
+//! [`Grid::plans`] proposes arrangements of the boards. [`Layout::update`] chooses one, and the
+//! largest [`Look`] with which the cards fit. The choice is kept until the system or the room
+//! changes, so that nothing moves while the user watches.
 
 use egui::{Pos2, Rangef, Rect, Vec2, pos2, vec2};
 
 use super::board::BoardCard;
+use super::cards::{Cards, Style};
 use super::cluster::network;
 use super::grid::{Cell, Grid, Structure};
 use super::look::{Detail, Look};
-use super::{Cards, Style, wires};
+use super::wires;
 use crate::gui::style::text::{how_many, times};
 use crate::gui::style::tokens::{NARROW, Sizes, space};
 
@@ -108,9 +103,9 @@ impl Conditions {
 
 /// What the map remembers of its arrangement between frames.
 #[derive(Debug, Default)]
-pub(super) struct Layout {
+pub(crate) struct Layout {
     /// The grid in which the user has moved a board. It is used whenever its rows fit.
-    pub custom: Option<Grid>,
+    custom: Option<Grid>,
     /// The grids to choose from.
     plans: Vec<Grid>,
     /// The structure, and the number of boards in a row, for which `plans` were made.
@@ -149,9 +144,20 @@ pub(super) struct Places {
 }
 
 impl Layout {
-    /// Lets the next frame arrange the map anew.
-    pub(super) fn forget(&mut self) {
+    /// Where the user has put the boards, if anywhere.
+    pub(crate) fn custom_grid(&self) -> Option<&Grid> {
+        self.custom.as_ref()
+    }
+
+    /// Arranges the map anew: with this grid, or automatically.
+    pub(crate) fn rearrange(&mut self, custom: Option<Grid>) {
+        self.custom = custom;
         self.state = None;
+    }
+
+    /// Forgets the user's grid if it was made for another system than this one.
+    pub(super) fn forget_grid_unless_for(&mut self, system: &str) {
+        self.custom.take_if(|grid| grid.system != system);
     }
 
     /// The places of the cards in this frame. The last grid is kept if the structure and the

@@ -1,9 +1,7 @@
-//! Measures and paints the lines on the map's card of a node (a broker, a program or a balancer),
-//! below its title and its sensors. `node` decides which lines a card has.
+//! Measures and paints the lines of a [`NodeCard`], below its title and its sensors.
 //!
-//! A list of texts "in ever fewer words" has one statement from its longest form to its shortest,
-//! and the first form that fits is painted. The strip is a coloured bar for a subscriber of
-//! numbered messages: it shows which broker delivered them, and which are missing or duplicates.
+//! The *strip* is a coloured bar for a subscriber of numbered messages: it shows which broker
+//! delivered them, and which are missing or duplicates.
 
 use egui::{Align2, Rect, Role as AccessRole, Sense, WidgetInfo, vec2};
 use lucide_icons::Icon;
@@ -57,7 +55,7 @@ impl Line {
     }
 }
 
-/// A part of the strip that shows what became of a counter's numbers: a run of numbers with the same fate.
+/// A part of the strip: a run of numbers with the same fate.
 #[derive(Debug)]
 pub(super) struct StripPart {
     count: u64,

@@ -1,8 +1,5 @@
-//! Decides how a cable between two boards looks on the map. A cable is the network path of a
-//! bridge, a balancer, a standby or a program, and can be cut or given other faults.
-//!
-//! Its `Condition` gives the colour and the dashes of its line (the wire), and `label` gives the
-//! words on that line, such as "cut, 3 queued". `cable` calls both when it builds a card.
+//! Decides how a cable between two boards looks. Its [`Condition`] gives the colour and the dashes
+//! of its line, and [`label`] gives the words on that line, such as "cut, 3 queued".
 
 use egui::Stroke;
 use lucide_icons::Icon;
@@ -198,7 +195,7 @@ fn usual_label(
         let notes = replication.texts().iter().map(|text| (*text).to_owned()).collect();
         (label("replication", notes), true)
     } else if bridges.len() > 1 {
-        // Two peers: brokers with a bridge in each direction.
+        // These are two peers.
         (label("", Vec::new()), false)
     } else if bridges.is_empty() {
         // The cable of a program.

@@ -1,8 +1,4 @@
 //! How large the cards of the map are, and how much they show.
-//!
-//! A card is the box of a board (a computer), or of a broker or a client on it. `layout` tries the
-//! looks from the largest to the smallest, and all cards use the first look with which the map
-//! fits.
 
 use crate::gui::style::tokens::{Sizes, space};
 

@@ -1,5 +1,5 @@
-//! Lets the user draw a new MQTT bridge on the map: from the *Bridge* button of one board (a
-//! computer with a broker) to another board, by dragging or with two clicks.
+//! Lets the user draw a new bridge on the map: from the *Bridge* button of one board to another
+//! board, by dragging or with two clicks.
 //!
 //! This file only follows the gesture. The Lab takes the result from `drawn`, and adds the bridge.
 

@@ -1,11 +1,9 @@
-//! A small picture of a system, without text: its boards and the cables between them.
-//!
-//! The dialog that lists the systems shows it as a thumbnail. A board (a computer) is a box and a
-//! cable (a connection) is a line, arranged by the same search as on the map.
+//! A thumbnail of a system, without text, for the dialog that lists the systems. Its boards are
+//! arranged by the same search as on the map.
 
 use egui::{Rect, Stroke, StrokeKind, Ui, Vec2, vec2};
 
-use super::Cards;
+use super::cards::Cards;
 use super::grid::{Cell, Grid};
 use super::traffic::Traffic;
 use crate::gui::context::view::ViewContext;
@@ -18,7 +16,7 @@ const PER_ROW: usize = 3;
 /// The width of the picture in columns of the grid, where a board takes two.
 const COLUMNS: f32 = 6.0;
 
-/// The thumbnail of one system. It can be painted at any size.
+/// A picture can be painted at any size.
 #[derive(Debug)]
 pub(crate) struct Picture {
     /// The middles of the boards, between 0 and 1.

@@ -1,5 +1,5 @@
-//! Computes a route for each cable (the connection of a bridge or a client): the line on the map
-//! along which its packets move. Routes run between the cards, so that they cover no text.
+//! Computes for each cable the [`Route`] along which its packets move. Routes run between the
+//! cards, so that they cover no text.
 //!
 //! Where `wires` has laid a line, the route follows it. The other routes are found here: from a
 //! board over the cable's card to the other board, between tiles, and from a program to its broker.
@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use egui::{Color32, Painter, Pos2, Rect, Shape, Stroke, pos2};
 
+use super::cards::{Cards, Style};
 use super::layout::Places;
 use super::wires::Wire;
-use super::{Cards, Style};
 use crate::gui::style::text::times;
 use crate::gui::style::tokens::space;
 use crate::system::CableName;

@@ -1,12 +1,5 @@
-//! Paints one rule on the map's card of a bridge. A rule is a `topic` line of the config file, such
-//! as `topic sensors/# out 2`.
-//!
-//! As far as there is room, the row has switches for the direction and the QoS, an arrow, and the
-//! meaning of the rule in words. `cable` calls this for each rule, and passes a clicked switch on.
-//!
-//! A `Look` is the scale and the amount of detail of all cards. `sizes.target` is the least size of
-//! something to click. Where a text is a list, it has wordings from the longest to the shortest,
-//! and the first that fits is painted.
+//! Paints one rule on the card of its bridge. As far as there is room, the row has switches for the
+//! direction and the QoS, an arrow, and the meaning of the rule in words.
 
 use egui::{Id, Rect, Vec2};
 use lucide_icons::Icon;

@@ -1,20 +1,18 @@
-//! Paints one scene of a lesson on the map. A lesson tells what happened to a message as a story,
-//! and a scene is one step of it, such as a PUBLISH that crosses a bridge.
-//!
-//! A scene has a dot that moves along the connection, and a callout (a speech bubble) that explains
-//! the step. `traffic` and `held` paint their packets with the same dot.
+//! Paints the [`Scene`]s of a lesson on the map, each as a dot that moves along a cable, and a
+//! [`Callout`]. All other packets are painted with the same dot.
 
 use egui::{Color32, Pos2, Stroke};
 
-use super::Cards;
 use super::callout::Callout;
 use super::canvas::Canvas;
+use super::cards::Cards;
 use super::layout::Places;
 use super::routes::Routes;
 use crate::cable::Direction;
 use crate::gui::texts::scene_text;
 use crate::gui::widgets::symbol;
 use crate::run::story::{Place, Scene, Tone};
+use crate::world::Snapshot;
 
 /// The radius of a packet, in points. It is smaller than the margins of the cards.
 pub(super) const DOT: f32 = 7.0;
@@ -23,10 +21,74 @@ const REACH: f32 = 16.0;
 /// The part of its way after which a lost packet stops: before the card in the middle of the line.
 pub(super) const LOST_AT: f32 = 0.4;
 
+/// What a lesson shows and hides on the map.
+#[derive(Debug, Default)]
+pub(crate) struct LessonOverlay {
+    /// Whether the arrows of the bridges are hidden, because they would give the answer away.
+    pub hides_arrows: bool,
+    /// The scenes that a lesson shows in place of the packets, each with its progress from 0 to 1.
+    /// The progress is `None` for a result, in which nothing moves.
+    pub scenes: Vec<(Scene, Option<f32>)>,
+    /// The scenes of a result whose callouts had too little room. The lesson's page shows them.
+    pub unplaced_scenes: Vec<Scene>,
+    /// The place of the scene that played in the last frame.
+    scene_place: Option<Place>,
+}
+
+impl LessonOverlay {
+    pub(super) fn is_playing(&self) -> bool {
+        self.scenes.iter().any(|(_, done)| done.is_some())
+    }
+
+    /// The ids of the parts that a lesson's scene is about, in the first frame of that scene.
+    pub(super) fn new_scene_parts(&mut self, snapshot: &Snapshot) -> Vec<String> {
+        let playing = self.scenes.iter().find(|(_, done)| done.is_some());
+        let place = playing.map(|(scene, _)| scene.caption.place.clone());
+        let is_new = std::mem::replace(&mut self.scene_place, place.clone()) != place;
+        if !is_new {
+            return Vec::new();
+        }
+        match place {
+            Some(Place::Way(name, ..)) => {
+                let cable = snapshot.cables.iter().filter(|cable| cable.name == name);
+                let ends = cable.flat_map(|cable| cable.dialer.iter().chain([&cable.target]));
+                ends.map(|end| end.name().to_owned()).collect()
+            }
+            Some(Place::At(id)) => vec![id],
+            None => Vec::new(),
+        }
+    }
+
+    /// Paints the packet of each scene, and returns the callouts for [`Self::show_callouts`].
+    pub(super) fn show_packets(&self, canvas: &Canvas<'_>, routes: &Routes) -> Vec<Callout> {
+        self.scenes.iter().map(|scene| canvas.scene(scene, routes)).collect()
+    }
+
+    pub(super) fn show_callouts(
+        &mut self,
+        canvas: &mut Canvas<'_>,
+        callouts: Vec<Callout>,
+        cards: &Cards,
+        places: &Places,
+    ) {
+        let unplaced_before = std::mem::take(&mut self.unplaced_scenes).len();
+        for (callout, (scene, done)) in callouts.into_iter().zip(&self.scenes) {
+            if !canvas.scene_callout(callout, cards, places) && done.is_none() {
+                self.unplaced_scenes.push(scene.clone());
+            }
+        }
+        if self.unplaced_scenes.len() != unplaced_before {
+            // The lesson's page was painted before the map. If it grew a frame later, its buttons would move.
+            canvas.ui.ctx().request_discard("the lesson's page has other sentences");
+            canvas.ui.ctx().request_repaint();
+        }
+    }
+}
+
 impl Canvas<'_> {
     /// Paints the packet of a scene, and returns its callout. `done` is the part of the way that the packet has gone; none for the result
     /// of a story, in which nothing moves.
-    pub(super) fn scene(&self, (scene, done): &(Scene, Option<f32>), routes: &Routes) -> Callout {
+    fn scene(&self, (scene, done): &(Scene, Option<f32>), routes: &Routes) -> Callout {
         let caption = &scene.caption;
         let (_, colour) = scene_text::tint(self.palette, caption.tone);
         if let Place::Way(cable, direction, _) = &caption.place
@@ -49,12 +111,7 @@ impl Canvas<'_> {
 
     /// Shows the callout of a scene, or only its title if there is no room for more. Returns whether
     /// all of it is shown.
-    pub(super) fn scene_callout(
-        &mut self,
-        mut callout: Callout,
-        cards: &Cards,
-        places: &Places,
-    ) -> bool {
+    fn scene_callout(&mut self, mut callout: Callout, cards: &Cards, places: &Places) -> bool {
         if self.callout(&callout, cards, places) {
             return true;
         }

@@ -1,12 +1,10 @@
 //! What the cards of a map say, as plain data. The tests in `gui/tests/judge` compare it with the
-//! state of the system.
-//!
-//! A card is the box of a node (a broker, a program or a balancer) or of a cable (a connection).
-//! This file is compiled only for tests, which so can read the cards without painting them.
+//! state of the system, without painting the cards.
 
+use super::Selection;
+use super::cards::Cards;
 use super::line::{Line, StripPart};
 use super::traffic::Traffic;
-use super::{Cards, Selection};
 use crate::gui::context::view::ViewContext;
 
 /// What one card says.

@@ -1,20 +1,18 @@
-//! Lays the wires on a map with more than two boards (computers), and places their labels. A wire
-//! is the line that stands for a cable: the connection of a bridge or a client to another board.
+//! Lays each [`Wire`] once the boards have their places, and finds room for its label.
 //!
-//! The map calls `lay` after `layout` has placed the boards in rows. A wire runs only through the
-//! gutters between the boards of a row, and through the bands between the rows, so that it covers
-//! no text. Each label gets the longest wording for which there is free room.
+//! A wire runs only through the *gutters* between the boards of a row, and through the *bands*
+//! between the rows, so that it covers no text.
 
 use std::ops::Range;
 
 use egui::{Painter, Pos2, Rangef, Rect, Vec2, pos2, vec2};
 
 use super::cable::CableCard;
+use super::cards::{Cards, Style};
 use super::cluster::network;
 use super::grid::Cell;
 use super::label::{self, LabelText};
 use super::layout::Places;
-use super::{Cards, Style};
 use crate::gui::style::text::times;
 use crate::gui::style::tokens::{Sizes, space};
 
@@ -46,7 +44,8 @@ pub(super) fn pass_below(cards: &Cards, cells: &[Cell]) -> bool {
     })
 }
 
-/// The line of one cable, and the wording of its label that has found room.
+/// The line that stands for a cable without a card, and the wording of its label that has found
+/// room.
 #[derive(Debug, Clone)]
 pub(super) struct Wire {
     /// From the board that connects to the other one.

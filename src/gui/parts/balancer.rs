@@ -1,8 +1,6 @@
 //! Reads from a snapshot the state of the brokers behind a load balancer: their ranks, their
-//! health, and the clients at each. The map and the inspector both show it in these words.
-//!
-//! The balancer has a cable (a connection that can be cut) to each broker, and checks each broker
-//! at intervals. So the lab can know of a failure before the balancer does.
+//! health, and the clients at each. The balancer checks each broker only at intervals, so the lab
+//! can know of a failure before the balancer does.
 
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;

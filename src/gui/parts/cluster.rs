@@ -1,9 +1,5 @@
-//! What each node of a cluster knows of the others, and why a message has gone to one node and not
-//! to another.
-//!
-//! A node is a broker with a bridge to each other node. It subscribes there to what its own clients
-//! want, so a message goes only to the nodes that have a subscriber, unless it is retained. This
-//! file reads that from a snapshot, for the map and the inspector.
+//! Reads from a snapshot what each node of a [`cluster`](crate::broker::cluster) knows of the
+//! others, and why a message has gone to one node and not to another.
 
 use std::time::Duration;
 

@@ -1,7 +1,4 @@
-//! Reads from a snapshot the HTTP listener of a board's broker, through which clients publish
-//! without MQTT, and puts its requests into words. A board is one computer of the system.
-//!
-//! The map, the inspector, the timeline and the tab *Packets* share these words.
+//! Reads from a snapshot the HTTP listener of a board's broker, and puts its requests into words.
 
 use crate::broker::transport::Protocol;
 use crate::gui::texts::event_text::Level;

@@ -1,8 +1,6 @@
-//! Reads from a snapshot what special parts of a system are doing: a balancer, a cluster, a
-//! standby, an HTTP listener, a remote broker, or the queue of a stopped client.
-//!
+//! Reads from a snapshot what special parts of a system are doing, such as a balancer or a cluster.
 //! The map, the inspector and the timeline all take these facts from here, so that they agree.
-//! Nothing is drawn here. A board is one computer of the system, and a program is a client on it.
+//! Nothing is drawn here.
 
 pub(super) mod balancer;
 pub(super) mod cluster;

@@ -1,7 +1,5 @@
-//! Finds out what the brokers have queued for a program (an MQTT client) that is not running.
-//!
-//! The program's window, its card on the map and the inspector show this, so that the user sees
-//! what a persistent session will deliver at the next start.
+//! Finds out what the brokers have queued for a program that is not running, so that the user sees
+//! what it will get at its next start.
 
 use super::is_http_client;
 use crate::text::counted;

@@ -1,8 +1,8 @@
-//! Reads from a snapshot what is known of a remote broker: one that runs elsewhere, so that the lab
+//! Reads from a snapshot what is known of a broker that runs elsewhere (`Engine::Remote`). The lab
 //! can neither control it nor look into it.
 //!
-//! The lab sees only whether its own clients (the programs) are connected there, and the
-//! notifications about the broker's bridges. Everything else is shown as "Not known".
+//! The lab sees only whether its own programs are connected there, and the notifications about the
+//! broker's bridges. Everything else is shown as "Not known".
 
 use crate::gui::texts::event_text::Level;
 use crate::mqtt::Topic;
@@ -14,7 +14,7 @@ pub(crate) fn is_remote(snapshot: &Snapshot, broker: &BrokerView) -> bool {
     snapshot.system.remote_address(broker.name.as_str()).is_some()
 }
 
-/// The state of a remote broker to which nobody is connected; none for any other broker.
+/// The state of a broker that runs elsewhere, if nobody is connected to it; none otherwise.
 pub(crate) fn unreached(snapshot: &Snapshot, broker: &BrokerView) -> Option<(&'static str, Level)> {
     if !is_remote(snapshot, broker) || broker.run != RunState::Running {
         return None;
@@ -37,7 +37,7 @@ pub(crate) fn unreached(snapshot: &Snapshot, broker: &BrokerView) -> Option<(&'s
     }
 }
 
-/// The state of a bridge that a remote broker runs, from its notification and the heartbeats.
+/// The state of a bridge that runs elsewhere, from its notification and the heartbeats.
 pub(crate) fn bridge_state(snapshot: &Snapshot, bridge: &BridgeView) -> (&'static str, Level) {
     match bridge.state {
         BridgeState::Connected { .. } if is_silent(snapshot, bridge) => {
@@ -71,7 +71,7 @@ fn is_silent(snapshot: &Snapshot, bridge: &BridgeView) -> bool {
     matches!(best, Some(Liveness::Gone { .. } | Liveness::NotConfirmed))
 }
 
-/// The running programs whose broker is remote.
+/// The running programs whose broker runs elsewhere.
 pub(crate) fn programs(snapshot: &Snapshot) -> impl Iterator<Item = &ProgramView> {
     snapshot.programs().map(|(_, program)| program).filter(|program| {
         let broker = snapshot.broker_of(program);

@@ -1,8 +1,5 @@
-//! Puts into words the state of a broker that runs on two machines, for the map and the inspector.
-//!
-//! The primary serves the clients and copies its state over a cable (a link) to the standby, which
-//! takes over when its alive checks get no answer. If both serve clients, that is a split brain.
-//! Texts "in ever fewer words" run from the longest form to the shortest; a view picks what fits.
+//! Puts into words the state of a primary and its [`standby`](crate::standby). Texts "in ever fewer
+//! words" run from the longest form to the shortest; a view picks what fits.
 
 use crate::broker::status::Role;
 use crate::gui::texts::event_text::Level;

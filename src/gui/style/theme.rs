@@ -247,7 +247,6 @@ pub(crate) fn packet_colour(palette: &Palette, kind: Option<PacketKind>) -> Colo
     }
 }
 
-/// The frame of a card.
 pub(crate) fn card(palette: &Palette) -> Frame {
     Frame::new()
         .fill(palette.card)

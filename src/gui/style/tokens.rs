@@ -110,7 +110,7 @@ const fn rgb(colour: u32) -> Color32 {
 
 /// A sensor that is OK.
 pub(crate) const OK: Color32 = rgb(0x004C_AF50);
-/// A sensor that is KO, which means "not OK".
+/// A sensor that is KO.
 pub(crate) const KO: Color32 = rgb(0x00F4_5B50);
 /// A sensor whose state is unknown.
 pub(crate) const UNKNOWN: Color32 = rgb(0x00A8_AEB5);

@@ -1,14 +1,5 @@
-//! Tests the buttons and the tabs of the Lab (the main window): each button sends its command and
-//! keeps its place, and the states of brokers and bridges are shown. `TestApp` runs the window
-//! without a display, and finds widgets by their accessible names.
-//!
-//! In the system `dual-board`, Board 1 runs Card 1 monitor (sensors 1 to 3), and Board 2 runs Card
-//! 2 monitor (sensors 4 to 6) and Global display. The bridge `bridge_to_broker1` joins their
-//! brokers. A click switches a sensor between OK and KO.
-//!
-//! `TestApp::new` shows a snapshot (the state of a system) that the test supplies, and only
-//! collects the window's commands. `SimLab` is a simulated system without a window, which comes to
-//! rest after each command. A name that ends with `*` matches by its beginning.
+//! Tests the buttons and the tabs of the Lab: each button sends its command and keeps its place,
+//! and the states of brokers and bridges are shown.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -1,12 +1,8 @@
-//! Tests tiles for the values of a device: an MQTT client of the user, such as a thermometer.
+//! Tests the tiles for the values of a user's device, such as a thermometer, and their marks when a
+//! value may be out of date. `mosquitto_pub` lines in the Lab's console stand for the device.
 //!
-//! A tile shows one value on a display program, and is marked when that value may be out of date.
-//! `mosquitto_pub` lines in the Lab's console stand for the device.
-//!
-//! `TestApp::playing` runs the window with a simulated system, in which each frame takes 100 ms. A
-//! name that ends with `*` matches by its beginning. `SimLab` is a simulated system without a
-//! window, which comes to rest after each command. In the system `greenhouse`, the bridge
-//! `to_greenhouse` brings the values to the display `panel` in the house.
+//! In the system `greenhouse`, the bridge `to_greenhouse` brings the values to the display `panel`
+//! in the house.
 
 use super::*;
 use crate::files::edit::NewTile;

@@ -1,11 +1,5 @@
-//! Tests that all views agree on what became of each message, after random commands and faults.
-//!
-//! The journey of a message is its way through the system: a visit for each broker, and a hop for
-//! each transfer between two parties. The journeys must add up to the counts of the verdict (the
-//! run's summary of delivered and lost messages), and have the same packets in every view.
-//!
-//! Journeys and verdict both come from the ledger, which reads the trace (the log of all packets).
-//! A schedule is a random list of commands and faults for a simulated world.
+//! Tests that all views agree on what became of each message, after random commands and faults. The
+//! journeys must add up to the counts of the verdict, and have the same packets in every view.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -149,7 +143,7 @@ fn assert_packets(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
 
 /// The tab *Packets*, the printed path and the fate of a last message agree with the journeys.
 fn assert_views(snapshot: &Snapshot, ledger: &Ledger, journeys: &[Journey], context: &str) {
-    // The views get their journeys from the follower, which adds what no packet shows.
+    // The views get their journeys from the follower.
     let follower = snapshot.follower();
     let publish_entries = |journey: &Journey| {
         journey
@@ -189,7 +183,7 @@ fn assert_views(snapshot: &Snapshot, ledger: &Ledger, journeys: &[Journey], cont
             assert_eq!(path.matches(": PUBLISH ").count(), publishes.len(), "{context}: {path}");
         }
     }
-    // The fate (the reported outcome) of a program's last message is the state of one of its hops.
+    // The fate of a program's last message is the state of one of its hops.
     for (_, program) in snapshot.programs() {
         let Some(fate) = Fate::of(&follower, &[], &Subject::Message(program.name.clone())) else {
             continue;

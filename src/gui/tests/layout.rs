@@ -1,11 +1,5 @@
 //! Walks through every tab, dialog and lesson on a phone, a laptop and a large screen, and looks
 //! for faults of the layout. Without `TWINBOARD_FULL`, it uses only the laptop.
-//!
-//! `layout_faults` finds the faults in each frame, such as overlapping texts or tiny buttons.
-//!
-//! Each test gives its steps to `Walk::on_all_screens`. `TestApp::playing` runs the window with a
-//! simulated system, in which each frame takes 100 ms. A name that ends with `*` matches by its
-//! beginning.
 
 use std::collections::BTreeMap;
 

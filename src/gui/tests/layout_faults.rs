@@ -1,8 +1,6 @@
 //! Finds faults in the layout of a window's last frame, such as texts that overlap or are too
-//! small, and targets (things to click) that are too small or outside the window.
-//!
-//! It reads the shapes that egui has painted, and the places of the widgets. The tests in `layout`
-//! call it for every tab and dialog.
+//! small, and targets (things to click) that are too small or outside the window. It reads the
+//! shapes that egui has painted, and the places of the widgets.
 
 use std::collections::HashMap;
 

@@ -1,11 +1,8 @@
-//! Tests the map in the Lab (the main window): where it places the boards (computers) at different
-//! window sizes, and what the cards of brokers and clients and the lines of the cables
-//! (connections) show. `TestApp` runs the window without a display.
+//! Tests the map in the Lab: where it places the boards at different window sizes, and what the
+//! cards of brokers and clients and the lines of the cables show.
 //!
-//! A card has the accessible name "Select NAME: STATE", and `place` gives its rectangle. A name
-//! that ends with `*` matches by its beginning. "A plus" in the name of a test is the button *A+*
-//! (or F5), which enlarges everything. `SimLab` is a simulated system without a window, which comes
-//! to rest after each command.
+//! A card has the accessible name "Select NAME: STATE", and `place` gives its rectangle. "A plus"
+//! in the name of a test is the button *A+* (or F5), which enlarges everything.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,9 @@
-//! Tests of whole windows: the Lab (the main window), and the windows of the programs.
+//! Tests of whole windows, which [`TestApp`] runs without a display. This file has the imports that
+//! the test files share.
 //!
-//! They need no display. [`TestApp`] finds widgets by their accessible names, and uses them with
-//! pointer and keyboard. This file has the imports that the test files share.
+//! Most tests use the system `dual-board`. On Board 1, Card 1 monitor publishes sensors 1 to 3 on
+//! `sensors/card1`. On Board 2, Card 2 monitor adds sensors 4 to 6, and publishes all six on
+//! `sensors/all`, for Global display. The bridge `bridge_to_broker1` joins their brokers.
 
 mod controls;
 mod devices;

@@ -1,14 +1,5 @@
-//! Tests the line at the bottom of the Lab (the main window): when errors, hints and confirmations
-//! come and go. Also tests the demo, which plays a system's script, and the replay of packets.
-//!
-//! In the system `dual-board`, Board 1 runs Card 1 monitor (sensors 1 to 3), and Board 2 runs Card
-//! 2 monitor (sensors 4 to 6) and Global display. The bridge `bridge_to_broker1` joins their
-//! brokers. A click switches a sensor between OK and KO.
-//!
-//! `TestApp::new` shows a snapshot (the state of a system) that the test supplies, and only
-//! collects the window's commands. `TestApp::playing` runs the window with a simulated system, in
-//! which each frame takes 100 ms. `SimLab` is a simulated system without a window, which comes to
-//! rest after each command.
+//! Tests the line at the bottom of the Lab: when errors, hints and confirmations come and go. Also
+//! tests the demo, which plays a system's script, and the replay of packets.
 
 use super::*;
 use crate::conf::scenario::{Step, StepAction};

@@ -1,9 +1,5 @@
-//! Tests how the Lab (the main window) opens other systems and lessons, how it offers unsaved work
-//! at the next start, and how *Reset* returns to the original system and is undone.
-//!
-//! A scenario is the set of files of a system. `app.offer(scenarios())` offers the built-in ones,
-//! and a missing folder called `gone`. It returns a cell, `next`, that gets the user's choice. A
-//! name that ends with `*` matches by its beginning.
+//! Tests how the Lab opens other systems and lessons, how it offers unsaved work at the next start,
+//! and how *Reset* returns to the original system and is undone.
 
 use egui::ThemePreference;
 

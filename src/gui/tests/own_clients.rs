@@ -1,6 +1,6 @@
-//! Tests the Lab (the main window) with the user's own programs and clients: the consent before a
-//! command is executed, the cards of clients from outside, and the switch that opens a broker to
-//! the network. These need a live world: a system that runs with real sockets and processes.
+//! Tests the Lab with the user's own programs and clients: the consent before a command is
+//! executed, the cards of clients from outside, and the switch that opens a broker to the network.
+//! These need a live world.
 #![cfg(all(feature = "live", target_os = "linux"))]
 
 use std::io::{Read as _, Write as _};

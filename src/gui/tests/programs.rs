@@ -1,16 +1,6 @@
-//! Tests the windows of the programs, which are the MQTT clients on the boards (computers): their
-//! clicks and keys, what they show without a connection or power, and when they open and close.
-//!
-//! A monitor shows sensors as OK or KO, a counter publishes numbered messages, and a tally counts
-//! which of these arrive.
-//!
-//! In the system `dual-board`, Board 1 runs Card 1 monitor (sensors 1 to 3), and Board 2 runs Card
-//! 2 monitor (sensors 4 to 6) and Global display. The bridge `bridge_to_broker1` joins their
-//! brokers. A click switches a sensor between OK and KO.
-//!
-//! Most tests change a snapshot (the state of a system) from `fixtures`, show it in a `TestApp`,
-//! and look at the texts or at the commands that are sent. `SimLab` is a simulated system without a
-//! window, which comes to rest after each command.
+//! Tests the windows of the programs: their clicks and keys, what they show without a connection or
+//! power, and when they open and close. Most tests change a snapshot from `fixtures`, and look at
+//! the texts or at the commands that are sent.
 
 use super::*;
 use crate::gui::app::arrangement::{self, Screen};

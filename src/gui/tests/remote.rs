@@ -1,6 +1,5 @@
-//! Tests what the Lab (the main window) shows of remote brokers, which run elsewhere and which it
-//! knows only through its own clients. A second live world, that is a system running with real
-//! sockets, stands for the remote machines.
+//! Tests what the Lab shows of brokers that run elsewhere, and that it knows only through its own
+//! clients. A second live world stands for the other machines.
 #![cfg(all(feature = "live", target_os = "linux"))]
 
 use super::own_clients::{LiveLab, dual_board};

@@ -1,9 +1,6 @@
-//! Tests that the Lab (the main window) stands still while the user works in it. A selection or a
-//! failure moves no board on the map, and no lane of the timeline moves under the pointer. Only a
-//! change of the system or of the window's size may rearrange the map.
-//!
-//! `TestApp::playing` runs the window with a simulated system, in which each frame takes 100 ms. A
-//! name that ends with `*` matches by its beginning.
+//! Tests that the Lab stands still while the user works in it. A selection or a failure moves no
+//! board on the map, and no lane of the timeline moves under the pointer. Only a change of the
+//! system or of the window's size may rearrange the map.
 
 use std::collections::BTreeMap;
 

@@ -1,10 +1,5 @@
-//! Tests that the Lab (the main window) shows what is special about each built-in system: a load
-//! balancer, a cluster, a standby broker, an HTTP listener, and the bridge rules of the dual board,
-//! which is the default system of two bridged brokers.
-//!
-//! `TestApp::playing` runs the window with a simulated system, in which each frame takes 100 ms.
-//! `select` opens the details of a part, and `expect` asserts that texts are shown. A name that
-//! ends with `*` matches by its beginning.
+//! Tests that the Lab shows what is special about each built-in system: a load balancer, a cluster,
+//! a standby broker, an HTTP listener, and the bridge rules of the dual board.
 
 use super::*;
 use crate::conf::builtin;

@@ -1,14 +1,5 @@
-//! Tests the suggestions that the Lab (the main window) makes during a demo, such as adding a
-//! second bridge or correcting a wrong state. Each suggested step must have a button, and the
-//! promised effect.
-//!
-//! In the system `dual-board`, Board 1 runs Card 1 monitor (sensors 1 to 3), and Board 2 runs Card
-//! 2 monitor (sensors 4 to 6) and Global display. The bridge `bridge_to_broker1` joins their
-//! brokers. A click switches a sensor between OK and KO.
-//!
-//! `TestApp::playing` runs the window with a simulated system, in which each frame takes 100 ms. A
-//! name that ends with `*` matches by its beginning. `SimLab` is a simulated system without a
-//! window, which comes to rest after each command.
+//! Tests the suggestions that the Lab makes during a demo, such as adding a second bridge or
+//! correcting a wrong state. Each suggested step must have a button, and the promised effect.
 
 use super::*;
 use crate::cable::fault::Drop;

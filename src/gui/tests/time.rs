@@ -1,9 +1,8 @@
 //! Tests the control bar of a run in simulated time, where the user can pause the clock and move
 //! it. Also tests the dialogs that save such a run, and that show what a failure would lose.
 //!
-//! `TestApp::new` shows a snapshot (the state of a system) that the test supplies, and only
-//! collects the window's commands. A snapshot with a `run_status` is one of a simulated run; that
-//! of `fixtures` is paused at 30 of 60 seconds.
+//! A snapshot with a `run_status` is one of a simulated run; that of `fixtures` is paused at 30 of
+//! 60 seconds.
 
 use std::path::PathBuf;
 

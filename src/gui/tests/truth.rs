@@ -1,14 +1,6 @@
-//! Tests that the Lab (the main window) says correctly what became of a click on a sensor: in its
-//! header, on the map, in slow motion and in the timeline.
-//!
-//! The tests follow a teacher's demo with the dual board, the default system. It has two boards
-//! (computers) with a broker and three sensors each, and a bridge that carries the sensors' states.
-//!
-//! A click switches a sensor between OK and KO. Card 1 monitor on Board 1 publishes sensors 1 to 3
-//! on `sensors/card1`. Card 2 monitor on Board 2 publishes all six on `sensors/all`, for Global
-//! display. A tile is a sensor as another program shows it. `TestApp::playing` runs the window with
-//! a simulated system, in which each frame takes 100 ms. A name that ends with `*` matches by its
-//! beginning.
+//! Tests that the Lab says correctly what became of a click on a sensor: in its header, on the map,
+//! in slow motion and in the timeline. The tests follow a teacher's demo with the [dual
+//! board](super).
 
 use std::time::Duration;
 

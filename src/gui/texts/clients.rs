@@ -1,11 +1,8 @@
-//! Finds the *outside clients* of a board (a machine with a broker): those that the system has not
-//! started, such as the user's device or a `mosquitto_sub`. They are known from their packets, or
-//! only from a session at the broker. This file also describes sessions in words, for the map and
-//! the inspector. A *cable* is the link through which a client connects, and which can be cut.
+//! Finds the *outside clients* of a board: those that the system has not started, such as the
+//! user's device or a `mosquitto_sub`. They are known from their packets, or only from a session at
+//! the broker. This file also describes sessions in words, for the map and the inspector.
 //!
-//! The code calls a board `host`, and the cable at its public port has the board's name.
-//! `snapshot.lab` has what only the windows need, such as the clients that were seen in packets,
-//! and the *mistakes* that were found in their use of MQTT.
+//! The cable at a board's public port has the board's name.
 
 use std::net::IpAddr;
 
@@ -21,7 +18,6 @@ use crate::world::Snapshot;
 use crate::world::request::LiveRequest;
 use crate::world::snapshot::{HostView, SessionView};
 
-/// A client that is no part of the system.
 #[derive(Debug, Clone)]
 pub(crate) struct OutsideClient<'a> {
     pub session: SessionKey,

@@ -1,6 +1,5 @@
-//! Turns an event of the *trace*, the record of all that has happened in a run, into a subject, a
-//! text and a [`Level`] that says how good or bad it is. The colours and the icon of each level are
-//! here, too, for all windows.
+//! Turns an event of the trace into a subject, a text and a [`Level`] that says how good or bad it
+//! is. The colours and the icon of each level are here, too, for all windows.
 
 use egui::Color32;
 use lucide_icons::Icon;
@@ -21,14 +20,11 @@ use egui::{Label, RichText, Ui};
 
 pub(crate) use crate::trace::action_text::Level;
 
-/// The text of one event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EventText {
     /// The part that the event is about: "Board 1's broker", "Card 1 monitor".
     pub subject: String,
-    /// What happened.
     pub text: String,
-    /// How good or bad it is.
     pub level: Level,
 }
 
@@ -96,8 +92,7 @@ impl EventText {
     }
 }
 
-/// Whether an event is about a *fence*: a message that a program sends only to itself, and that the
-/// windows hide.
+/// Whether an event is about a fence, which the windows hide.
 pub(crate) fn is_internal(event: &Event) -> bool {
     use broker::Event as E;
     let name = match event {

@@ -1,11 +1,11 @@
-//! Tells the user what came back after a start of the system, a board (a machine), a broker or a
-//! program, and from where. A program has no disk, so each state of its sensors comes from a
-//! retained message, from the queue of its session, or from a default.
+//! Tells the user what came back after a start of the system, a board or a node, and from where. A
+//! program has no disk, so each state of its sensors comes from a retained message, from the queue
+//! of its session, or from a default.
 //!
-//! [`Restore::update`] makes one sentence for the line at the bottom of the main window, such as
-//! "Board 1 started: sensors 1, 2 came from a queue." [`Restore::explanation`] answers its *Why?*.
+//! [`Restore::update`] makes one sentence for the line at the bottom of the Lab, such as "Board 1
+//! started: sensors 1, 2 came from a queue." [`Restore::explanation`] answers its *Why?*.
 //!
-//! A `start` is the entry in the *trace*, the record of the run, with which the parts started.
+//! A `start` is the trace entry with which the parts started.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -170,9 +170,8 @@ impl Restore {
         }
     }
 
-    /// "sensors 1, 2 came from a queue, sensor 4 from defaults". A sensor has one *owner*, the
-    /// program that publishes it, and any number of *viewers*. It is listed once: with its owner's
-    /// source if there is one, and else with that of its first viewer.
+    /// "sensors 1, 2 came from a queue, sensor 4 from defaults". A sensor is listed once: with the
+    /// source at its owner if there is one, and else with that at its first viewer.
     fn summary(&self, snapshot: &Snapshot) -> Option<String> {
         let is_owner = |program: &NodeName, sensor: &SensorName| {
             snapshot.program(program).is_some_and(|(_, view)| {

@@ -1,6 +1,5 @@
-//! Gives a *scene* its sentence and its colours. A scene is one step in the story of a message,
-//! such as a packet on its way, or a broker that queues it; its *tone* says how that step turns
-//! out. Lessons, the map and the timeline share these texts.
+//! Gives a [`Scene`] of a message's story its sentence and its colours. Lessons, the map and the
+//! timeline share these texts.
 
 use egui::Color32;
 

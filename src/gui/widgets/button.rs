@@ -168,7 +168,6 @@ impl<'a> Button<'a> {
         self.finish(ui, id, rect, galley)
     }
 
-    /// Shows the button, and returns whether it was clicked.
     pub(crate) fn clicked(self, ui: &mut Ui) -> bool {
         self.show(ui).clicked()
     }

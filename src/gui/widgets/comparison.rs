@@ -1,7 +1,7 @@
 //! Shows how two simulated runs of a system differ, for *What if…?* in lessons and for the dialog
-//! about a restart. Each run is a *story*: a list of *scenes*, such as one packet on its way. The
-//! stories stand side by side, or one below the other on a phone, and the scenes that only one of
-//! them has are marked. The scenes of the second story appear one by one.
+//! about a restart. Their [stories](crate::run::story) stand side by side, or one below the other
+//! on a phone, and the scenes that only one of them has are marked. The scenes of the second story
+//! appear one by one.
 
 use egui::{Color32, Label, RichText, Sense, Stroke, Ui, vec2};
 

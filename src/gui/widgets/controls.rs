@@ -1,6 +1,6 @@
 //! Small controls that several panels share: text fields, sections that fold, and the state and the
-//! buttons (*Start*, *Stop*, *Kill*) of a *part*, such as a broker or a program. `power` always
-//! says whether the part's board, the machine on which it runs, is switched on.
+//! buttons (*Start*, *Stop*, *Kill*) of a part, such as a broker or a program. `power` always says
+//! whether the part's board is switched on.
 
 use std::path::PathBuf;
 

@@ -1,6 +1,5 @@
-//! Shows problems with their fixes, in the colour of their severity. A *finding* is what the linter
-//! (`twinboard check`) says about a config file. A *mistake* is what one of the user's clients was
-//! seen to do wrong while it ran.
+//! Shows problems with their fixes, in the colour of their severity: findings in config files, and
+//! the mistakes of the user's clients.
 
 use egui::text::LayoutJob;
 use egui::{Color32, Label, TextFormat, Ui};

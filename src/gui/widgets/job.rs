@@ -1,6 +1,6 @@
 //! Runs a long computation, such as a simulation, without freezing the window. The work is a future
-//! that pauses between short *slices* (see [`crate::run::slices`]). On a desktop a thread runs it,
-//! and in a browser each frame runs a few slices.
+//! that pauses between short [`slices`](crate::run::slices). On a desktop a thread runs it, and in
+//! a browser each frame runs a few slices.
 
 use std::fmt;
 use std::pin::Pin;

@@ -1,6 +1,6 @@
-//! Shows two switches for a bridge's rule (a `topic` line), with the words of the config file: `in
-//! out both` for its direction, and `0 1 2` for its QoS. The map and the form of a bridge use them.
-//! A click only returns a [`Switch`], which the editor applies.
+//! Shows two switches for a bridge's rule, with the words of the config file: `in out both` for its
+//! direction, and `0 1 2` for its QoS. The map and the form of a bridge use them. A click only
+//! returns a [`Switch`], which the editor applies.
 
 use egui::{Align2, CursorIcon, Id, Rect, Role, Sense, Ui, WidgetInfo};
 

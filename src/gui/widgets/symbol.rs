@@ -49,7 +49,6 @@ pub(crate) fn wrong(painter: &Painter, rect: Rect, fill: Color32, colour: Color3
     painter.circle_filled(centre + vec2(0.0, 3.2), 1.1, colour);
 }
 
-/// An arrow from `from` to `to` with a filled head.
 pub(crate) fn arrow(painter: &Painter, from: Pos2, to: Pos2, stroke: Stroke, dashed: bool) {
     let vector = to - from;
     if vector.length() < 1.0 {

@@ -107,13 +107,12 @@ fn notes(system: &System) -> impl Iterator<Item = &Mistake> {
     system.nodes.iter().flat_map(|node| &node.conf.notes)
 }
 
-/// If a mistake may not exist in the real system: its lower severity, and the rest of the
-/// sentence "you can ignore this if …". The *site* tells where the broker runs, for example in
-/// a container whose script writes the missing file.
+/// If a mistake may not exist in the real system: its lower severity, and the rest of the sentence
+/// "you can ignore this if …". For example, the script of a container may write a missing file.
 fn doubt(conf: &Config, mistake: &Mistake) -> Option<(Severity, String)> {
     let site = conf.site()?;
     let refuses_all = mistake.kind == MistakeKind::RefusesAll;
-    if refuses_all && !conf.origins.unread_includes.is_empty() {
+    if refuses_all && !conf.origins.unread.includes.is_empty() {
         return Some((Severity::Note, "an included file has the logins".to_owned()));
     }
     if let Some(script) = site.script_for_logins(mistake) {
@@ -142,7 +141,7 @@ fn report_kind<'a>(
     let confs = LazyCell::new(|| {
         let mut by_file: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for conf in system.nodes.iter().map(|node| &node.conf) {
-            for file in conf.files().chain(conf.origins.login_files.iter().map(String::as_str)) {
+            for file in conf.files().chain(conf.origins.access.files.iter().map(String::as_str)) {
                 by_file.entry(file).or_default().push(conf);
             }
         }
@@ -169,8 +168,8 @@ fn report_kind<'a>(
         let at = (mistake.file.as_str(), mistake.line);
         // Brokers of different versions may share the file, each with its own corrections.
         let mut readers = readers.into_iter().flatten();
-        if let Some(correction) =
-            readers.find_map(|conf| Some((*conf, conf.origins.corrections.of(mistake)?.clone())))
+        if let Some(correction) = readers
+            .find_map(|conf| Some((*conf, conf.origins.advice.corrections.of(mistake)?.clone())))
         {
             found.add_corrected(severity, at, what, correction);
             continue;

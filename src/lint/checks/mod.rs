@@ -1,36 +1,25 @@
 //! The list of the linter's checks, and the groups into which their findings fall.
 //!
-//! Each check has a file with a [`Check`]: its id, the explanation for `check --explain`, and the
-//! function that searches the system. A finding is either a *mistake*, or a *loss*: what a correct
-//! system loses in a failure, or by its QoS.
+//! A finding is either a *mistake*, or a *loss*: what a correct system loses in a failure, or by
+//! its QoS.
 
-mod cluster;
-mod dead_rule;
-mod echo;
-mod idle_rule;
-mod loops;
+mod access;
+mod connections;
+mod duplicates;
 mod losses;
 mod mistake;
-mod no_listener;
-mod no_publisher;
-mod odd_name;
-mod one_way_peer;
-mod open_listener;
-mod overlap;
-mod prefix_slash;
-mod refused;
-mod same_client_id;
-mod service;
-mod shadowed;
-mod split_group;
-mod two_ways;
-mod undone;
-mod unreachable;
+mod rules;
 
+use self::access::{no_publisher, open_listener};
+use self::connections::{
+    cluster, no_listener, one_way_peer, refused, same_client_id, service, unreachable,
+};
+use self::duplicates::{echo, loops, overlap, split_group, two_ways};
 use self::losses::{
     burst, default_qos, memory_only, never_queued, no_session, older_mosquitto, qos_cap,
     retain_flag, retained_deletes, second_address,
 };
+use self::rules::{dead_rule, idle_rule, odd_name, prefix_slash, shadowed, undone};
 use super::{Check, Finding, Severity};
 use crate::compat::markers;
 
@@ -73,8 +62,7 @@ pub static CHECKS: &[&Check] = &[
     &mistake::UNSUPPORTED,
 ];
 
-/// The checks that say what a correct system loses in a failure, or by the QoS that was chosen. The
-/// others find mistakes.
+/// The checks that find losses. The others find mistakes.
 const LOSSES: [&Check; 10] = [
     &burst::CHECK,
     &never_queued::CHECK,

@@ -24,8 +24,8 @@ use crate::mqtt::{BridgeRule, BridgeRules, ClientId, Direction, QoS};
 pub(super) const USUAL_QUEUE: usize = 1_000;
 const DAY_S: u32 = 86_400;
 
-/// A change of the settings. The first field is the index of the bridge (link) or the broker
-/// (node) in the system.
+/// A change of the settings. The first field is the index of the bridge or the broker in the
+/// system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::lint) enum Change {
     /// Replaces the rule with this index, or removes it if `new` is none.

@@ -3,7 +3,7 @@
 //! ```text
 //! a check, the table of losses, `--topic` ---> Change ---> Fix, with its Edits and `side_effects`
 //!                                                           |  `verify`: is the finding gone?
-//!                                                           |  `trial`: what is new?
+//!                                                           |  `preview`: what is new?
 //!                                                           v  `safety`: may it be applied unasked?
 //!                                                  advice, and `check --fix`
 //! ```
@@ -14,13 +14,14 @@
 //! A [correction](crate::conf::advice::correction) of the text is a fix without changes. It is never
 //! applied unasked, and only a caller that has the files can try it.
 
+pub(super) mod baseline;
 mod change;
 mod edit;
+pub(super) mod preview;
 pub(super) mod proposals;
 #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only `check` applies fixes unasked"))]
 pub(crate) mod safety;
 pub(super) mod side_effects;
-pub(super) mod trial;
 pub(super) mod verify;
 
 use std::collections::BTreeMap;
@@ -28,8 +29,8 @@ use std::fmt;
 
 pub(super) use self::change::{BridgeOption, BrokerOption, Change, variant_of};
 pub(crate) use self::edit::Edit;
+use self::preview::NewFindings;
 use self::safety::Risk;
-use self::trial::NewFindings;
 use super::system::{Link, System};
 use super::{Finding, Severity};
 use crate::conf::advice::correction::Action;

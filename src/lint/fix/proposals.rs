@@ -1,9 +1,6 @@
 //! Lists the changes that may prevent each cause of lost messages, such as `persistence true` for a
 //! broker that saves nothing. The checks and the table of losses both ask here, so they propose the
 //! same changes. They simulate each proposal before they call it verified.
-//!
-//! A *node* is the index of a broker, and a *link* is a bridge. A config's *site* says how its
-//! broker is deployed, and so whether it has a place for its *store*, the file of its saved state.
 
 use super::{BridgeOption, BrokerOption, Change};
 use crate::broker::event::DropReason;

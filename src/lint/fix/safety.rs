@@ -10,17 +10,12 @@
 //! A fix must pass three tests: its kind can be safe, the files meet the conditions of that kind,
 //! and a simulation with all accepted fixes finds nothing worse. The simulation can only reject a
 //! fix.
-//!
-//! A *node* is a broker, and a *link* a bridge. A *walk* records where one simulated test message
-//! goes, and a *way* what some rules of a bridge lose in a cut. A *gap* is a setting that `check`
-//! did not follow. A config's `site()` says how its broker is deployed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
+use super::baseline::Baseline;
 use super::change::{Hazard, SafeKind, Safety};
-use super::trial::{Counts, NewFindings};
-use super::verify::{with_confs, work};
+use super::preview::Counts;
 use super::{BrokerOption, Change, Edit, Fix, side_effects};
 use crate::compat::markers::is_about_unreadable;
 use crate::conf::MistakeKind;
@@ -28,13 +23,13 @@ use crate::conf::mosquitto::Config;
 use crate::conf::site::{Image, Lead, Location, StoreRival};
 use crate::experiment::{InFlight, Outcome, Retained};
 use crate::files::folder::transaction::Protection;
+use crate::lint::find_all;
 use crate::lint::limits::{Place, gaps_of_bridge, gaps_of_broker};
 use crate::lint::routing::Walks;
 use crate::lint::system::{Link, Node, System};
-use crate::lint::{Finding, find_all};
 use crate::mqtt::{Direction, QoS, Topic};
 
-/// The limit for all simulations together, in the unit of [`work`].
+/// The limit for all simulations together, in the unit of [`Baseline::work`].
 const MAX_WORK: usize = 100_000;
 
 /// Why a fix is only advice.
@@ -134,7 +129,7 @@ pub(crate) fn decide<'a>(
     if parts.is_empty() {
         return Vec::new();
     }
-    let baseline = Baseline::new(system, links);
+    let baseline = Baseline::of(system);
     let decide = |fix: Fix| {
         let risk = baseline
             .risk_in_files(&fix)
@@ -148,7 +143,7 @@ pub(crate) fn decide<'a>(
     let mut decisions: Vec<_> = parts.into_iter().map(decide).collect();
     let mut undecided: Vec<_> =
         decisions.iter_mut().filter(|decision| decision.risk.is_none()).collect();
-    let mut tries_left = (MAX_WORK / work(system, &baseline.walks)).max(1);
+    let mut tries_left = (MAX_WORK / baseline.work()).max(1);
     baseline.simulate(&mut undecided, &mut Vec::new(), &mut tries_left);
     decisions
 }
@@ -187,46 +182,11 @@ struct Sent<'a> {
     qos: QoS,
 }
 
-/// The system before any fix.
-pub(super) struct Baseline<'a> {
-    system: &'a System,
-    links: Vec<Link<'a>>,
-    walks: Arc<Walks>,
-    has_loop: bool,
-    counts: Counts,
-    /// The ids of the findings that are no losses, by their files and lines.
-    mistakes: BTreeMap<(String, usize), &'static str>,
-}
-
-impl<'a> Baseline<'a> {
-    pub(super) fn new(system: &'a System, links: Vec<Link<'a>>) -> Self {
-        let walks = Arc::new(Walks::of(system, None));
-        let found = find_all(system, &walks);
-        let counts = Counts::of_found(&found);
-        let mistakes =
-            found.into_iter().rev().map(|found| found.finding).filter(|finding| !finding.is_loss());
-        let mistakes =
-            mistakes.filter_map(|Finding { id, file, line, .. }| Some(((file, line?), id)));
-        let has_loop = walks.all.iter().any(|walk| !walk.loops.is_empty());
-        Self { system, links, walks, has_loop, counts, mistakes: mistakes.collect() }
-    }
-
+impl Baseline<'_> {
     /// Why `check --fix` would not apply this fix, or a part of it.
     pub(super) fn objection(&self, fix: &Fix) -> Option<Risk> {
         let in_files = parts(fix, &self.links).iter().find_map(|part| self.risk_in_files(part));
         in_files.or_else(|| self.harm(&fix.changes))
-    }
-
-    pub(super) fn new_findings(&self, changes: &[Change]) -> NewFindings {
-        let (fixed, walks) = self.after(changes);
-        Counts::of_found(&find_all(&fixed, &walks)).new_since(&self.counts)
-    }
-
-    fn after(&self, changes: &[Change]) -> (System, Arc<Walks>) {
-        let (_, confs) = Fix::new(self.system, &self.links, changes);
-        let fixed = with_confs(self.system, confs);
-        let walks = Arc::new(Walks::of(&fixed, Some(&self.walks)));
-        (fixed, walks)
     }
 
     /// The first two tests: each change is of a kind that can be safe, and the files meet the
@@ -351,7 +311,7 @@ impl<'a> Baseline<'a> {
             .changes
             .iter()
             .any(|change| matches!(change, Change::Broker(_, BrokerOption::File(_))));
-        let has_unread = |node: &Node| !node.conf.origins.unread_includes.is_empty();
+        let has_unread = |node: &Node| !node.conf.origins.unread.includes.is_empty();
         if site.may_be_included && (names_file || self.system.nodes.iter().any(has_unread)) {
             return Some(Risk::MayBeIncluded(conf.file.clone()));
         }
@@ -391,7 +351,7 @@ impl<'a> Baseline<'a> {
 
     /// What gets worse with these changes.
     fn harm(&self, changes: &[Change]) -> Option<Risk> {
-        let (fixed, after) = self.after(changes);
+        let (_, fixed, after) = self.after(changes);
         if !(self.walks.is_complete && after.is_complete) {
             return Some(Risk::TooLarge);
         }

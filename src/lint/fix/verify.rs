@@ -3,55 +3,46 @@
 //!
 //! The changes are a fix if their finding is gone, and no new one has appeared. If each proposal
 //! brings a new finding, the first that helps is only advised, and names what it brings.
-//!
-//! A *loss* is a finding about messages that a failure would lose. The checks read *walks*: each
-//! records where one simulated test message goes, with a *hop* for each bridge that it crosses.
-//! Brokers are known by their indexes (*sites*). One simulation of a proposal is a *try*.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
+use super::baseline::Baseline;
+use super::preview::{Counts, Previews};
 use super::proposals::Proposals;
-use super::trial::{Counts, Trials};
-use super::{Advised, Change, Changed, Cost, Fix, side_effects, source};
+use super::{Advised, Change, Cost, Fix, side_effects, source};
 use crate::conf::site::Source;
 use crate::lint::routing::Walks;
 use crate::lint::system::{Link, System};
 use crate::lint::{Depth, Finding, Found, find_all};
 use crate::mqtt::Topic;
 
-/// The limit for all tries together, in hops of messages.
+/// The limit for all tries together, in the unit of [`Baseline::work`].
 const MAX_WORK: usize = 15_000;
-/// What a broker and a try cost, in the same unit.
-const BROKER_WORK: usize = 50;
-const TRY_WORK: usize = 300;
 
-/// Gives each of these findings the best of its proposals that is a fix. `counts` are those of all
-/// findings of the system.
+/// Gives each of these findings the best of its proposals that is a fix.
 pub(in crate::lint) fn try_all(
-    system: &System,
-    walks: &Walks,
-    counts: Counts,
+    baseline: Baseline<'_>,
     found: Vec<Found>,
     depth: Depth,
 ) -> Vec<(Finding, Option<Fix>)> {
-    let trials = Trials::new(system);
-    let before = Before { system, links: &trials.links, walks, counts };
-    let mut tries_left = if depth == Depth::Fixes { MAX_WORK / work(system, walks) } else { 0 };
+    let previews = Previews::with_baseline(baseline);
+    let baseline = previews.baseline();
+    let system = baseline.system;
+    let mut tries_left = if depth == Depth::Fixes { MAX_WORK / baseline.work() } else { 0 };
     let confs = system.nodes.iter().map(|node| &node.conf);
     let vernemq: BTreeSet<_> =
         confs.filter(|conf| source(conf) == Source::VerneMq).map(|conf| &conf.file).collect();
     let fixed = found.into_iter().map(|Found { mut finding, proposals, correction }| {
         let tries_before = tries_left;
-        let best = before
+        let best = baseline
             .best_fix(&finding, &proposals, &mut tries_left)
-            .map(|fix| trials.approve(fix))
+            .map(|fix| previews.approve(fix))
             .or_else(|| Fix::of_correction(&finding, correction));
         let is_tried = tries_left < tries_before;
         if let Some(fix) = &best {
             finding.fix = fix.words(&finding.file);
         } else if let Some(changes) = proposals.first() {
-            finding.fix = with_side_effects(finding.fix, system, &trials.links, changes);
+            finding.fix = with_side_effects(finding.fix, system, &baseline.links, changes);
             if is_tried {
                 finding.fix += "; then run `check` again, because that reveals another finding";
             }
@@ -62,7 +53,7 @@ pub(in crate::lint) fn try_all(
         (finding, best, proposals)
     });
     let mut fixed: Vec<_> = fixed.collect();
-    withdraw_conflicting_advice(&mut fixed, before.links);
+    withdraw_conflicting_advice(&mut fixed, &baseline.links);
     fixed.into_iter().map(|(finding, fix, _)| (finding, fix)).collect()
 }
 
@@ -132,13 +123,6 @@ fn empties_bridge(fix: &Fix, links: &[Link<'_>], removed: &mut BTreeSet<(String,
     false
 }
 
-/// What one simulation of a changed system costs.
-pub(super) fn work(system: &System, walks: &Walks) -> usize {
-    TRY_WORK
-        + BROKER_WORK * system.nodes.len()
-        + walks.all.iter().map(|walk| 1 + walk.hops.len()).sum::<usize>()
-}
-
 /// The advice for a config file of VerneMQ, which does not know mosquitto's options.
 fn for_vernemq(finding: &Finding) -> &'static str {
     match finding.id {
@@ -150,15 +134,7 @@ fn for_vernemq(finding: &Finding) -> &'static str {
     }
 }
 
-/// The system before any fix.
-struct Before<'a> {
-    system: &'a System,
-    links: &'a [Link<'a>],
-    walks: &'a Walks,
-    counts: Counts,
-}
-
-impl Before<'_> {
+impl Baseline<'_> {
     /// The proposal that fixes the finding with the mildest drawback. Each simulation uses up one
     /// try.
     fn best_fix(
@@ -169,7 +145,7 @@ impl Before<'_> {
     ) -> Option<Fix> {
         let readable = proposals
             .iter()
-            .filter(|changes| Change::are_readable(changes, self.system, self.links));
+            .filter(|changes| Change::are_readable(changes, self.system, &self.links));
         let rank = |fix: &Fix| if fix.is_only_advice { u8::MAX } else { fix.rank() };
         let mut best: Option<Fix> = None;
         for changes in readable.take(*tries_left) {
@@ -188,10 +164,8 @@ impl Before<'_> {
 
     /// The fix, if the changes remove the finding.
     fn verify(&self, finding: &Finding, changes: &[Change]) -> Option<Fix> {
-        let Self { system, links, walks, counts: old_counts } = self;
-        let (fix, confs) = Fix::new(system, links, changes);
-        let fixed = with_confs(system, confs);
-        let after = Arc::new(Walks::of(&fixed, Some(walks)));
+        let (fix, fixed, after) = self.after(changes);
+        let old_counts = &self.counts;
         let remaining = find_all(&fixed, &after);
         let new_counts = Counts::of_found(&remaining);
         // This is how many findings of the same check may remain.
@@ -213,18 +187,9 @@ impl Before<'_> {
         let hides_losses = ["loop", "refused", "service"].contains(&finding.id);
         let is_only_advice =
             !new_findings.mistakes.is_empty() || !hides_losses && !new_findings.losses.is_empty();
-        let cost = fix.cost.clone().max(cost_in_routes(walks, &after));
+        let cost = fix.cost.clone().max(cost_in_routes(&self.walks, &after));
         Some(Fix { cost, new_findings, is_only_advice, ..fix })
     }
-}
-
-/// The system with these configurations.
-pub(in crate::lint) fn with_confs(system: &System, changed: Changed) -> System {
-    let mut system = system.clone();
-    for (node, conf) in changed {
-        system.nodes[node].conf = conf;
-    }
-    system
 }
 
 /// The worst thing that happens to a message which has reached another broker before.

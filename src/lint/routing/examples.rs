@@ -1,13 +1,13 @@
-//! Chooses the topics of the linter's test messages. `walks.rs` then finds out what happens to
-//! them.
+//! Chooses the *examples*: the topics of the linter's test messages, each with the broker at which
+//! it is published.
 //!
 //! One topic for each rule is not enough: a loop over rules for `a/#` and `+/b` exists only for
 //! `a/b`, and prefixes can rename a topic on its way. So each set of topics that a rule, a shared
 //! subscription or an ACL names is followed backwards through the rules that could bring it there.
-//! A few topics of each resulting set are the examples. A *site* is the index of a broker.
+//! A few topics of each resulting set are chosen.
 //!
-//! For example, if a bridge (a *link*) adds the prefix `far/`, and the receiving broker has a rule
-//! for `far/a/#`, then `a/x` is tried at the sending broker.
+//! If a bridge adds the prefix `far/`, and the receiving broker has a rule for `far/a/#`, then
+//! `a/x` is tried at the sending broker.
 
 use std::collections::{BTreeSet, VecDeque};
 

@@ -9,6 +9,8 @@
 //! `experiment`, and not in a `World`, which costs many times as much.
 
 mod examples;
+mod walker;
 mod walks;
 
-pub(super) use walks::{Delivery, Denial, Hop, Walk, Walker, Walks};
+pub(super) use walker::Walker;
+pub(super) use walks::{Delivery, Denial, Hop, Walk, Walks};

@@ -1,16 +1,13 @@
 //! Runs a load balancer on real sockets: it forwards each new connection to one of its brokers, and
 //! checks their health. [`crate::balancer`] decides which broker is healthy and which is next.
 //!
-//! The balancer does not read the packets that it forwards. It reaches each broker through a cable,
-//! a proxy on which the user can set faults.
+//! The balancer does not read the packets that it forwards. It reaches each broker through a cable.
 //!
 //! ```text
 //! client ---> listener ---> SharedCable ---> broker 1 <---+
 //!                      \--> SharedCable ---> broker 2 <---+--- a check of each, again and again
 //!                                                              (CONNECT, SUBSCRIBE, PUBLISH)
 //! ```
-//!
-//! It owns its listener and its checks, and may use all of `net`.
 
 mod http;
 

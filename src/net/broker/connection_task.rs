@@ -1,6 +1,6 @@
 //! Each connection of a broker has a task that decodes its packets, writes its bytes, and closes it
-//! properly. The task sends packets to the owner, the one task that has the broker's state. The
-//! owner leaves what it cannot write at once in the connection's [`Outbox`].
+//! properly. The [owner](super::owner) handles the packets, and leaves what it cannot write at once
+//! in the connection's [`Outbox`].
 //!
 //! ```text
 //! socket ---> read buffer ---> codec ---> batch ---> owner
@@ -8,7 +8,6 @@
 //! ```
 //!
 //! The task ends only after the owner has closed the outbox, and writes what is left in it first.
-//! It does not handle the packets: the owner does.
 
 use std::convert::Infallible;
 use std::future::pending;

@@ -1,8 +1,7 @@
 //! Keeps the table of a broker's open connections, and encodes the packets that it sends to them.
 //!
-//! Only the owner, the task that has the broker's state, uses the table. It handles events in
-//! rounds. The packets of a round are collected here and go to each connection's [`Outbox`]
-//! together, which saves system calls. A connection is stalled while its outbox is too full.
+//! Only the [owner](super::owner) uses the table. The packets of one of its rounds are collected
+//! here and go to each connection's [`Outbox`] together, which saves system calls.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

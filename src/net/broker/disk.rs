@@ -1,5 +1,5 @@
 //! Imitates a full or slow disk, so that users can see how a running broker copes with it.
-//! [`on_disk`] puts a wrapper between the broker's task (the owner) and its real store. A [`Disk`]
+//! [`on_disk`] puts a wrapper between the [owner](super::owner) and its real store. A [`Disk`]
 //! outlives the restarts of its broker, and its fault lasts until it is cleared.
 //!
 //! ```text

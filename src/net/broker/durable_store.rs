@@ -1,8 +1,6 @@
-//! Connects a running broker with the store that keeps its sessions and messages on disk.
-//!
-//! The broker submits a commit, a batch of changes, through [`DurableStore`]. It learns through
-//! [`StoreReporter`] when the commit is durable, and only then sends the acknowledgements. The
-//! trait lets tests and `disk.rs` replace or wrap the SQLite store.
+//! Connects a running broker with its store. The broker submits a commit through [`DurableStore`],
+//! and learns through [`StoreReporter`] when it is durable. The trait lets tests and `disk.rs`
+//! replace or wrap the SQLite store.
 
 use std::io;
 

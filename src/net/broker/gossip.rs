@@ -1,6 +1,6 @@
-//! Lets the brokers (nodes) of a cluster find each other, by gossip over UDP with the crate
-//! chitchat. A node begins with its seeds, the addresses in its config file. Each node that it
-//! finds is announced to the local broker, which then connects to it over MQTT.
+//! Lets the nodes of a cluster find each other, by gossip over UDP with the crate chitchat. A node
+//! begins with its seeds, the addresses in its config file. Each node that it finds is announced to
+//! the local broker, which then connects to it over MQTT.
 //!
 //! ```text
 //! seeds --- addresses ---> chitchat <--- signed datagrams ---> the other nodes

@@ -1,8 +1,5 @@
-//! Starts the built-in broker on real sockets, and controls it while it runs.
-//!
-//! [`BrokerHandle::start`] spawns the [`Owner`], the one task that has the broker's state, and the
-//! handle talks to that task over channels. Besides a clean stop, it offers the failures that users
-//! try out: a freeze, as of a process that hangs, and a kill, as by a power failure.
+//! Starts the built-in broker on real sockets, and stops, freezes or kills it.
+//! [`BrokerHandle::start`] spawns the [`Owner`], and the handle talks to that task over channels.
 
 use std::collections::BTreeMap;
 use std::io;

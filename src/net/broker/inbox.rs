@@ -1,6 +1,6 @@
-//! Carries events to a broker's owner, the one task that has the broker's state. There are two
-//! channels, so that a flood of packets cannot hold up the reports of the store. [`LocalConnector`]
-//! uses the first to connect a client of this process without a socket.
+//! Carries events to a broker's [owner](super::owner). There are two channels, so that a flood of
+//! packets cannot hold up the reports of the store. [`LocalConnector`] uses the first to connect a
+//! client of this process without a socket.
 //!
 //! ```text
 //! listeners, connections --- NetworkEvent ---> bounded: connections that are too fast must wait

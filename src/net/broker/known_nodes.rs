@@ -1,6 +1,6 @@
-//! Keeps a file with the addresses where other brokers (nodes) of the cluster were found. After a
-//! power failure of all machines, `gossip.rs` finds the nodes with it, even if the seeds, the nodes
-//! that the config file names, do not come back.
+//! Keeps a file with the addresses where other nodes of the cluster were found. After a power
+//! failure of all machines, [`gossip`](super::gossip) finds the nodes with it, even if its seeds do
+//! not come back.
 
 use std::path::PathBuf;
 use std::{fs, io};

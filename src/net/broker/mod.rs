@@ -1,6 +1,5 @@
-//! Runs the built-in broker on real sockets. One task, the `owner`, has the broker's core, which
-//! does no I/O. Other tasks accept clients, read and write connections, and send events to the
-//! owner's `inbox`. Begin with `handle`, which starts all this.
+//! Runs the built-in broker on real sockets. Tasks accept clients, read and write connections, and
+//! send events to the [`owner`]. Begin with `handle`, which starts all this.
 //!
 //! This module does not know `cable` and `balancer`.
 

@@ -1,8 +1,8 @@
 //! Buffers the outgoing bytes of one connection, so that a slow client never blocks the broker.
 //!
-//! The owner, the task that has the broker's state, writes directly to the stream as long as the
-//! other side reads. What does not fit waits here, and the connection's own task writes it. This
-//! file does not depend on MQTT.
+//! The [owner](super::owner) writes directly to the stream as long as the other side reads. What
+//! does not fit waits here, and the connection's own task writes it. This file does not depend on
+//! MQTT.
 //!
 //! ```text
 //! owner: put --------------------------------> stream

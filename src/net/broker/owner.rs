@@ -1,7 +1,5 @@
-//! The owner is the one task that has a running broker's core: the state machine that decides
-//! everything about MQTT, and does no I/O. The owner turns events into inputs for the core, and the
-//! core's outputs into bytes, dials (outgoing connections of bridges) and commits (batches of
-//! changes for the store).
+//! The *owner* is the one task that has a running broker's core. It turns events into inputs for
+//! the core, and the core's outputs into bytes, dials and commits.
 //!
 //! It works in rounds: it handles some events, and then commits and writes for all of them at once.
 //!

@@ -1,7 +1,6 @@
-//! Opens and closes the ports of a running broker as its role changes.
-//!
-//! A standby, the second machine of a redundant pair, keeps its ports closed, so that clients go to
-//! the primary. [`Ports`] remembers the addresses, and binds them again at a takeover.
+//! Opens and closes the ports of a running broker as its role changes. A standby keeps its ports
+//! closed, so that clients go to the primary. [`Ports`] remembers the addresses, and binds them
+//! again at a takeover.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};

@@ -1,7 +1,6 @@
-//! Starts the tasks that accept a broker's clients and that dial (connect) for its bridges.
-//!
-//! They report over channels to the owner, the one task that has the broker's state. The owner
-//! keeps them in [`Tasks`], so that it can freeze them together and end them before it ends.
+//! Starts the tasks that accept a broker's clients and that dial for its bridges. They report to
+//! the [owner](super::owner), which keeps them in [`Tasks`], so that it can freeze them together
+//! and end them before it ends.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -136,8 +135,8 @@ pub(super) struct Dial {
     pub(in crate::net) bridge: BridgeNumber,
     pub(in crate::net) level: ProtocolLevel,
     pub(in crate::net) address: Address,
-    /// The cable (a proxy that injects faults) to dial instead. It gets plain MQTT, and does any
-    /// TLS towards the remote broker itself.
+    /// The cable to dial instead. It gets plain MQTT, and does any TLS towards the remote broker
+    /// itself.
     pub(in crate::net) routed: Option<SocketAddr>,
     pub(in crate::net) tls: Option<Arc<BridgeTls>>,
 }

@@ -26,8 +26,8 @@ pub(crate) struct ClosedPorts {
 }
 
 impl ClosedPorts {
-    /// Watches the addresses for one attempt to connect. Once it has failed, it is counted on
-    /// `cable`, the program's proxy, which keeps the count of its failed attempts.
+    /// Watches the addresses for one attempt to connect. Once it has failed, it is counted on the
+    /// program's `cable`.
     ///
     /// # Errors
     /// If another program has one of the ports.

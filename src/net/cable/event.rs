@@ -1,8 +1,5 @@
-//! Defines what a cable reports about its connections and packets. A cable is a proxy that can
-//! inject faults between a client (the dialer) and a broker.
-//!
-//! The world, which runs all brokers and cables of a system, gives each cable an [`Observer`] and
-//! records the events in its trace. This file does not depend on the trace.
+//! Defines what a cable reports about its connections and packets. The world gives each cable an
+//! [`Observer`], and records the events in its trace. This file does not depend on the trace.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
-//! Forwards one direction of a connection through a cable, the proxy that injects faults between a
-//! client (the dialer) and a broker (the target). A [`Forwarder`] splits the bytes into packets,
-//! and its [`PacketQueue`] decides whether each is delayed, held, dropped, repeated or passed on.
+//! Forwards one direction of a connection through a cable. A [`Forwarder`] splits the bytes into
+//! packets, and its [`PacketQueue`] decides whether each is delayed, held, dropped, repeated or
+//! passed on.
 //!
 //! While no fault is set, whole packets are forwarded as they arrive. The bytes that wait are
 //! limited: to the system's buffers, [`MAX_WAITING_BYTES`] here, and one more packet of any size.

@@ -1,6 +1,5 @@
-//! Accepts the connections of a cable, the proxy between a client or bridge (the dialer) and a
-//! broker (the target). Each connection is forwarded with the faults that are set on a
-//! [`SharedCable`], and its packets are reported to an [`Observer`].
+//! Accepts the connections of a cable. Each connection is forwarded with the faults that are set on
+//! a [`SharedCable`], and its packets are reported to an [`Observer`].
 //!
 //! ```text
 //! dialer ---> listener [ ProxiedConnection, … ] ---> target

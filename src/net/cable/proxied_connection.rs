@@ -1,9 +1,9 @@
-//! Runs one connection through a cable, the proxy that injects faults between a client (the dialer)
-//! and a broker (the target). It has the accepted stream `near`, the dialled stream `far`, and a
-//! [`Forwarder`] for each direction. `far` is a pipe if the target is in this process.
+//! Runs one connection through a [cable](crate::cable). It has the accepted stream `near`, the
+//! dialled stream `far`, and a [`Forwarder`] for each direction. `far` is a pipe if the target is
+//! in this process.
 //!
-//! A cut resets both streams. A silent cable lets nothing pass, and neither end notices. `early`
-//! has the bytes that were read from the dialer before the target was dialled.
+//! A cut resets both streams. `early` has the bytes that were read from the dialer before the
+//! target was dialled.
 //!
 //! ```text
 //! dialer <--- near | Forwarder, out ---> | far ---> target

@@ -1,6 +1,5 @@
 //! Publishes the messages with which `twinboard test` tests a user's program. They go to the broker
-//! on a connection of their own, through a cable (a proxy), which reports them like all other
-//! traffic.
+//! on a connection of their own, through a cable, which reports them like all other traffic.
 
 use std::io;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Imitates a broker that is not ready for clients. `twinboard test` uses it to see whether a
-//! program tries again after a refusal: the program's cable (its proxy) then leads here, and not to
-//! the real broker.
+//! program tries again after a refusal: the program's cable then leads here, and not to the real
+//! broker.
 
 use bytes::BytesMut;
 

@@ -1,4 +1,4 @@
-//! Shares the state of a cable, the proxy that injects faults between a client and a broker.
+//! Shares the state of a cable between tasks.
 //!
 //! Callers set faults on the [`Cable`], and the tasks of its connections watch a [`CableStatus`] to
 //! learn of them. The tasks leave here what the user wants to see: the packets that a fault holds

@@ -1,8 +1,8 @@
 //! Tells apart the clients at a broker's public ports, the ports that its config file names.
 //!
-//! Faults are set on cables (proxies), and all these clients share one cable. With the switchboard,
-//! a single client can still be cut off. And if a user's program has a cable of its own but
-//! connects to the public port, its connection is moved to that cable, so that its faults apply.
+//! All these clients share one cable, and so its faults. With the switchboard, a single client can
+//! still be cut off. And if a user's program has a cable of its own but connects to the public
+//! port, its connection is moved to that cable, so that its faults apply.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;

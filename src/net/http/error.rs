@@ -1,5 +1,5 @@
 //! Turns a failed request to a broker's HTTP interface into its answer: a status code, and a JSON
-//! body that says what was wrong. The handlers in `routes.rs` return this [`Error`].
+//! body that says what was wrong.
 
 use std::fmt::Display;
 

@@ -1,6 +1,5 @@
-//! Lets HTTP clients publish messages and read a broker's status, at a listener with `protocol
-//! http_api`. `server` serves the connections, `routes` has the handlers, and `client` turns a
-//! request into MQTT. Of the rest of `net`, this module uses only `transport`.
+//! Lets HTTP clients publish messages and read a broker's status, at a listener with
+//! `protocol http_api`. Of the rest of `net`, this module uses only `transport`.
 
 pub(super) mod client;
 mod error;

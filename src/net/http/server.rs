@@ -1,10 +1,6 @@
 //! Serves the connections of a listener with `protocol http_api`, and limits their number, size and
 //! time, so that HTTP clients cannot starve the broker. The handlers are in `routes.rs`. They reach
-//! the broker over MQTT, directly or through a cable (a proxy that injects faults).
-//!
-//! ```text
-//! HTTP request ---> RequestClient ---CONNECT, PUBLISH---> cable or broker
-//! ```
+//! the broker over MQTT, directly or through a cable.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -1,9 +1,5 @@
 //! Tests a running broker over TCP, for what its pure core cannot show: split packets, slow
 //! readers, acknowledgements that wait for the store, and how a stop or a kill ends connections.
-//!
-//! [`Client`] sends only what a test tells it to, and has a persistent session. [`Store`] stands in
-//! for the broker's database, and can hold back a commit (a batch of changes). `soon` awaits a
-//! future with a time limit, and `publish` takes a topic, a QoS, a packet id and a payload.
 
 use std::net::SocketAddr;
 use std::time::Duration;

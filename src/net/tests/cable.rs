@@ -1,8 +1,4 @@
-//! Tests a cable, the proxy that injects faults, between plain sockets and in front of a broker in
-//! this process. A cut resets both ends of a connection. A silent cut lets nothing pass until it is
-//! mended, and neither end notices.
-//!
-//! `soon` awaits a future with a time limit.
+//! Tests a cable between plain sockets, and in front of a broker in this process.
 
 use std::net::SocketAddr;
 

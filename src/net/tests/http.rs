@@ -2,7 +2,7 @@
 //! logins, errors, status pages and limits.
 //!
 //! `ask`, `get` and `post` return the status and the body of the response. A [`Client`] at the MQTT
-//! port sees what was published. `soon` awaits a future with a time limit.
+//! port sees what was published.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -252,7 +252,7 @@ async fn health_is_answered_while_there_are_too_many_connections() {
 async fn a_request_can_publish_at_the_other_end_of_a_bridge() {
     let remote = start_broker(Settings::default(), "remote");
     let target = Target::Addr(remote.addresses()[0]);
-    // The bridge connects through a cable: a proxy that can hold back all bytes (a silent cut).
+    // The bridge connects through a cable, so that the test can cut it silently.
     let cable = SharedCable::default();
     let listener = CableListener::start(cable.clone(), target, Observer::disabled());
     let listener = listener.expect("a port");

@@ -1,6 +1,7 @@
-//! Tests brokers and cables (the proxies that inject faults) with real sockets on loopback.
-//! `client` and `store` are helpers for the other files.
+//! Tests brokers and cables with real sockets on loopback. `authority`, `client` and `store` are
+//! helpers for the other files.
 
+mod authority;
 mod broker;
 mod cable;
 mod client;

@@ -1,8 +1,7 @@
-//! Tests TLS and WebSocket at brokers, bridges, balancers and cables (the proxies that inject
-//! faults). Both protocols exist only on the outside: a [`Translator`] turns them into plain MQTT.
-//! Each test makes its own certificates.
+//! Tests TLS and WebSocket at brokers, bridges, balancers and cables. Both protocols exist only on
+//! the outside: a [`Translator`] turns them into plain MQTT.
 //!
-//! The tests' clients use the TLS settings of a bridge. `soon` awaits a future with a time limit.
+//! Each test makes its own certificates. The tests' clients use the TLS settings of a bridge.
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,7 +16,6 @@ use rcgen::{
     KeyIdMethod, KeyPair, RevokedCertParams, SerialNumber,
 };
 use serde_json::Value;
-use tempfile::TempDir;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -29,6 +27,7 @@ use tokio_tungstenite::client_async;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::protocol::Message;
 
+use super::authority::Authority;
 use super::client::{connect, soon};
 use super::http::get;
 use crate::broker::transport::{
@@ -54,64 +53,6 @@ const PING: [u8; 2] = [0xc0, 0x00];
 const PONG: [u8; 2] = [0xd0, 0x00];
 /// A CONNACK without an error.
 const ACCEPTED: [u8; 4] = [0x20, 0x02, 0x00, 0x00];
-
-/// A certificate authority, and a folder with its own certificate (`ca`) and those that it signed.
-struct Authority {
-    folder: TempDir,
-    issuer: Issuer<'static, KeyPair>,
-}
-
-impl Authority {
-    fn new() -> Self {
-        let folder = tempfile::tempdir().expect("a folder");
-        let mut params = CertificateParams::default();
-        let key = KeyPair::generate().expect("a key");
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.distinguished_name.push(DnType::CommonName, "test authority");
-        let certificate = params.self_signed(&key).expect("a certificate");
-        std::fs::write(folder.path().join("ca"), certificate.pem()).expect("written");
-        Self { folder, issuer: Issuer::new(params, key) }
-    }
-
-    fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
-    }
-
-    fn authorities(&self) -> Authorities {
-        Authorities { file: Some(self.path("ca")), ..Authorities::default() }
-    }
-
-    /// A certificate for this host, which is also its common name.
-    fn sign(&self, host: &str, change: impl FnOnce(&mut CertificateParams)) -> Certificate {
-        let mut params = CertificateParams::new([host.to_owned()]).expect("a name");
-        params.distinguished_name.push(DnType::CommonName, host);
-        change(&mut params);
-        let key = KeyPair::generate().expect("a key");
-        let certificate = params.signed_by(&key, &self.issuer).expect("a certificate");
-        let path = self.path(&format!("{host}.key"));
-        let files = Certificate { chain: self.path(host), key: path, issuers: None };
-        std::fs::write(&files.chain, certificate.pem()).expect("written");
-        std::fs::write(&files.key, key.serialize_pem()).expect("written");
-        files
-    }
-
-    /// The settings of a listener whose certificate for `localhost` this authority has signed.
-    fn listener_tls(&self) -> ListenerTls {
-        let certificate = self.sign("localhost", |_| {});
-        ListenerTls { certificate, oldest: TlsVersion::V12, clients: None }
-    }
-
-    /// The settings of a client that trusts only this authority, and has no certificate itself.
-    fn client_tls(&self) -> BridgeTls {
-        BridgeTls {
-            authorities: self.authorities(),
-            certificate: None,
-            any_host: false,
-            oldest: TlsVersion::V12,
-            protocol: None,
-        }
-    }
-}
 
 fn mqtt_over_tls(tls: ListenerTls) -> Transport {
     Transport { protocol: Protocol::Mqtt, tls: Some(tls) }

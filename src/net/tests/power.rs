@@ -1,5 +1,4 @@
-//! Tests a broker that is frozen, which means that it hangs with its connections open, and a broker
-//! whose disk is slow.
+//! Tests a frozen broker, and a broker whose disk is slow.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Replaces a broker's SQLite store with one in memory. A test can hold back its commits (batches
-//! of changes), to see what the broker does while they are not durable yet.
+//! Replaces a broker's SQLite store with one in memory. A test can hold back its commits, to see
+//! what the broker does while they are not durable yet.
 
 use std::sync::{Arc, Mutex};
 

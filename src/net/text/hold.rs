@@ -1,9 +1,7 @@
-//! Queues the text clients of a standby until it takes over.
+//! Queues the [text clients](super) of a standby until it takes over.
 //!
-//! A text client sends lines such as `PUBLISH|topic|payload` in place of MQTT. A standby is the
-//! second machine of a redundant broker, and serves nobody until the primary fails. A client may
-//! come to it before it has noticed that failure, so the client gets a [`Place`] in the
-//! [`TextHold`].
+//! A client may come to the standby before that has noticed the primary's failure, so the client
+//! gets a [`Place`] in the [`TextHold`].
 //!
 //! After the takeover, the clients take turns: first the subscribers, so that they miss nothing,
 //! then the publishers in the order in which they connected. This file keeps the order and the

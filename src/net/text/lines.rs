@@ -1,6 +1,5 @@
-//! Parses and writes the lines of a listener with `protocol text`, which is for clients without an
-//! MQTT library. They send `PUBLISH|topic|payload`, `SUBSCRIBE|filter` or `PING`, and get each
-//! message as a line with its payload. This file has no sockets.
+//! Parses and writes the lines of [text clients](super), which need no MQTT library. This file has
+//! no sockets.
 
 use bytes::{Bytes, BytesMut};
 use thiserror::Error;

@@ -1,6 +1,6 @@
-//! Serves a client that sends lines of text in place of MQTT, at a listener with `protocol text`. A
-//! [`Session`] translates the lines, so that the broker, or the cable (a proxy) in front of it,
-//! sees an ordinary MQTT client.
+//! Serves a *text client*, which sends lines of text in place of MQTT, at a listener with
+//! `protocol text`. A [`Session`] translates the lines, so that the broker or its cable sees an
+//! ordinary MQTT client.
 //!
 //! ```text
 //! client                       Session                      cable or broker

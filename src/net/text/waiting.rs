@@ -1,9 +1,8 @@
-//! Reads and keeps the lines of one text client while it waits at a standby.
+//! Reads and keeps the lines of one [text client](super) while it waits at a standby.
 //!
-//! A text client sends lines such as `PUBLISH|topic|payload` in place of MQTT. A standby is the
-//! second machine of a redundant broker, and acknowledges nothing before it takes over. If that
-//! does not happen in time, a line expires and the client gets an error; only subscriptions stay.
-//! `hold.rs` limits the memory of all waiting clients, and decides whose turn it is.
+//! The standby acknowledges nothing before it takes over. If that does not happen in time, a line
+//! expires and the client gets an error; only subscriptions stay. `hold.rs` limits the memory of
+//! all waiting clients, and decides whose turn it is.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Accepts TCP connections, and continues after errors. Brokers call [`accept`] in their own loop.
-//! Proxies (cables and balancers) use [`Server`], which also runs a task for each connection. This
-//! file depends on none of them.
+//! Cables and balancers use [`Server`], which also runs a task for each connection. This file
+//! depends on none of them.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener as StdListener};

@@ -1,6 +1,5 @@
-//! Opens ("dials") the outgoing TCP connections of bridges and of cables, the proxies that inject
-//! faults. It looks up a host's name, tries each of its addresses within one time limit, and
-//! explains a failure in words for the user.
+//! Opens the outgoing TCP connections of bridges and cables. It looks up a host's name, tries each
+//! of its addresses within one time limit, and explains a failure in words for the user.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};

@@ -1,11 +1,6 @@
-//! A pipe is a connection inside this process. It replaces TCP between a broker and the proxy
-//! (cable) in front of it, which saves system calls. It also carries the plain MQTT of a client
-//! that uses TLS, WebSocket, HTTP or text.
-//!
-//! ```text
-//! end --- bytes, then shutdown or reset ---> end
-//!     <--- bytes, then shutdown or reset ---
-//! ```
+//! A pipe is a connection inside this process. It replaces TCP between a broker and the cable in
+//! front of it, which saves system calls. It also carries the plain MQTT of a client that uses TLS,
+//! WebSocket, HTTP or text.
 //!
 //! It ends as a TCP connection does on one machine: bytes that were written before a shutdown or a
 //! reset can still be read. Dropping an end shuts the connection down, but resets it if bytes are

@@ -1,6 +1,6 @@
-//! Gives a TCP socket and a pipe inside this process one interface, so that brokers and proxies
-//! work with either. A stream can end with an orderly shutdown, or with a reset, which imitates a
-//! crash or a cut connection. This file does not depend on MQTT.
+//! Gives a TCP socket and a [pipe](super::pipe) one interface, so that brokers and cables work with
+//! either. A stream can end with an orderly shutdown, or with a reset, which imitates a crash or a
+//! cut connection. This file does not depend on MQTT.
 
 use std::io;
 use std::net::Shutdown;

@@ -1,6 +1,6 @@
-//! Passes bytes between a client or remote broker that uses TLS or WebSocket (the outside) and an
-//! in-process pipe with plain MQTT (the inside). So the broker, and the cable that injects faults
-//! in front of it, need to know neither protocol. The handshakes are in `net/handshakes.rs`.
+//! Passes bytes between a client or broker that uses TLS or WebSocket (the outside) and a pipe with
+//! plain MQTT (the inside). So brokers and cables need to know neither protocol. The handshakes are
+//! in `net/handshakes.rs`.
 //!
 //! ```text
 //! outside <--- TLS, WebSocket ---> Translation <--- Pipe ---> cable or broker

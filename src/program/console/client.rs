@@ -1,7 +1,6 @@
-//! The state machine that imitates one `mosquitto_pub` or `mosquitto_sub`, whose command line the
-//! user has typed in the lab's console. It publishes or subscribes as the [`Line`] says, and
-//! finishes when the real tool would exit. It prints nothing: `world/console` derives the tool's
-//! output from the recorded packets.
+//! The program that imitates one `mosquitto_pub` or `mosquitto_sub`. It publishes or subscribes as
+//! the [`Line`] says, and finishes when the real tool would exit. It prints nothing:
+//! `world/console` derives the tool's output from the recorded packets.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,6 @@
-//! Splits a `mosquitto_pub` or `mosquitto_sub` command line, typed in the lab's console, into its
-//! tool and its flags, as a shell and these tools do. The table of flags also gives the `--help`
-//! text. What the values mean in MQTT is left to `line`. [mosquitto_pub(1) and mosquitto_sub(1),
-//! version 2]
+//! Splits a line of the console into its tool and its flags, as a shell and the real tools do. The
+//! table of flags also gives the `--help` text. What the values mean in MQTT is left to `line`.
+//! [mosquitto_pub(1) and mosquitto_sub(1), version 2]
 
 use super::Tool::{self, Pub, Sub};
 use crate::program::passwords;

@@ -1,7 +1,5 @@
-//! Parses a `mosquitto_pub` or `mosquitto_sub` command line that the user has typed in the lab's
-//! console. `flags` splits the text. This file checks the values, and turns them into a [`Line`]:
-//! where to connect, with which session, and what to publish or subscribe to. It also formats
-//! received messages as `mosquitto_sub` prints them.
+//! Checks the values of a console line's flags, and turns them into a [`Line`]. This file also
+//! formats received messages as `mosquitto_sub` prints them.
 
 use std::fmt::Display;
 use std::ops::RangeInclusive;

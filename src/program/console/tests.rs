@@ -1,4 +1,4 @@
-//! Tests how the `mosquitto_pub` and `mosquitto_sub` command lines of the lab's console are parsed.
+//! Tests how the lines of the console are parsed.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! The program kind `counter`: a test publisher that sends 1, 2, 3 … at a rate or on request, so
-//! that a subscriber (the `tally`) can detect losses and duplicates.
+//! that a tally can detect losses and duplicates.
 //!
 //! ```text
 //! rate, PublishNumbers ---> next number ---> unacknowledged ---> Acknowledged

@@ -1,5 +1,5 @@
-//! The counting programs. [`COUNTER`] publishes 1, 2, 3 …, and [`TALLY`] shows which numbers
-//! arrived, are missing, or came twice or late. Sensor states cannot show a duplicate; numbers can.
+//! The counting programs, [`COUNTER`] and [`TALLY`]. They exist because sensor states cannot show a
+//! duplicate, and numbers can.
 //!
 //! ```text
 //! Counter: {"n": 17, "run": "3f9a07c1"} ---> brokers, bridges ---> Tally: ReceivedNumbers per run

@@ -1,7 +1,6 @@
-//! Remembers which of a counter's numbers 1, 2, 3 … have arrived, so that the test subscriber
-//! (`tally`) can tell a late message from a duplicate. A *run* is the sequence since one start of
-//! the counter. Only the ranges of missing numbers are stored, so that a long run takes little
-//! memory.
+//! Remembers which numbers of one [run](super) have arrived, so that a tally can tell a late
+//! message from a duplicate. Only the ranges of missing numbers are stored, so that a long run
+//! takes little memory.
 //!
 //! Counting starts at the first number that arrives: a client that subscribes late cannot know
 //! whether there were earlier numbers, so they are not missing.

@@ -1,6 +1,5 @@
-//! The program kind `tally`: a test subscriber for the numbers 1, 2, 3 … that a `counter`
-//! publishes. Each start of a counter begins a new *run* at 1, so the tally follows each run of
-//! each topic separately, and shows these sums:
+//! The program kind `tally`: a test subscriber that checks the numbers of counters. It follows each
+//! [run](super) on each topic separately, and shows these sums:
 //!
 //! - `received`: different numbers that arrived.
 //! - `missing`: numbers between the lowest and the highest of a run that did not arrive. A number

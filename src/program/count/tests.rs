@@ -1,10 +1,7 @@
-//! Tests of the counter, a program that publishes 1, 2, 3 …, and of the tally, which subscribes to
-//! these numbers and reports those that are missing, duplicated or out of order.
+//! Tests of the counter and the tally.
 //!
-//! There is no broker: a test gives a program its inputs at chosen times. Settings (`keys`) are
-//! TOML, as in `scenario.toml`. A program's `deadline` is when it next wants `Input::Time`, and
-//! `Token(n)` stands for the publication of the number n. A *run* is the sequence of numbers since
-//! one start of a counter.
+//! There is no broker: a test gives a program its inputs at chosen times. `Token(n)` stands for the
+//! publication of the number n.
 
 use std::time::Duration;
 

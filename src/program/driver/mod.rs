@@ -9,9 +9,8 @@
 //! [`Input`] and [`super::Output`] contain. Only `client` and `outbox` use rumqttc; `session_client` has the programs with
 //! MQTT 5 and those of the console, and `http` those that send HTTP requests.
 //!
-//! A *program* is an MQTT client written as a pure state machine. [`spawn`] starts its task, whose
-//! main loop is `Task::run`. `ProgramHost` gives the program its inputs, and reports its state. The
-//! traits `Connection` and `Outbox` hide which MQTT client is used.
+//! The main loop is `Task::run`. The traits `Connection` and `Outbox` hide from it which MQTT
+//! client is used.
 
 mod client;
 mod handle;
@@ -20,7 +19,7 @@ mod outbox;
 mod session_client;
 
 #[cfg(test)]
-mod mosquitto;
+mod mosquitto_tests;
 #[cfg(test)]
 mod peer;
 #[cfg(test)]

@@ -1,6 +1,6 @@
-//! A scripted broker for the tests of the driver, which connects programs to brokers. A test holds
-//! the broker's end of a TCP connection, and sends and expects each packet as raw bytes. `kind` is
-//! always the first byte of a packet.
+//! A scripted broker for the tests of the driver. A test holds the broker's end of a TCP
+//! connection, and sends and expects each packet as raw bytes. `kind` is always the first byte of a
+//! packet.
 
 use std::time::Duration;
 

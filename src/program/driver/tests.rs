@@ -1,11 +1,8 @@
 //! Tests of the driver with a scripted broker. The tests write each packet of the broker, so that
 //! they can trigger every known problem of rumqttc.
 //!
-//! The *driver* is the task that connects a program, a pure state machine, to a broker through
-//! rumqttc. A test holds both sides of it. `bench` controls the program, and sees each input that
-//! the program gets. `peer` is the broker's end of the TCP connection: `expect_publish` returns the
-//! packet id, `answer` sends an acknowledgement, and `complete` finishes a QoS 2 handshake. A
-//! `Token` is the number by which a program knows one of its publications.
+//! A test holds both sides of the driver: a [`Bench`] for the program, and a [`Peer`] for the
+//! broker.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;

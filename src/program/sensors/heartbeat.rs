@@ -19,9 +19,6 @@ pub(crate) const HEARTBEAT: &str = "heartbeat";
 /// The key with the topics of other heartbeats, each with the sensors that depend on it.
 pub(crate) const CONFIRMED_BY: &str = "confirmed_by";
 
-/// How the topics of heartbeats begin in the files for real machines.
-pub(crate) const TOPICS: &str = "twinboard/heartbeat/";
-
 /// The keep-alive interval of the connections that receive heartbeats. They send little else, so
 /// only a ping tells them that the other machine has restarted.
 pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(10);
@@ -30,11 +27,6 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// A source is gone after this many whole intervals without a heartbeat. A new process waits as
 /// long before its first one, so that a service that keeps crashing does not look alive.
 const TIMEOUT_TICKS: u32 = 5;
-
-/// Whether a topic or a pattern is one of [`TOPICS`]. A bridge may have added a prefix.
-pub(crate) fn is_heartbeat(topic: &str) -> bool {
-    topic.contains(TOPICS)
-}
 
 /// Time is counted in ticks. A process that was held up has only one tick for that time, and so it
 /// reads the heartbeats that wait for it before it misses them.

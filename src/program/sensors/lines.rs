@@ -2,8 +2,7 @@
 //! payload: `{"sensor_2": false}`.
 //!
 //! `cli/windows/sensor_pipe.rs` exchanges these lines with the user's script. This file only parses
-//! and writes them. A script can set the program's *own* sensors, but not those that the program
-//! shows of other boards.
+//! and writes them. A script can set only the program's own sensors.
 
 use serde_json::{Map, Value};
 

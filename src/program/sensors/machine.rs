@@ -1,7 +1,6 @@
-//! The state machine of a board with sensors. It publishes the values of its *own* sensors, and
-//! shows those of other boards. It has no disk, so after a start it restores its values from
-//! retained and queued messages. It knows that all of these have arrived when its *fence*, a
-//! message to itself, comes back. A sensor's *place* is its index in the settings.
+//! The state machine of a board with sensors. It has no disk, so after a start it restores its
+//! values from the retained and queued messages that arrive before its [`Fence`]. It publishes its
+//! state again on each connection, so the client's queue is never the only copy.
 //!
 //! ```text
 //! Connected -> SUBSCRIBE -> SUBACK -> fence … fence back: merge what each topic said last, publish
@@ -19,7 +18,7 @@
 //!
 //! Start reading at `handle`, near the end: it applies one input, and then publishes the topics
 //! that are marked `must_publish`. A topic with the setting `always` causes publications even if
-//! its message changes nothing. `defect::is_planted` is false, except in tests that plant a bug.
+//! its message changes nothing.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -1,6 +1,9 @@
 //! `sensors`: a board with sensors of its own, or one that shows those of others. Users describe the sensors and their
 //! topics in `scenario.toml`; the monitors and the display of the built-in scenarios are described in the same way.
 //!
+//! A program's *own* sensors can be clicked, and it publishes their values. The others have the key
+//! `of`, which names their board, and the program learns their values from messages.
+//!
 //! ```text
 //! settings (this file) ---> machine: clicks, times, messages ---> publications, states
 //!                                          |

@@ -2,12 +2,11 @@
 //! as plain text. A device reports a failed sensor with `null` or `nan`. From a board that passes on the values of
 //! others, null only means that it does not know a value.
 //!
-//! This file does not know who sends the messages or what they change.
+//! [`parse`] finds the values at the keys that the topic's settings name (`air.celsius`), and
+//! converts each to its sensor's type, so that `"ON"` becomes `true`. If that fails, an [`Unread`]
+//! tells the user which setting would help.
 //!
-//! [`encode`] writes a payload. [`parse`] reads one in two steps: it finds the values at the keys
-//! that the topic's settings name (`air.celsius`), and converts each to its sensor's type, so that
-//! `"ON"` becomes `true`. If that fails, an [`Unread`] tells the user why, and which setting would
-//! help.
+//! This file does not know who sends the messages or what they change.
 
 use std::fmt;
 
@@ -37,8 +36,8 @@ pub const MAX_BYTES: usize = 64 * 1024;
 /// The value of a sensor that has failed, however its device has said that.
 pub(super) const FAILED: &str = "nan";
 
-/// The values in a message, each with the *place* of its sensor: the index in the board's list of
-/// sensors, or `None` if this board does not show that sensor.
+/// The values in a message, each with the [place](super::SensorSettings::sensors) of its sensor, or
+/// `None` if this board does not show that sensor.
 pub(crate) type Found = Vec<(Option<usize>, Value)>;
 
 /// Writes the known values of a topic's sensors, by their places.

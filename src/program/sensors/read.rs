@@ -1,9 +1,6 @@
 //! Reads the keys of a board with sensors in `scenario.toml` (`sensors`, `topics` and so on) into its
 //! [`SensorSettings`]. Mistakes are collected in the [`Keys`], and a function returns `None` if it cannot go on.
 //!
-//! A board has its *own* sensors, which can be clicked, and may show those of other boards, which
-//! have the key `of`. Topics refer to a sensor by its *place*, its index in `sensors`.
-//!
 //! ```toml
 //! sensors = [{ name = "air", range = [0, 40] }, { name = "door", of = "hall" }]
 //! topics = [{ topic = "air", publish = true }, { topic = "door", from = "hall" }]

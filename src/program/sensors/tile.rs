@@ -1,5 +1,5 @@
-//! A tile shows one sensor of another board in a window. This file reads the messages of a tile as its program would,
-//! so that the lab can compare the tile with what was published.
+//! Reads the messages of a tile for another board's sensor as its program would, so that the lab
+//! can compare the tile with what was published.
 
 use std::time::Duration;
 

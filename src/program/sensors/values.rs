@@ -1,8 +1,7 @@
 //! The values of one sensor: which it can take, which comes next, and how a window shows them.
 //!
-//! A simulated sensor is a switch, a number in a range, or one of a list of values ([`Values`]).
-//! Each value counts as OK or KO (not OK). A click or a timer moves a sensor to its [`next_value`],
-//! and a script or a message asks for a value through [`Sensor::value_for`].
+//! A click or a timer moves a sensor to its [`next_value`], and a script or a message asks for a
+//! value through [`Sensor::value_for`].
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,21 +1,14 @@
-//! Tests of the monitors and the display together, on two perfect brokers with a perfect bridge.
+//! Tests the monitors and the display of the dual board together, in the [`model`].
 //!
-//! The model keeps what a broker with persistence keeps: retained messages, sessions and the queues
-//! of the bridge. A seeded random generator chooses each next step, so that unexpected orders are
-//! tested too. Every retained publication is checked.
-//!
-//! The monitors are the programs card 1, with sensors 1 to 3, and card 2, with sensors 4 to 6. A
-//! click switches a sensor between OK and KO. Each test kills and starts parts, and `check` then
-//! asserts that no acknowledged click is lost. `run` delivers all messages, and `run_some` only a
-//! few, so that the next action meets messages on their way. `sample::of` keeps only some of the
-//! cases, unless `TWINBOARD_FULL` is set.
+//! Each test kills and starts parts, and then checks that no acknowledged click is lost. `run_some`
+//! delivers only a few messages, so that the next action meets others on their way.
 
 mod hazards;
 mod model;
 
 use super::SensorName;
 use crate::testing::sample;
-use model::{Part, World};
+use model::{Model, Part};
 
 const PARTS: [Part; 6] =
     [Part::Card1, Part::Card2, Part::Display, Part::Broker1, Part::Broker2, Part::Bridge];
@@ -31,34 +24,34 @@ fn sequences(length: usize) -> Vec<Vec<Part>> {
     sequences(length - 1).into_iter().flat_map(longer).collect()
 }
 
-/// A world in which all parts run and sensors 1 and 4 are KO.
-fn running(seed: u64) -> World {
-    let mut world = World::new(seed);
+/// A model in which all parts run and sensors 1 and 4 are KO.
+fn running(seed: u64) -> Model {
+    let mut model = Model::new(seed);
     for part in PARTS {
-        world.start(part);
+        model.start(part);
     }
-    world.run();
-    world.click(SensorName::from(1));
-    world.click(SensorName::from(4));
-    world.run();
-    world.check();
-    world
+    model.run();
+    model.click(SensorName::from(1));
+    model.click(SensorName::from(4));
+    model.run();
+    model.check();
+    model
 }
 
 #[test]
 fn successive_restarts() {
     for sequence in sequences(2).into_iter().chain(sample::of(sequences(3))) {
-        let mut world = running(1);
+        let mut model = running(1);
         for (turn, part) in (1..).zip(&sequence) {
-            world.kill(*part);
-            world.run();
+            model.kill(*part);
+            model.run();
             // One sensor of each card is clicked while the part is down.
-            world.click(SensorName::from(turn));
-            world.click(SensorName::from(turn + 3));
-            world.run();
-            world.start(*part);
-            world.run();
-            world.check();
+            model.click(SensorName::from(turn));
+            model.click(SensorName::from(turn + 3));
+            model.run();
+            model.start(*part);
+            model.run();
+            model.check();
         }
     }
 }
@@ -67,26 +60,26 @@ fn successive_restarts() {
 fn overlapping_restarts() {
     for (number, sequence) in sample::of((0..).zip(sequences(2).into_iter().chain(sequences(3)))) {
         for seed in 0..8 {
-            let mut world = running(1_000 * number + seed);
+            let mut model = running(1_000 * number + seed);
             let clicked = SensorName::from(1 + u8::try_from(seed % 6).expect("below six"));
             for part in &sequence {
-                world.kill(*part);
-                world.run_some();
+                model.kill(*part);
+                model.run_some();
             }
-            world.click(clicked.clone());
-            world.run_some();
+            model.click(clicked.clone());
+            model.run_some();
             let mut starts = sequence.clone();
             if seed % 2 == 1 {
                 starts.reverse();
             }
             for part in starts {
-                world.start(part);
-                world.run_some();
+                model.start(part);
+                model.run_some();
                 // This is a sensor of the other card.
-                world.click(SensorName::from(7 - clicked.number().expect("a number")));
+                model.click(SensorName::from(7 - clicked.number().expect("a number")));
             }
-            world.run();
-            world.check();
+            model.run();
+            model.check();
         }
     }
 }
@@ -94,18 +87,18 @@ fn overlapping_restarts() {
 #[test]
 fn programs_are_killed_while_they_restore() {
     for seed in sample::of(0..400) {
-        let mut world = running(seed);
+        let mut model = running(seed);
         for turn in 0..6 {
             let part =
                 [Part::Card1, Part::Card2, Part::Display][(turn + usize::from(seed % 2 == 1)) % 3];
             for _ in 0..=seed % 3 {
-                world.kill(part);
-                world.start(part);
-                world.run_some();
+                model.kill(part);
+                model.start(part);
+                model.run_some();
             }
         }
-        world.run();
-        world.check();
+        model.run();
+        model.check();
     }
 }
 
@@ -127,21 +120,21 @@ fn the_whole_application_restarts_in_every_order() {
         rest.iter().flat_map(with_first).collect()
     }
     for (seed, order) in sample::of((0..).zip(orders(&PARTS))) {
-        let mut world = running(seed);
-        world.click(SensorName::from(2));
-        world.run_some();
+        let mut model = running(seed);
+        model.click(SensorName::from(2));
+        model.run_some();
         for part in PARTS {
-            world.kill(part);
+            model.kill(part);
         }
         for part in order {
-            world.start(part);
+            model.start(part);
             if seed % 3 == 0 {
-                world.run();
+                model.run();
             } else {
-                world.run_some();
+                model.run_some();
             }
         }
-        world.run();
-        world.check();
+        model.run();
+        model.check();
     }
 }

@@ -1,14 +1,13 @@
-//! A model of two perfect brokers, a perfect bridge and three programs, which runs step by step.
-//!
-//! The tests in this folder use it to run the programs of the built-in scenario `dual-board`
-//! without sockets: a monitor with three sensors on each of two boards, and a display of all six.
+//! A model of the dual board without sockets: its three programs, two perfect brokers and a perfect
+//! bridge. It keeps what a broker with persistence keeps: retained messages, sessions and the
+//! queues of the bridge.
 //!
 //! ```text
 //! card 1 (sensors 1-3) -- broker 1 == bridge == broker 2 -- card 2 (sensors 4-6), display
 //! ```
 //!
 //! The bridge carries `sensors/card1` to broker 2, and `sensors/all` back. A test starts and kills
-//! parts and clicks sensors, and [`World::run`] then moves the messages in a seeded random order.
+//! parts and clicks sensors, and [`Model::run`] then moves the messages in a seeded random order.
 //! The model panics when a state is lost. It checks that:
 //!
 //! - a retained state is replaced only by a later click, never by a default or an older state;
@@ -26,12 +25,12 @@ use crate::program::tests::{ALL_TOPIC, CARD1_TOPIC};
 use crate::program::{Input, Output, Program, ProgramState, SensorName};
 use crate::random::next_simple;
 
-// The *slots* of the programs: their indexes in `World::slots`.
+// The *slots* of the programs: their indexes in `Model::slots`.
 pub(super) const CARD1_SLOT: usize = 0;
 pub(super) const CARD2_SLOT: usize = 1;
 const DISPLAY_SLOT: usize = 2;
 
-// The indexes in `World::brokers`.
+// The indexes in `Model::brokers`.
 pub(super) const BROKER1: usize = 0;
 pub(super) const BROKER2: usize = 1;
 
@@ -91,7 +90,7 @@ enum Step {
 }
 
 /// The modelled system, and what the checks remember about it.
-pub(super) struct World {
+pub(super) struct Model {
     seed: u64,
     random: u64,
     now: Duration,
@@ -111,7 +110,7 @@ pub(super) struct World {
     log: Vec<String>,
 }
 
-impl World {
+impl Model {
     pub(super) fn new(seed: u64) -> Self {
         let slot =
             |broker| ProgramSlot { broker, program: None, online: false, outbox: VecDeque::new() };

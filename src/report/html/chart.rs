@@ -1,5 +1,5 @@
 //! Draws the two charts of the HTML report as SVG: a histogram of the delivery times on a
-//! logarithmic scale, and a plot of when a subscriber received each numbered test message.
+//! logarithmic scale, and a plot of when a tally received each number.
 
 use std::time::Duration;
 

@@ -1,6 +1,5 @@
-//! Draws a ladder (a sequence diagram) as SVG: a column for each client or broker, and an arrow for
-//! each packet. Arrows of lost packets end with a cross. The HTML report shows one for each
-//! violation.
+//! Draws the ladder of a breach for the HTML report, as SVG. Arrows of lost packets end with a
+//! cross.
 
 use super::svg::{Svg, to_f64, truncate, width};
 use crate::trace::PacketOutcome;

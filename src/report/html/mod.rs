@@ -1,8 +1,5 @@
 //! Writes the report of a run as one HTML file without scripts, fonts or links to other files.
 //! Pictures are inline SVG. It has a light and a dark style, and one for printing.
-//!
-//! The methods of `Page` append its sections. A *breach* is a violation of a guarantee of MQTT, and
-//! its *ladder* is the sequence diagram of the packets that show it.
 
 mod chart;
 pub mod handout;

@@ -1,8 +1,5 @@
 //! Tests the HTML report of a run: its content is escaped, its tags match, and it needs no other
 //! file.
-//!
-//! The page has a timeline with a bar for each disturbance, such as a killed process or a fault on
-//! a *cable* (the lab's proxy on a connection). Nothing runs here: the tests make up the events.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Draws the timeline of the HTML report as SVG: the script's steps, and a lane for each board,
-//! program or cable (a connection on which faults can be set) that was disturbed. A bar shows how
-//! long a disturbance lasted: from the [`Mark`] that breaks something to the one that heals it.
+//! program or cable that was disturbed. A bar shows how long a disturbance lasted: from the
+//! [`Mark`] that breaks something to the one that heals it.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
-//! Draws the system for the HTML report, as SVG. The boards (machines) are boxes side by side, with
-//! a chip for each program. Below them, each bridge is an arrow from the board that connects to the
-//! board that accepts the connection, with the bridge's rules.
+//! Draws the system for the HTML report, as SVG. The boards are boxes side by side, with a chip for
+//! each program. Below them, each bridge is an arrow from the board that connects to the board that
+//! accepts the connection, with the bridge's rules.
 
 use super::svg::{Svg, to_f64, width};
 use crate::report::detail::{BoardReport, BridgeReport, Topology};

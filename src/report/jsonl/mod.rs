@@ -1,6 +1,5 @@
-//! Saves a trace, the record of all packets and events of a run, as JSON lines: a header, then one
-//! entry in each line. Reading gives back the same entries; packets are decoded again from their
-//! bytes.
+//! Saves a trace as JSON lines: a header, then one entry in each line. Reading gives back the same
+//! entries; packets are decoded again from their bytes.
 //!
 //! ```text
 //! {"format":"twinboard trace","version":3,"scenario":"counting",…}

@@ -1,9 +1,5 @@
-//! Tests the file format of a *trace*, the record of all packets and events of a run: a header
-//! line, and then one JSON line for each entry. A trace must be the same after writing and reading,
-//! and an error must say what is wrong with a file.
-//!
-//! `fixtures` has the sample traces; `both_versions` means MQTT 3.1.1 and 5. A header is made of
-//! the scenario's name and the offset from UTC in seconds.
+//! Tests that a trace is the same after writing and reading, and that an error says what is wrong
+//! with a file. The sample `both_versions` has MQTT 3.1.1 and 5.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -87,8 +83,7 @@ fn bridged() -> Sim {
     sim
 }
 
-/// The *verdict* says whether messages were lost or duplicated. It is made from a *ledger*, which
-/// reads nothing but the trace.
+/// The ledger reads nothing but the trace, so a file must give the verdict of its run.
 #[test]
 fn a_trace_that_was_read_gives_the_same_verdict() {
     let sim = bridged();

@@ -1,6 +1,4 @@
-//! Writes the trace of a run as a `.pcapng` file that Wireshark opens and decodes as MQTT. The
-//! packets were seen at *cables*: the links between clients and brokers, on which faults can be
-//! set.
+//! Writes the trace of a run as a `.pcapng` file that Wireshark opens and decodes as MQTT.
 //!
 //! ```text
 //! Section Header

@@ -3,8 +3,7 @@
 //! the crates `pcap-file` and `etherparse`, and tshark.
 //!
 //! In the sample `both_versions`, the clients `old` (MQTT 3.1.1) and `new` (MQTT 5) talk to
-//! `board1`. The *cable* of `old`, the lab's proxy on its connection, drops, delays and repeats a
-//! packet, and is then cut.
+//! `board1`. The cable of `old` drops, delays and repeats a packet, and is then cut.
 
 use std::collections::BTreeMap;
 use std::process::Command;

@@ -1,9 +1,7 @@
-//! Runs one *schedule*, a list of timed user actions and failures, in a simulated system (a
-//! *world*), and judges the result.
+//! Runs one [schedule](super) in a simulated world, and judges the result.
 //!
 //! After the last step, all faults are repaired. Then the system must *settle*: all clients and
-//! bridges connect, and no message stays in flight. And its verdict must have no *breach*, which is
-//! a broken promise such as an acknowledged message that never arrived.
+//! bridges connect, and no message stays in flight. And its verdict must have no breach.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

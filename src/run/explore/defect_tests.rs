@@ -1,6 +1,5 @@
-//! Mutation tests for the search with random *schedules* of user actions and failures. A [`Defect`]
-//! is a deliberate bug that a test can switch on (*plant*), and the search must find each within a
-//! few seeds.
+//! Mutation tests for the search with random schedules, which must find each planted [`Defect`]
+//! within a few seeds.
 //!
 //! The scenarios' programs do not use wills, clean sessions and MQTT 5; the tests of `world::sim`
 //! cover these.

@@ -1,8 +1,7 @@
 //! Tries every order of the next few deliveries, with every cut and power failure between them.
 //!
-//! This is a small model checker. A state is a clone of the simulated system (a *world*), and
-//! states with the same fingerprint are visited once. A path has at most one fault. It fails if a
-//! *promise* is broken, for example by the loss of an acknowledged message.
+//! This is a small model checker. A state is a clone of the world, and states with the same
+//! fingerprint are visited once. A path has at most one fault, and fails if it breaks a promise.
 //!
 //! The search starts after the first command of the scenario's script. After the given number of
 //! deliveries, time continues as usual, everything is repaired, and the result is judged.

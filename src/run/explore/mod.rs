@@ -1,5 +1,4 @@
-//! Searches for simulated runs in which a system breaks a *promise*, for example by losing an
-//! acknowledged message or by delivering one of QoS 2 twice.
+//! Searches for simulated runs in which a system breaks a promise.
 //!
 //! A *schedule* is a list of user actions and failures with their times. [`search`] tries a random
 //! one for each seed, and [`shrink`] reduces one that fails. [`exhaustive`] tries every order of

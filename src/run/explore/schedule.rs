@@ -1,10 +1,9 @@
-//! Creates the random *schedules* with which a simulated system is searched for lost or duplicated
-//! messages: lists of user actions and failures with their times. A seed always gives the same
-//! schedule, so the order of the random draws must not change.
+//! Creates random [schedules](super). A seed always gives the same schedule, so the order of the
+//! random draws must not change.
 //!
 //! Half of the failures happen within milliseconds of a user action, while its handshakes are in
 //! progress, because that is when messages get lost. Each failure is repaired later, so several may
-//! overlap. Network faults are set on a *cable*, the link of a program or a bridge.
+//! overlap.
 
 use std::time::Duration;
 

@@ -1,7 +1,5 @@
-//! Searches a range of seeds for runs that fail, for example by losing a message. Each seed gives a
-//! random *schedule* of user actions and failures, which is simulated and judged.
-//!
-//! The search advances in batches on several threads, so that its caller can show progress.
+//! Searches a range of seeds for random [schedules](super) that fail. The search advances in
+//! batches on several threads, so that its caller can show progress.
 
 use std::ops::Range;
 use std::sync::Arc;

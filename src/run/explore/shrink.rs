@@ -1,6 +1,5 @@
-//! Reduces a failing *schedule*, a random list of timed user actions and failures, to a small one
-//! that still fails in the same way, as a property-testing library shrinks its input. A user then
-//! has to read only the steps that matter. Each candidate is simulated with the original seed.
+//! Reduces a failing [schedule](super) to a small one that still fails in the same way, so that a
+//! user has to read only the steps that matter. Each candidate is simulated with the original seed.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

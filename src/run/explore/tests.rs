@@ -1,9 +1,5 @@
-//! Checks the search for failing runs. Random *schedules* of user actions and failures must not
-//! break the built-in scenarios, a shrunk schedule must need each of its steps, and no result may
-//! depend on the number of threads.
-//!
-//! A run fails if it breaks a *promise*, for example by losing an acknowledged message, or if the
-//! system does not recover.
+//! Checks the search for failing runs. Random schedules must not break the built-in scenarios, a
+//! shrunk schedule must need each of its steps, and no result may depend on the number of threads.
 
 use std::ops::Range;
 use std::sync::Arc;

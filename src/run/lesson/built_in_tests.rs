@@ -1,9 +1,5 @@
 //! Checks the built-in lessons. What they claim must also hold for mosquitto, both simulated and
 //! real.
-//!
-//! A lesson has *tasks*: questions, and exercises (`Answer::Change`), whose solution replaces a
-//! text in a file or is a line for the console. `check` and `Checker` play tasks, and report each
-//! claim that does not hold.
 
 use super::*;
 use crate::conf::builtin::LESSONS;

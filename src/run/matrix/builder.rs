@@ -1,10 +1,5 @@
-//! Builds the scenario and the config files for a trial of `twinboard matrix`, which compares how
-//! brokers get through one fault. The trials that cut a QoS 2 exchange at each packet are made
-//! here, too.
-//!
-//! A *board* is a host with a broker. The *counter* publishes numbered messages, and the *tally*
-//! subscribes and counts them. A *cable* is the link of a client or a bridge, on which faults are
-//! set.
+//! Builds the scenario and the config files for a trial of `twinboard matrix`. The trials that cut
+//! a QoS 2 exchange at each packet are made here, too.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,15 +1,9 @@
-//! The trials with which `twinboard matrix` compares brokers. Each is a small scenario in which one
-//! thing goes wrong, and becomes one row of the table. (`run::trials` tests clients instead.)
+//! The trials with which `twinboard matrix` compares brokers. Each is a small scenario, and becomes
+//! one row of the table. To add one, add it to a function that [`all`] calls.
 //!
-//! In most of them, a *counter* publishes numbered messages, and a *tally* subscribes and counts
-//! them. Two numbers arrive before the fault, so `publish(3)` is followed by `counted(5)`. Faults
-//! are set on a *cable*, the link of a client or a bridge, on which `Out` leads away from the side
-//! that connects.
-//!
-//! To add a trial, add it to a function that [`all`] calls.
-//!
-//! The number after the name in `one_board(name, 2)` is the QoS. A tally that is stopped counts
-//! from zero when it starts again.
+//! Most have a counter and a tally. Two numbers arrive before the fault, so `publish(3)` is
+//! followed by `counted(5)`. A tally that is stopped counts from zero when it starts again. The
+//! number in `one_board(name, 2)` is the QoS.
 
 mod builder;
 

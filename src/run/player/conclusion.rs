@@ -1,8 +1,5 @@
-//! Evaluates a run after the last step of its script.
-//!
-//! The player lets the messages in flight arrive, and checks the scenario's *expectations*: the
-//! conditions that must hold at the end. Then it asks the *world*, which runs the brokers and
-//! programs, for its *verdict*. That lists violations (`breaches`), such as a lost message.
+//! Evaluates a run after the last step of its script. The player lets the messages in flight
+//! arrive, checks the scenario's expectations, and then asks the world for its verdict.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,15 +1,9 @@
-//! Plays the script of a scenario: steps such as "stop the broker" and "wait two seconds".
-//!
-//! A *world* runs the brokers and programs, in real or in simulated time. It carries out commands,
-//! and shows its state in *snapshots*. [`Script`] decides what comes next; the [`ScriptPlayer`]
-//! does the sending and the waiting.
+//! Plays the script of a scenario in either world. [`Script`] decides what comes next, and the
+//! [`ScriptPlayer`] does the sending and the waiting.
 //!
 //! ```text
 //! steps --> Script --> Command --> ScriptTarget (a world) --> Snapshot --> Script ...
 //! ```
-//!
-//! `conclusion.rs` evaluates the run after its last step. `virtual_time.rs` makes a simulated world
-//! a [`ScriptTarget`].
 
 mod conclusion;
 mod virtual_time;

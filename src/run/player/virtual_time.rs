@@ -1,8 +1,5 @@
-//! Lets a script be played in simulated time.
-//!
-//! The player of a script waits for *snapshots* of the world that runs the brokers and programs. In
-//! a simulated world, nothing happens by itself. So this file turns each wait into a jump: it
-//! simulates up to the time of the next snapshot that matters, and takes that snapshot.
+//! Lets a script be played in a simulated world, where nothing happens by itself. Each wait becomes
+//! a jump: the world is simulated up to the time of the next snapshot that matters.
 
 use std::convert::Infallible;
 use std::sync::Arc;

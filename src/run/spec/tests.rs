@@ -1,5 +1,5 @@
-//! Checks that a [`RunSpec`], which defines a simulated run, is the same after it was saved as a
-//! file or a link and read again, and that damaged or outdated ones get a clear message.
+//! Checks that a [`RunSpec`] is the same after it was saved as a file or a link and read again, and
+//! that damaged or outdated ones get a clear message.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

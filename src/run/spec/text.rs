@@ -1,4 +1,4 @@
-//! Writes and reads a [`RunSpec`], which has all that is needed to repeat a simulated run.
+//! Writes and reads a [`RunSpec`].
 //!
 //! A saved run is a TOML file like the one below. The *compact string* in a link is the same text,
 //! compressed with zlib and encoded as Base64, after the prefix `tb1:`.

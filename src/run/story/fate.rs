@@ -1,16 +1,10 @@
 //! Answers "what has become of my click?" for the window: where the last change of a sensor, or the
 //! last message of a program, is now, and why. For example, "Sensor 2 = KO" is queued for a bridge.
 //!
-//! A sensor belongs to its *owner*, a program or a device. Other programs, the *viewers*, show it
-//! on *tiles*. A *lane* is the history of a sensor's values in one program.
-//!
-//! This file finds the message that carries the change, and the causes inside a viewer: it has
-//! ignored the payload, or another message has overwritten the state. `way.rs` finds the causes on
-//! the way there.
-//!
-//! The [`Follower`] looks up a message's *journey*: all that has happened to it. A [`Way`] holds
-//! the journeys of one change, and a [`Position`] says where that is now. Events may be recorded
-//! slightly out of order, so comparisons allow for `REORDERED_TIME`.
+//! This file finds the message that carries the change, and the causes inside the viewer of a
+//! [`Tile`]: it has ignored the payload, or another message has overwritten the state. [`Way`]
+//! finds the causes on the way there. Events may be recorded slightly out of order, so comparisons
+//! allow for `REORDERED_TIME`.
 
 use std::time::Duration;
 
@@ -60,8 +54,8 @@ pub(crate) struct Fate {
     pub began: Duration,
     /// Since when it has been where it is now.
     pub since: Duration,
-    /// The state of the hop (one leg of the message's journey) that the caption describes. None if
-    /// no hop explains it, as when a program is the cause.
+    /// The state of the hop that the caption describes. None if no hop explains it, as when a
+    /// program is the cause.
     pub state: Option<HopState>,
     /// The message that carries the change; none before that is published.
     pub journey: Option<JourneyKey>,

@@ -1,13 +1,9 @@
-//! Checks the [`Fate`] of a click or a message: the explanation of where it is now, and why.
+//! Checks the [`Fate`] of a click or a message. The tests match types; `tests/golden/fates.txt` has
+//! the words.
 //!
-//! Most tests use the simulated dual board, where a click on sensor 2 must cross a bridge, and
-//! change the bridge's rule or disturb its link. They match types; `tests/golden/fates.txt` has the
-//! words.
-//!
-//! Sensor 2 belongs to `card1_monitor` on board 1, which publishes `sensors/card1`. Board 2 fetches
-//! that with the rule `sensors/card1 in 2`, for its own monitor and the display. `SimLab` runs such
-//! a system. A fate's `state` is that of the *hop*, the leg of the way, at which the message is
-//! now.
+//! Most use the dual board, and change the bridge's rule or disturb its cable. Sensor 2 belongs to
+//! `card1_monitor` on board 1, which publishes `sensors/card1`. Board 2 fetches that with the rule
+//! `sensors/card1 in 2`, for its own monitor and the display.
 
 use super::{Fate, Subject, Tone};
 use crate::broker::event::DropReason;

@@ -1,10 +1,9 @@
-//! Plays a short run in simulated time, and turns it into a *story*: a list of *scenes*, such as
-//! "the bridge is cut" or "the message is queued", which a lesson animates on the map of the
-//! system. Two stories can be compared, to show what a changed setting does. Nothing here draws.
+//! Plays a short run in simulated time, and turns it into a *story*: a list of [`Scene`]s, which a
+//! lesson animates on the map. Two stories can be compared, to show what a changed setting does.
+//! Nothing here draws.
 //!
-//! Scenes are made from the trace of packets and events, and from *journeys*, each of which follows
-//! one message from its publisher to all receivers. For a system that is still running, a [`Fate`]
-//! tells in the same words what has become of the user's last click.
+//! For a system that is still running, a [`Fate`] tells in the same words what has become of the
+//! user's last click.
 //!
 //! ```text
 //! System, steps ---> World ---> trace, journeys ---> scenes ---> Story

@@ -1,9 +1,8 @@
-//! The types of a [`Scene`]: one moment of a run that the window shows on the map of the system,
-//! with a caption. It is a step of the script, a packet on a *cable* (the link of a program or a
-//! bridge to its broker), or the place where a message waits or ends.
+//! A [`Scene`] is one moment of a run that the window shows on the map, with a caption: a step of
+//! the script, a packet on a cable, or the place where a message waits or ends.
 //!
-//! Messages that fare alike share one scene. A *counter* is a test publisher of numbered messages,
-//! and the numbers that one step makes it publish are a *burst*: "10 numbers (1 to 10) on count".
+//! Messages that fare alike share one scene. The numbers that one step makes a counter publish are
+//! a *burst*: "10 numbers (1 to 10) on count".
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -42,6 +41,7 @@ impl Place {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Tone {
     Step,
+    /// Ordinary traffic, such as a packet to a broker.
     Normal,
     /// A message has reached a program.
     Delivered,
@@ -106,8 +106,8 @@ impl Caption {
         Self::new(Place::At(id.to_string()), tone, words)
     }
 
-    /// The caption of a hop (one leg of a message's journey) at which the message waits or ends, so
-    /// that there is no packet to show. `state` is its present state or an earlier one.
+    /// The caption of a hop at which the message waits or ends, so that there is no packet to show.
+    /// `state` is its present state or an earlier one.
     pub(super) fn of_hop(journey: &Journey, hop: &Hop, state: &HopState, system: &System) -> Self {
         let broker = journey.sender_of(hop).map(Endpoint::name);
         let cable = hop.to.cable();

@@ -1,13 +1,10 @@
 //! Shortens the story of a run to what a learner has to see.
 //!
-//! Even a small run has dozens of *scenes*: steps, packets, and places where a message waits or
-//! ends. [`deciding`] chooses about ten that answer the lesson's question, to be animated.
-//! [`result`] chooses the few that stay on the map afterwards. The *readers* of the [`Focus`] are
-//! the programs that the question is about.
+//! Even a small run has dozens of [`Scene`]s. [`deciding`] chooses about ten that answer the
+//! lesson's question, to be animated. [`result`] chooses the few that stay on the map afterwards.
+//! The [`Focus`] says which programs the question is about.
 //!
 //! A scene's `place.id()` names a program, a broker or a bridge, and is empty for the whole system.
-//! Its *tone* is its kind: a packet to a broker is `Normal`, a message to a program `Delivered`,
-//! and a message that nobody wants `Ends`.
 
 use std::time::Duration;
 

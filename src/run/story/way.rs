@@ -1,11 +1,10 @@
-//! Follows one change, such as a click on a sensor, from the program that made it (the *owner*) to
-//! the programs that should show it (the *viewers*). It says that the change was delivered, or
-//! where it has stopped and why. `fate.rs` uses this for the captions in the window.
+//! Follows one change, such as a click on a sensor, from its owner to the programs that should show
+//! it. It says that the change was delivered, or where it has stopped and why. `fate.rs` uses this
+//! for the captions in the window.
 //!
-//! A *journey* is all that has happened to one message: its *visits* at brokers, and a *hop* for
-//! each leg to a broker, a bridge or a subscriber. A change may need several journeys, because a
-//! viewer may publish the state again for others. If several hops have not arrived, the one nearest
-//! to the viewer that misses the change is the explanation.
+//! A change may need several [`Journey`]s, because a viewer may publish the state again for others.
+//! If several hops have not arrived, the one nearest to the viewer that misses the change is the
+//! explanation.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

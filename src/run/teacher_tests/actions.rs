@@ -1,9 +1,5 @@
-//! Generates the random classroom demos on which the tests compare Twinboard's broker with
-//! mosquitto.
-//!
-//! A demo is a sequence of [`Act`]s on the *dual board*, the built-in system of two bridged brokers
-//! with sensors. [`Files`] turns each act into a command, and rewrites the bridge's config file for
-//! it if necessary.
+//! Generates random classroom demos: sequences of [`Act`]s on the dual board. [`Files`] turns each
+//! act into a command, and rewrites the bridge's config file for it if necessary.
 
 use std::sync::Arc;
 

@@ -1,13 +1,11 @@
 //! Plays random classroom demos on Twinboard's broker and on mosquitto, and compares how they end.
 //!
-//! The system is the *dual board*: two brokers with a bridge, and programs that show each other's
-//! sensors on *tiles*. A demo clicks sensors, edits the bridge and stops parts. Both brokers must
+//! A demo clicks sensors of the dual board, edits its bridge and stops its nodes. Both engines must
 //! end with the same displays and retained messages, unless the *label* that explains a wrong tile
 //! says that mosquitto differs. `TWINBOARD_DEMOS=0..200` chooses the seeds.
 //!
 //! At the start, the bridge's rule 0 is `sensors/card1 in 2`, and rule 1 is `sensors/all out 2`.
 //! `Click(2)` turns sensor 2 from OK to KO, which must cross by rule 0 to reach `global_display`.
-//! `Engine::Native` is Twinboard's broker.
 
 mod actions;
 

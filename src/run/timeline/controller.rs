@@ -1,10 +1,8 @@
-//! The playback controls of a simulated run: play, pause, speed, jumps, sharing and saving.
+//! The playback controls of a [`Timeline`]: play, pause, speed, jumps, sharing and saving.
 //!
-//! A [`Timeline`] is a simulated run that can go to any of its moments. The [`Controller`] lets it
-//! follow the real time, carries out the requests of a window, and makes the snapshots that the
-//! window shows. `worker.rs` drives it in a thread, and the web version once per frame. Long
-//! requests are done in slices of a few *turns* (events or commands), so that they can be
-//! abandoned.
+//! The [`Controller`] carries out the requests of a window, and makes the snapshots that it shows.
+//! `worker.rs` drives it in a thread, and the web version once per frame. Long requests are done in
+//! slices, so that they can be abandoned.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -14,20 +12,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Moment, Timeline, TimelineEntry};
+use super::marks::Marks;
+use super::what_if::WhatIf;
+use super::{Moment, Timeline};
+use crate::conf::scenario::StepAction;
 use crate::conf::scenario::lesson::LESSON_FILE;
-use crate::conf::scenario::{StepAction, StepTarget};
-use crate::experiment::Failure;
 use crate::files::folder::Folder;
-use crate::program;
 use crate::run::spec::{HOST, ManualStep, RunSpec};
-use crate::system::command::{to_command, to_step_action};
-use crate::system::run_control::{
-    FailureOutcome, Mark, MarkKind, RunControl, RunStatus, Shared, Speed,
-};
+use crate::system::command::to_step_action;
+use crate::system::run_control::{FailureOutcome, RunControl, RunStatus, Shared, Speed};
 use crate::system::{Command, System};
-use crate::trace::Event;
-use crate::verdict::{Counts, Verdict};
 use crate::world::Snapshot;
 use crate::world::request::{LiveRequest, Request};
 
@@ -46,39 +40,6 @@ enum LongRequest {
     /// Plays the run until this time.
     CatchUp(Duration),
     WhatIf(WhatIf),
-}
-
-/// Finds what each failure of a broker, a balancer or a bridge would lose now.
-struct WhatIf {
-    failures: Vec<Failure>,
-    /// One for each failure that has been simulated so far.
-    outcomes: Vec<FailureOutcome>,
-    /// The counts at the end of the run without any failure.
-    baseline: Counts,
-}
-
-impl WhatIf {
-    fn new(timeline: &Timeline) -> Self {
-        let mut failures = Failure::all(timeline.system());
-        failures.retain(|failure| !matches!(failure, Failure::Kill(StepTarget::Program(_))));
-        Self { failures, outcomes: Vec::new(), baseline: timeline.conclusion().0.counts }
-    }
-
-    /// Simulates the next failure. Returns false if none is left.
-    fn try_next(&mut self, timeline: &Timeline) -> bool {
-        let Some(failure) = self.failures.get(self.outcomes.len()) else { return false };
-        let lost = |counts: &Counts| counts.lost + counts.lost_on_the_way;
-        let doubled = |counts: &Counts| counts.doubled + counts.repeats;
-        let command = to_command(&failure.steps()[0]);
-        let counts = timeline.verdict_after(command.clone(), Failure::TIME).counts;
-        self.outcomes.push(FailureOutcome {
-            failure: failure.to_string(),
-            command,
-            lost: lost(&counts).saturating_sub(lost(&self.baseline)),
-            doubled: doubled(&counts).saturating_sub(doubled(&self.baseline)),
-        });
-        true
-    }
 }
 
 /// A timeline and how its time passes. It reads no clock: the caller passes the real time.
@@ -105,55 +66,6 @@ pub struct Controller {
     fresh_starts: u64,
     /// The address of the web page, for links.
     pub page: String,
-}
-
-/// The marks of the time slider.
-#[derive(Default)]
-struct Marks {
-    /// Clicks and faults.
-    commands: Vec<Mark>,
-    /// How many trace entries have been searched for `commands`.
-    read: usize,
-    /// The violations that the verdict has at the latest simulated moment.
-    breaches: Vec<Mark>,
-    /// Both kinds of marks, sorted.
-    all: Arc<[Mark]>,
-}
-
-impl Marks {
-    fn update(&mut self, timeline: &Timeline, verdict: &Verdict) {
-        let entries = timeline.known_entries();
-        if entries.len() < self.read {
-            // A command has removed the known future.
-            *self = Self::default();
-        }
-        let is_latest = timeline.moment() == timeline.known();
-        if self.read == entries.len() && !is_latest {
-            return;
-        }
-        for TimelineEntry { entry, .. } in &entries[self.read..] {
-            let kind = match &entry.event {
-                event if event.is_command() => MarkKind::Fault,
-                Event::Program { program, event: program::Event::Sensor { sensor, .. } }
-                    if timeline.system().has_button(program, sensor) =>
-                {
-                    MarkKind::Click
-                }
-                _ => continue,
-            };
-            self.commands.push(Mark { at: entry.at, kind });
-        }
-        self.read = entries.len();
-        if is_latest {
-            let entries = verdict.breaches.iter().filter_map(|breach| breach.entries.last());
-            let breaches = entries.map(|entry| Mark { at: entry.at, kind: MarkKind::Breach });
-            self.breaches = breaches.collect();
-        }
-        let mut all: Vec<_> = self.commands.iter().chain(&self.breaches).copied().collect();
-        all.sort_unstable();
-        all.dedup();
-        self.all = all.into();
-    }
 }
 
 impl Controller {

@@ -6,18 +6,18 @@
 //!                  checkpoints               +--- Command: changes the run and its RunSpec
 //! ```
 //!
-//! A [`RunSpec`] defines the run. It advances in *turns*, each of which is one event or one
-//! command, and its *position* is their number so far. The *known* part is what has been simulated,
-//! which reaches beyond the present after a step back.
+//! A [`RunSpec`] defines the run, which advances in [turns](SimRun::position). The *known* part is
+//! what has been simulated, which reaches beyond the present after a step back.
 //!
 //! To go back, the run is restored from the nearest checkpoint and played forward. The trace
 //! entries are kept, because the same run always has the same ones.
 //!
-//! Stepping skips *facts*, the entries that only record what no packet shows. A *notable* entry is
-//! one that the trace does not class as a detail.
+//! Stepping skips facts. A *notable* entry is one that the trace does not class as a detail.
 
 mod controller;
+mod marks;
 mod sim_run;
+mod what_if;
 
 #[cfg(test)]
 mod tests;

@@ -1,17 +1,21 @@
-//! Advances a simulated system (a *world*) one *turn* at a time: one event, or one command. The
-//! timeline keeps clones of a run as checkpoints, to go back in time.
+//! Advances a simulated world one [turn](SimRun::position) at a time. The timeline keeps clones of
+//! a run as checkpoints, to go back in time.
 //!
-//! Commands come from the scenario's script, or from a schedule of timed steps that replaces it,
-//! and from the steps that a user did by hand. Their order is fixed, so that a run can be repeated
-//! exactly.
+//! Commands come from the scenario's script, or from a schedule that replaces it, and from the
+//! user's manual steps. A saved run must repeat exactly, so of several things that are due at the
+//! same time, the first in this list goes first:
 //!
-//! ```text
-//! the order at one time:
-//! manual steps after their turn --> events of the world --> scheduled steps --> script
-//! ```
+//! 1. a manual step, once the run has reached the turn after which the user did it,
+//! 2. an event of the world,
+//! 3. a scheduled step,
+//! 4. the script's check of a snapshot,
+//! 5. a manual step whose turn has not come, as can happen in an edited file.
+//!
+//! There is one exception. If the clock has to advance to a time that has events, the first of them
+//! advances it, and so goes before any manual step of that time.
 //!
 //! The script sees snapshots as often as in [`ScriptPlayer`](crate::run::player::ScriptPlayer), so
-//! it sends the same commands at the same times. A clone continues independently.
+//! it sends the same commands at the same times.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,6 +49,14 @@ struct ActiveScript {
     script: Script,
     /// When the script gets its next snapshot.
     next_check: Duration,
+}
+
+/// What can be due at a time.
+enum Due {
+    ManualStep,
+    Event,
+    ScheduledStep,
+    ScriptCheck,
 }
 
 impl SimRun {
@@ -135,7 +147,6 @@ impl SimRun {
                 self.execute(command);
                 return true;
             }
-            let next_event_at = self.world.next_at();
             let Some(next) = self.next_at() else {
                 if let Some(until) = until {
                     self.world.run_until(until);
@@ -149,7 +160,7 @@ impl SimRun {
                 self.world.run_until(until);
                 return false;
             }
-            if next_event_at.is_some_and(|at| at <= next) {
+            if self.world.next_at().is_some_and(|at| at <= next) {
                 self.position += 1;
                 return self.world.step_until(next);
             }
@@ -202,45 +213,56 @@ impl SimRun {
         self.world.execute(command);
     }
 
-    /// The command of the next scheduled or manual step, if it is due. A manual step waits for the
-    /// turn after which the user did it, and a scheduled one for all events of its time.
+    /// What goes first of all that is due now, in the order that the head of this file lists.
+    fn first_due(&self) -> Option<Due> {
+        let is_due = |at: Duration| at <= self.now();
+        let manual_step = self.manual_steps.get(self.manual_done).filter(|step| is_due(step.at));
+        if manual_step.is_some_and(|step| step.after_turn <= self.position) {
+            Some(Due::ManualStep)
+        } else if self.world.next_at().is_some_and(is_due) {
+            Some(Due::Event)
+        } else if self.next_scheduled_at().is_some_and(is_due) {
+            Some(Due::ScheduledStep)
+        } else if self.next_check().is_some_and(is_due) {
+            Some(Due::ScriptCheck)
+        } else if manual_step.is_some() {
+            Some(Due::ManualStep)
+        } else {
+            None
+        }
+    }
+
+    /// If a manual or scheduled step goes first now, counts it as done and returns its command.
     fn take_due_command(&mut self) -> Option<Command> {
-        let now = self.now();
-        let no_event_due = self.world.next_at().is_none_or(|at| at > now);
-        let scheduled = self.schedule.get(self.schedule_done);
-        let scheduled = scheduled.filter(|step| no_event_due && step.at.unwrap_or_default() <= now);
-        let manual = self.manual_steps.get(self.manual_done).filter(|step| step.at <= now);
-        let check_is_due = || self.next_check().is_some_and(|at| at <= now);
-        if let Some(step) = manual
-            // An edited file may name a turn that is never reached. Then the step's time decides.
-            && (step.after_turn <= self.position()
-                || no_event_due && scheduled.is_none() && !check_is_due())
-        {
-            let command = to_command(&step.action);
-            self.manual_done += 1;
-            return Some(command);
+        match self.first_due()? {
+            Due::ManualStep => {
+                let command = to_command(&self.manual_steps[self.manual_done].action);
+                self.manual_done += 1;
+                Some(command)
+            }
+            // A message that loops for ever ends the schedule.
+            Due::ScheduledStep if self.world.has_endless_loop() => {
+                self.schedule = self.schedule[..self.schedule_done].into();
+                None
+            }
+            Due::ScheduledStep => {
+                let command = to_command(&self.schedule[self.schedule_done].action);
+                self.schedule_done += 1;
+                Some(command)
+            }
+            Due::Event | Due::ScriptCheck => None,
         }
-        let command = to_command(&scheduled?.action);
-        // A message that loops for ever ends the schedule.
-        if self.world.has_endless_loop() {
-            self.schedule = self.schedule[..self.schedule_done].into();
-            return None;
-        }
-        self.schedule_done += 1;
-        Some(command)
     }
 
     /// The time of the next event or step, if there is any.
     pub fn next_at(&self) -> Option<Duration> {
-        let times = [self.world.next_at(), self.next_step_at(), self.next_check()];
+        let manual = self.manual_steps.get(self.manual_done).map(|step| step.at);
+        let times = [manual, self.world.next_at(), self.next_scheduled_at(), self.next_check()];
         times.into_iter().flatten().min()
     }
 
-    fn next_step_at(&self) -> Option<Duration> {
-        let scheduled =
-            self.schedule.get(self.schedule_done).map(|step| step.at.unwrap_or_default());
-        let manual = self.manual_steps.get(self.manual_done).map(|step| step.at);
-        scheduled.into_iter().chain(manual).min()
+    fn next_scheduled_at(&self) -> Option<Duration> {
+        self.schedule.get(self.schedule_done).map(|step| step.at.unwrap_or_default())
     }
 
     fn next_check(&self) -> Option<Duration> {

@@ -1,10 +1,6 @@
-//! Checks that a [`Timeline`], a simulated run that can be rewound, is deterministic: it has the
-//! same trace of packets and events after going back, after being saved and read, and as a plain
-//! run of the same steps. A *turn* is one event or one command.
-//!
-//! A timeline's *position* is the number of its turns so far. It plays the scenario's script,
-//! unless `with_steps` replaces that. Most tests use `dual-board`: two bridged brokers with three
-//! sensors each.
+//! Checks that a [`Timeline`] is deterministic: it has the same trace after going back, after being
+//! saved and read, and as a plain run of the same steps. It plays the scenario's script, unless
+//! `with_steps` replaces that.
 
 use std::fmt::Write as _;
 

@@ -1,7 +1,5 @@
-//! Plays a [`Timeline`], a simulated run that can be paused and rewound, in a thread. A window
-//! sends it requests and gets snapshots, just as with a system that
-//! [`live::start`](crate::world::live::start) runs in real time. While the run is paused, the
-//! thread sleeps.
+//! Plays a [`Timeline`] in a thread. A window sends it requests and gets snapshots, just as with
+//! the [live world](crate::world::live::start). While the run is paused, the thread sleeps.
 //!
 //! ```text
 //! Request --> thread "timeline" --> Snapshot with RunStatus

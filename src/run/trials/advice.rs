@@ -1,7 +1,7 @@
 //! Words the fix for each problem that `twinboard test` finds in a client.
 //!
-//! A fix has up to three parts: what to do in terms of MQTT, how to do it with the usual library of
-//! the program's language, and an option of the test that may help. For example: "subscribe after
+//! A fix has up to three parts: what to do in terms of MQTT, how to do it with the program's
+//! library if that is known, and an option of the test that may help. For example: "subscribe after
 //! each connection (paho: in `on_connect`)". A fix asks for nothing that the program was seen to do
 //! already.
 

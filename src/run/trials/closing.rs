@@ -1,8 +1,7 @@
 //! Makes the list at the end of the report of `twinboard test`: each problem once, the worst first.
 //!
-//! A test exposes a client to several failures (*trials*), and one mistake often shows in many of
-//! them. The general checks of `crate::verdict`, which read the client's packets, may find it once
-//! more. This file merges such repetitions.
+//! One mistake often shows in many trials, and [`crate::verdict`] may find it once more in the
+//! client's packets. This file merges such repetitions.
 
 use std::cmp::Reverse;
 

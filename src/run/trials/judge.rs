@@ -1,10 +1,9 @@
-//! Compares what the client under test does after a failure with what it did before, and returns
-//! the differences as [`Problem`]s: a missing subscription, a topic that has gone silent, a status
-//! that still says `offline`.
+//! Compares the [`Log`] of the client under test after a failure with its [`Profile`], and returns
+//! the differences: a missing subscription, a topic that has gone silent, a status that still says
+//! `offline`.
 //!
-//! The [`Profile`] has the usual behaviour, and the [`Log`] all that has happened, with the
-//! client's open connections (*links*) and its messages on each topic (a *series*). A judge sees
-//! one moment. The player asks again and again, and decides how long a difference may last.
+//! A judge sees one moment. The player asks again and again, and decides how long a difference may
+//! last.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -114,7 +113,7 @@ impl Judge<'_> {
         })
     }
 
-    /// Finds the topics that had periodic messages (a *rhythm*), and have none since the recovery.
+    /// Finds the topics that had a [`Rhythm`], and have none since the recovery.
     fn silent_topics(&self) -> Option<Problem> {
         let series = &self.log.series;
         let recovered = self.recovered_at();
@@ -123,8 +122,7 @@ impl Judge<'_> {
         if silent.is_empty() { None } else { Some(Problem::StoppedPublishing(silent)) }
     }
 
-    /// The series that go on since the failure, and had no messages in the `calm` times, in which
-    /// nothing failed.
+    /// The series that go on since the failure, and had no messages in the `calm` times.
     pub(super) fn new_series(&self, calm: &[Range<Duration>]) -> impl Iterator<Item = &Series> {
         let new = self
             .log

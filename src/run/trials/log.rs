@@ -1,5 +1,5 @@
-//! Collects what the client under test has done: its connections, messages and processes, and what
-//! the broker retains for it. The source is the trace, which records all packets and events.
+//! Collects from the trace what the client under test has done: its connections, messages and
+//! processes, and what the broker retains for it.
 //!
 //! The log judges nothing; `profile.rs` and `judge.rs` read it. A *link* is an open connection of
 //! the client. The state and the subscriptions of each link come from the verdict's [`Tracker`].
@@ -156,7 +156,6 @@ impl Log {
         }
     }
 
-    /// Records a *fact*: something that no packet shows, such as the start of a process.
     fn record_fact(&mut self, subject: &Subject, at: Duration, fact: Fact) {
         match fact {
             Fact::Attempts { cable, attempts } if cable == subject.cable() => {

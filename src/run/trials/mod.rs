@@ -11,8 +11,8 @@
 //! ```
 //!
 //! Each grade follows from the trace of packets and events; an error in the program's output can
-//! only shorten a wait. The tester reads no clock and does not own the world, which runs the broker
-//! and the program. Its caller passes the trace and the time in, and carries out the steps.
+//! only shorten a wait. The tester reads no clock and does not own the world. Its caller
+//! passes the trace and the time in, and carries out the steps.
 
 mod advice;
 #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only the command has a report"))]

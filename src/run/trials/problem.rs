@@ -1,6 +1,5 @@
 //! Lists the problems that `twinboard test` can find in a client, says how bad each is, and words
-//! it for the report. A *trial* is one failure that the test causes, such as a restart of the
-//! broker. The fixes are in `advice.rs`.
+//! it for the report. The fixes are in `advice.rs`.
 
 use std::fmt;
 use std::mem::discriminant;

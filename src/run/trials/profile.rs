@@ -1,8 +1,7 @@
 //! Describes what the client under test does while nothing fails: its connections, its
 //! subscriptions, and the topics on which it publishes regularly or retains a state.
 //!
-//! The profile is learned from the [`Log`] of the client's packets. After each failure that the
-//! test causes (a *trial*), `judge.rs` expects the client to fit its profile again.
+//! The profile is learned from the [`Log`]. After each failure, the client must fit it again.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -1,5 +1,4 @@
-//! The results of `twinboard test`. Each *trial*, which exposes the client to one failure, has an
-//! [`Outcome`] with a [`Grade`]. The [`TestRuling`] on the whole test is made here, so that all
+//! The results of `twinboard test`. The [`TestRuling`] on the whole test is made here, so that all
 //! reports and the exit status agree.
 
 use std::fmt;

@@ -1,7 +1,5 @@
 //! The steps with which `twinboard test` causes and repairs failures, and their translation into
-//! requests to the *world*, which runs the broker and the program.
-//!
-//! The client's connections pass a *cable*: a link on which Twinboard can set faults.
+//! requests to the world.
 
 use std::fmt;
 

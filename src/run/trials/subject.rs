@@ -30,7 +30,7 @@ impl Subject {
         }
     }
 
-    /// The cable that the client's connections pass: the link on which the test sets its faults.
+    /// The cable that the client's connections pass.
     pub(super) fn cable(&self) -> CableName {
         CableName::new(self.program().map_or(self.board.as_str(), NodeName::as_str))
     }

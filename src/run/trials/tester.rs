@@ -1,11 +1,9 @@
-//! The interface through which `twinboard test` and the Lab window run the test of a client.
+//! The interface through which `twinboard test` and the Lab run the test of a client. The caller
+//! passes each snapshot to [`Tester::next`], and carries out the steps that it gets back.
 //!
-//! The caller owns the *world*, which runs the broker and the program. It calls [`Tester::next`]
-//! with each snapshot of that world, and carries out the steps that it gets back.
-//!
-//! The test itself is in the [`Player`]. That is a future, so that each trial (one failure and the
-//! recovery from it) reads from top to bottom. It needs no runtime: the tester sends it a [`Look`]
-//! at the world, polls it once, and collects its [`Update`]s.
+//! The test itself is in the [`Player`]. That is a future, so that each trial reads from top to
+//! bottom. It needs no runtime: the tester sends it a [`Look`] at the world, polls it once, and
+//! collects its [`Update`]s.
 
 use std::fmt;
 use std::pin::Pin;

@@ -1,9 +1,8 @@
-//! Opens, watches and closes the link, the connection between a primary broker and its standby.
+//! Opens, watches and closes the link between a primary and its [standby](crate::standby).
 //!
-//! Either machine may dial. In CONNECT and CONNACK each states its role and its start count, which
-//! rises with each start and takeover, and so tells whose state is newer. From these they decide
-//! which machine follows: it becomes the standby, and gets the state of the other one. Once a
-//! second, each checks whether it has heard from the other.
+//! Either machine may dial. In CONNECT and CONNACK each states its role and its start count, from
+//! which they decide which machine follows. Once a second, each checks whether it has heard from
+//! the other.
 
 use std::time::Duration;
 

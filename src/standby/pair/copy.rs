@@ -1,14 +1,13 @@
-//! Copies the state of a primary broker to its standby, the machine that takes over if it fails.
+//! Copies the state of a primary to its [standby](crate::standby). This file has both sides.
 //!
-//! Over their connection, the link, the primary sends its whole state, and then each commit (a
-//! batch of records, each one change). The standby confirms what it has stored. Once it has caught
-//! up, the broker learns that a commit is durable only when both machines have it, so that a
-//! takeover loses nothing that was acknowledged. This file has both sides.
+//! The primary sends its whole state, and then each commit. The standby confirms what it has
+//! stored. Once it has caught up, the broker learns that a commit is durable only when both
+//! machines have it, so that a takeover loses nothing that was acknowledged.
 //!
 //! One commit at a time is `outstanding`. At the primary it `awaits` the standby's confirmation of
 //! a message on the link, and at the standby it `confirms` one. Three things are numbered
 //! separately: the messages on the link, the commits of this machine's store, and those of its
-//! broker. `alone_from` is when a primary stops waiting for a standby that it has lost.
+//! broker.
 //!
 //! After a takeover, the failed primary comes back as the standby, and its state is replaced. It
 //! may have MQTT messages that never reached the other machine; then it keeps a copy of its store.
@@ -100,10 +99,10 @@ impl Pair {
 
     /// At the standby: the topics of the MQTT messages that it has, and the primary never had.
     ///
-    /// A message id begins with the store's `start_count`, which rises with each start and takeover.
-    /// So ids only rise, and these are the messages after the last one that both machines shared.
-    /// A machine that takes over stores that id as `taken_over_after`. `gives_way` is set if this
-    /// machine gives up its state for another reason than an ordinary takeover.
+    /// A message id begins with the store's `start_count`. So ids only rise, and these are the
+    /// messages after the last one that both machines shared. A machine that takes over stores that
+    /// id as `taken_over_after`. `gives_way` is set if this machine gives up its state for another
+    /// reason than an ordinary takeover.
     fn topics_only_here(&self, primary: &StoredRole) -> Vec<Topic> {
         if self.gives_way == Some(GivesWay::OldStore) {
             // This machine has started from an empty or older store, such as a backup. What that
@@ -229,7 +228,6 @@ impl Pair {
     fn finish_commit(&mut self) {
         let stored = self.link.as_ref().map_or(0, |link| link.stored);
         let is_finished = |outstanding: &mut Outstanding| {
-            // `is_planted` is true only in tests that inject this bug to see that it is detected.
             let is_confirmed = outstanding.awaits.is_none_or(|link_number| stored >= link_number)
                 || defect::is_planted(Defect::AcksBeforeStandby);
             outstanding.is_stored && is_confirmed

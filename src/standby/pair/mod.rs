@@ -1,11 +1,8 @@
-//! One of the two machines of a broker with a standby. It becomes the primary or the standby, and changes its
-//! role when the other machine dies or comes back.
+//! One of the two machines of a broker with a [standby](crate::standby). It becomes the primary or
+//! the standby, and changes its role when the other machine dies or comes back.
 //!
-//! It owns the role, the link and the copy of the state. It drives a [`Broker`] while it serves clients.
-//!
-//! The link is the connection between the machines. A commit is a batch of state changes that the
-//! store writes to disk together. The number of starts rises with each start and takeover: it tells
-//! whose state is newer, and is the upper part of each message's number.
+//! It owns the role, the link and the copy of the state. It drives a [`Broker`] while it serves
+//! clients. Its start count is the upper part of each message's number.
 
 mod connection;
 mod copy;

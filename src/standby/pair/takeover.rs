@@ -1,10 +1,9 @@
-//! Changes the role of one of a broker's two machines. The primary serves clients, and the standby
-//! keeps a copy of its state.
+//! Changes a machine's role between primary and [standby](crate::standby).
 //!
 //! A standby takes over when the primary is silent, but only if its copy is complete. A primary
 //! hands over by choice, for example when its disk is full. It steps down, or gives way, when it
-//! learns that the other machine is the primary. A check is the look at the other machine that
-//! `connection.rs` takes once a second.
+//! learns that the other machine is the primary. `connection.rs` makes the checks that are counted
+//! here, one each second.
 
 use std::time::Duration;
 
@@ -54,7 +53,6 @@ impl Pair {
 
     /// The other machine accepts no connection, or does not answer.
     pub(super) fn not_reached(&mut self) {
-        // This is a deliberate bug that only tests switch on.
         let skips_state_check = defect::is_planted(Defect::TakesOverWithoutState);
         match self.phase {
             Phase::Starting if self.is_silent() && self.silent_checks >= STARTING_CHECKS => {

@@ -1,10 +1,6 @@
-//! Tests that what a process has committed to a broker's SQLite store is still there after `kill
-//! -9` at any moment, or after a write that was cut short. The test program starts a copy of itself
-//! as the process to kill.
-//!
-//! A commit goes into the table `log` first, and a flush moves it to the other tables. SQLite
-//! appends both to its write-ahead log, the file `db-wal`. `open` returns the store and its loaded
-//! state, and `abandon` closes it as a power failure would.
+//! Tests that what a process has committed to a store is still there after `kill -9` at any moment,
+//! or after a write to SQLite's write-ahead log (`db-wal`) that was cut short. The test program
+//! starts a copy of itself as the process to kill.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};

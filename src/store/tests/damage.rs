@@ -1,10 +1,9 @@
-//! Tests opening a store, the SQLite file with a broker's state, that is damaged or is some other
-//! file. The error must name the file, and the file must stay unchanged.
+//! Tests opening a store that is damaged or is some other file. The error must name the file, and
+//! the file must stay unchanged.
 //!
-//! Two logs appear here: the store's table `log`, which has the commits that are not in the other
-//! tables yet, and SQLite's write-ahead log (WAL), a file beside the store. `abandon` leaves both
-//! behind, as a power failure would. `sample()` gives records (changes) that fill every table, for
-//! the client `card1_monitor`.
+//! Two logs appear here: the store's table [`log`](crate::store::log), and SQLite's write-ahead log
+//! (WAL). `abandon` leaves both behind. The records of `sample()` are for the client
+//! `card1_monitor`.
 
 use std::collections::BTreeMap;
 use std::fs;

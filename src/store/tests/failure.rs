@@ -1,10 +1,6 @@
-//! Tests commits to a broker's SQLite store that fail: on a full disk, on a locked file, or because
-//! a change (record) contradicts the stored state. It also tests how the [`Writer`] thread retries
-//! them, and what it reports when it is stopped meanwhile.
-//!
-//! A commit goes into the table `log` first, and a flush moves it to the other tables. From the
-//! parent module come `sample()`, records that fill every table; `open`, which returns the store
-//! and its loaded state; and `state_of(n, records)`, the state to expect at the nth opening.
+//! Tests commits that fail: on a full disk, on a locked file, or because a record contradicts the
+//! stored state. It also tests how the [`Writer`] thread retries them, and what it reports when it
+//! is stopped meanwhile.
 
 use crossbeam_channel::{Receiver, unbounded};
 

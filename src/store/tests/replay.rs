@@ -1,6 +1,6 @@
-//! Compares a broker's SQLite store with a model, [`StoredState`] in memory. Both get the same
-//! random changes (records), with commits, flushes, restarts and crashes at random points. After
-//! each start, the store must load exactly what was committed.
+//! Compares a store with a model, [`StoredState`] in memory. Both get the same random records, with
+//! commits, flushes, restarts and crashes at random points. After each start, the store must load
+//! exactly what was committed.
 
 use proptest::collection::vec;
 use proptest::prelude::*;

@@ -1,10 +1,6 @@
-//! What the packets show of one of the user's own MQTT clients: its CONNECT, its subscriptions, its
-//! last messages, and what it has not acknowledged. A [`Client`] lasts over reconnections.
-//!
-//! This file only records. The other modules of `clients` read it to find the client's mistakes.
-//!
-//! A client either belongs to a *program*, a process that the lab has started, or connects from
-//! outside. Its *cable* is the lab's proxy on its connection.
+//! What the packets show of one of the user's clients, which belongs to a program or connects from
+//! outside. A [`Client`] lasts over reconnections. This file only records; the other modules of
+//! `clients` find the mistakes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;

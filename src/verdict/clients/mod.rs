@@ -2,21 +2,12 @@
 //! clients from outside the system, the programs of the kind `command`, and the lines of the
 //! console.
 //!
-//! ```text
-//! tracker, packets ---> Client: session, subscriptions, messages ---> one module for each kind of mistake ---> Causes
-//! ```
+//! This file passes each event on to one module for each kind of mistake. A mistake is named only
+//! when it has had an effect. Some are the absence of a packet: they stay open while the client can
+//! still send it, and [`Clients::add_open`] adds them to a report.
 //!
-//! A mistake is named only when it has had an effect. Some are the absence of a packet: they stay
-//! open while the client can still send it, and [`Clients::add_open`] adds them to a report.
-//!
-//! The mistakes are in `presence`, `publishing`, `restoring`, `retaining`, `subscribing`,
-//! `takeovers` and `unseen_twin`; this file passes each event on to them. A client is not blamed
-//! for missing packets while it is *disturbed*: its cable (the lab's proxy on its connection) has a
-//! fault, or its broker is frozen.
-//!
-//! [`Clients::record`] is the entry point. A connection is known by its number, a `u64`. A
-//! *command* is something that the user or a script does on purpose, such as cutting a cable or
-//! killing a broker.
+//! A client is not blamed for missing packets while it is *disturbed*: its cable has a fault, or
+//! its broker is frozen.
 
 mod client;
 mod presence;
@@ -33,7 +24,6 @@ mod unseen_twin;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use self::client::Client;
@@ -70,8 +60,6 @@ const COMMAND_EFFECT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Clients {
-    /// What the trace says about the system: the user's programs, and the settings of its brokers.
-    pub(super) lab: Arc<SystemFacts>,
     /// The followed clients, by the numbers of their first connections.
     all: BTreeMap<u64, FollowedClient>,
     /// For each accepted connection, the key of its client in `all`.
@@ -113,12 +101,22 @@ pub(super) struct Accepted<'a> {
     pub publish: &'a Publish,
 }
 
+impl SystemFacts {
+    /// Whether this is a connection of one of the user's clients.
+    pub(super) fn is_users_client(&self, connection: &Connection) -> bool {
+        match &connection.dialer {
+            Endpoint::Client(id) => !http::is_client(id),
+            Endpoint::Outside(_) => true,
+            Endpoint::Program(name) => self.own_programs.contains(name),
+            Endpoint::Board(_) | Endpoint::Balancer(_) => false,
+        }
+    }
+}
+
 impl Clients {
-    /// Follows a *fact*: a trace entry for something that no packet shows.
     pub(super) fn record_fact(&mut self, fact: &Fact, causes: &mut Causes) {
         self.twins.record_fact(fact);
         match fact {
-            Fact::System(system) => self.lab = Arc::new(system.clone()),
             Fact::Address { connection, address } => {
                 self.addresses.insert(*connection, *address);
             }
@@ -147,8 +145,8 @@ impl Clients {
         self.wills.restart(broker);
     }
 
-    /// The session of this connection is new, although CONNACK calls it present: the broker has lost
-    /// the old one, and an earlier CONNECT has begun this one.
+    /// The session of this connection is new, although CONNACK calls it present: the broker has
+    /// lost the old one, and an earlier CONNECT has begun this one.
     pub(super) fn lose_subscriptions(&mut self, connection: u64) {
         if let Some(followed) = self.accepted.get(&connection).and_then(|key| self.all.get_mut(key))
         {
@@ -178,16 +176,6 @@ impl Clients {
         self.last_packet.is_some_and(|at| now < at + LOST_AFTER)
     }
 
-    /// Whether this is a connection of one of the user's clients.
-    pub(super) fn follows(&self, connection: &Connection) -> bool {
-        match &connection.dialer {
-            Endpoint::Client(id) => !http::is_client(id),
-            Endpoint::Outside(_) => true,
-            Endpoint::Program(name) => self.lab.own_programs.contains(name),
-            Endpoint::Board(_) | Endpoint::Balancer(_) => false,
-        }
-    }
-
     /// A new connection has the client id of an open one.
     pub(super) fn take_over(
         &mut self,
@@ -195,6 +183,7 @@ impl Clients {
         old: &Connection,
         new: &Connection,
         is_same_connect: bool,
+        system: &SystemFacts,
         causes: &mut Causes,
     ) {
         let [first, second] = [old, new].map(|connection| self.origin(connection));
@@ -206,11 +195,11 @@ impl Clients {
         let machine =
             |connection: &Connection| self.addresses.get(&connection.number).map(SocketAddr::ip);
         let may_be_one = is_same_connect
-            && self.follows(old)
+            && system.is_users_client(old)
             && old.cable == new.cable
             && machine(old) == machine(new);
         let takeover = Takeover { session: session.clone(), clients: both, may_be_one };
-        if !self.follows(old) {
+        if !system.is_users_client(old) {
             takeover.report(true, causes);
         } else if !self.is_part_disturbed(old.cable.as_str()) {
             self.takeovers.begin(old.number, takeover);
@@ -242,18 +231,19 @@ impl Clients {
         entry: &Entry,
         tracker: &Tracker,
         transition: Option<&Transition>,
+        system: &SystemFacts,
         causes: &mut Causes,
     ) {
         let same_brokers = &tracker.same_brokers;
         self.cables.record(&entry.event);
-        self.twins.record(entry, &self.lab, causes);
+        self.twins.record(entry, system, causes);
         if entry.event.is_command() {
             self.last_command = Some(entry.at);
         }
         match &entry.event {
             // A client of the console may leave the system before its last packets are reported.
             Event::Packet(event)
-                if self.follows(&event.connection)
+                if system.is_users_client(&event.connection)
                     || self.accepted.contains_key(&event.connection.number) =>
             {
                 if let Some(tracked) = tracker.connection(event.connection.number) {
@@ -261,7 +251,7 @@ impl Clients {
                 }
             }
             Event::ConnectionEnded { connection, reason } => {
-                self.end(entry.at, connection, reason, causes);
+                self.end(entry.at, connection, reason, system, causes);
             }
             Event::Broker { board, event: broker::Event::Disconnected { client, reason } }
                 if !matches!(Ending::parse(reason), Some(Ending::TakenOver | Ending::Shutdown)) =>
@@ -276,9 +266,11 @@ impl Clients {
                     followed.disconnect_reason = Some(reason.clone());
                 }
             }
-            Event::Node { node, action } => self.record_node_action(entry.at, node, *action),
+            Event::Node { node, action } => {
+                self.record_node_action(entry.at, node, *action, system);
+            }
             Event::Power { board, on: false } => {
-                self.restart(entry.at, Endpoint::Board(board.clone()));
+                self.restart(entry.at, Endpoint::Board(board.clone()), system);
             }
             Event::Broker { board, event: broker::Event::Dropped { message: None, topic, .. } } => {
                 self.retained.remove(&same_brokers.broker(&Endpoint::Board(board.clone())), topic);
@@ -296,16 +288,21 @@ impl Clients {
 
     /// Begins the search for mistakes anew. The clients, their connections and the faults stay.
     fn forget_expectations(&mut self) {
-        let Self { lab, mut all, mut accepted, addresses, cables, frozen, .. } =
-            std::mem::take(self);
+        let Self { mut all, mut accepted, addresses, cables, frozen, .. } = std::mem::take(self);
         for followed in all.values_mut() {
             *followed = FollowedClient::new(followed.client.clone());
         }
         accepted.retain(|_, key| all.contains_key(key));
-        *self = Self { lab, all, accepted, addresses, cables, frozen, ..Self::default() };
+        *self = Self { all, accepted, addresses, cables, frozen, ..Self::default() };
     }
 
-    fn record_node_action(&mut self, at: Duration, node: &NodeName, action: Action) {
+    fn record_node_action(
+        &mut self,
+        at: Duration,
+        node: &NodeName,
+        action: Action,
+        system: &SystemFacts,
+    ) {
         if action == Action::Freeze {
             self.frozen.insert(node.to_string());
             return;
@@ -313,15 +310,15 @@ impl Clients {
         self.frozen.remove(node.as_str());
         let broker = Endpoint::Board(crate::system::HostName::new(node.as_str()));
         match action {
-            Action::Stop | Action::Kill | Action::Restart => self.restart(at, broker),
+            Action::Stop | Action::Kill | Action::Restart => self.restart(at, broker, system),
             Action::Start | Action::Freeze | Action::Thaw => {}
         }
     }
 
     /// Records that a broker has ended or restarts, which may cost its retained messages.
-    fn restart(&mut self, at: Duration, broker: Endpoint) {
+    fn restart(&mut self, at: Duration, broker: Endpoint, system: &SystemFacts) {
         let has_persistence =
-            broker.as_board().is_none_or(|board| !self.lab.without_persistence.contains(board));
+            broker.as_board().is_none_or(|board| !system.without_persistence.contains(board));
         self.retained.restart(&broker, has_persistence);
         self.wills.restart(&broker);
         if self.iter().any(|client| client.session.broker == broker) {
@@ -343,13 +340,13 @@ impl Clients {
     }
 
     /// A broker has accepted a message, from any client or bridge.
-    pub(super) fn message(&mut self, at: Duration, message: &Accepted<'_>) {
+    pub(super) fn message(&mut self, at: Duration, message: &Accepted<'_>, system: &SystemFacts) {
         if self.all.is_empty() {
             return;
         }
         let broker = &message.publisher.broker;
         let Accepted { topic, publish, .. } = message;
-        let is_at_rumqttd = self.lab.is_rumqttd(broker);
+        let is_at_rumqttd = system.is_rumqttd(broker);
         if is_at_rumqttd && rumqttd::check_message(topic, &publish.payload, publish.qos).is_err() {
             return;
         }
@@ -475,7 +472,14 @@ impl Clients {
     }
 
     /// Records the end of a connection, and reports what its client has omitted on it.
-    fn end(&mut self, at: Duration, connection: &Connection, reason: &str, causes: &mut Causes) {
+    fn end(
+        &mut self,
+        at: Duration,
+        connection: &Connection,
+        reason: &str,
+        system: &SystemFacts,
+        causes: &mut Causes,
+    ) {
         self.addresses.remove(&connection.number);
         self.early.remove(&connection.number);
         let is_by_client =
@@ -490,7 +494,7 @@ impl Clients {
         // The time since a command is no proof that the client has omitted something.
         let until = if is_by_lab { self.last_command.unwrap_or(at) } else { at };
         if !is_disturbed {
-            followed.add_absences(until, &self.wills, &self.lab, causes);
+            followed.add_absences(until, &self.wills, system, causes);
         }
         // After a fault, its last packets may not have arrived.
         if is_by_broker
@@ -511,7 +515,7 @@ impl Clients {
             self.wills.publish(&followed.client);
         }
         let board = followed.client.session.broker.as_board();
-        let limit = board.and_then(|board| self.lab.packet_limits.get(board)).copied();
+        let limit = board.and_then(|board| system.packet_limits.get(board)).copied();
         followed.publishing.end(&followed.client, at, is_by_lab || is_disturbed, limit, causes);
         followed.subscribing.end();
         followed.retaining.end();
@@ -531,13 +535,13 @@ impl Clients {
     }
 
     /// Adds the mistakes that a later packet may still take back.
-    pub(super) fn add_open(&self, now: Duration, causes: &mut Causes) {
+    pub(super) fn add_open(&self, now: Duration, system: &SystemFacts, causes: &mut Causes) {
         self.takeovers.add_open(causes);
         presence::add_abandoned(&self.iter(), causes);
         for followed in self.all.values().filter(|followed| !self.is_disturbed(&followed.client)) {
             followed.publishing.add_open(&followed.client, now, causes);
             if followed.client.connection.is_some() {
-                followed.add_absences(now, &self.wills, &self.lab, causes);
+                followed.add_absences(now, &self.wills, system, causes);
             }
         }
     }
@@ -560,13 +564,13 @@ impl FollowedClient {
         &self,
         now: Duration,
         wills: &RetainedWills,
-        lab: &SystemFacts,
+        system: &SystemFacts,
         causes: &mut Causes,
     ) {
         wills.add_stale(&self.client, now, causes);
         presence::add_unacknowledged(&self.client, now, causes);
         self.subscribing.add_absences(&self.client, now, causes);
-        let is_at_rumqttd = lab.is_rumqttd(&self.client.session.broker);
+        let is_at_rumqttd = system.is_rumqttd(&self.client.session.broker);
         self.retaining.add_absences(&self.client, now, is_at_rumqttd, causes);
     }
 

@@ -1,13 +1,11 @@
-//! Finds the mistakes that a user's client makes around its connections, and reports each as a
-//! [`Cause`]:
+//! Finds the mistakes that a user's client makes around its connections:
 //!
 //! - It is connected again, but its retained will still says that it is gone.
 //! - Its broker disconnects it, for example because it has missed its keep-alive.
 //! - It stops acknowledging messages.
 //! - It comes back with another client id, and leaves a persistent session behind.
 //!
-//! A *program* is a process that the lab has started, so its clients are known to belong together.
-//! A client has [`LOST_AFTER`] (2 s) for what is expected of it.
+//! A client has [`LOST_AFTER`] for what is expected of it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -118,6 +116,7 @@ pub(super) fn report_drop(
             )
         });
     } else if let Some(reason) = reason {
+        let reason = causes.explain(&client.session.broker, reason);
         client.report(causes, Cause::Disconnected, || {
             format!("was disconnected by its broker: {reason}")
         });

@@ -1,10 +1,6 @@
 //! Tests the diagnoses for clients that lose their connection or come back: a missed keep-alive, a
 //! stale will, a shared client id, missed messages. Correct clients that look alike must not be
-//! blamed. No broker runs here: each test writes the packets of both sides into a [`TestTrace`].
-//!
-//! Its broker is the lab's own broker `one`, or with `outside()` one of which only packets are
-//! known. `cut` ends a connection without DISCONNECT, and `leave` with it. `assert_mistake` lets
-//! 10 s pass, and then expects no diagnosis, or exactly one with this [`Cause`] and these words.
+//! blamed.
 
 use std::sync::Arc;
 
@@ -124,7 +120,6 @@ fn only_a_retained_status_replaces_a_will() {
     }
 }
 
-/// A *fence* is a marker that a built-in program publishes to itself, so nobody else needs it.
 #[test]
 fn a_subscriber_to_all_topics_does_not_miss_a_fence() {
     let mut trace = TestTrace::outside();
@@ -200,7 +195,7 @@ fn a_device_that_forgets_its_connection_or_closes_it_first_is_not_two_clients() 
 fn with_program() -> (TestTrace, impl Fn(&mut TestTrace, &str, bool) -> ConnectionNumber) {
     let mut trace = TestTrace::new();
     let program = NodeName::new("door");
-    Arc::make_mut(&mut trace.ledger.clients.lab).own_programs.insert(program.clone());
+    Arc::make_mut(&mut trace.ledger.system).own_programs.insert(program.clone());
     (trace, move |trace: &mut TestTrace, id: &str, is_clean| {
         let connect = trace.connect_packet(id, is_clean);
         let connection =
@@ -259,8 +254,8 @@ fn a_restart_without_persistence_explains_a_missing_retained_message() {
     ] {
         let mut trace = TestTrace::new();
         if !has_persistence {
-            let lab = Arc::make_mut(&mut trace.ledger.clients.lab);
-            lab.without_persistence.insert(HostName::new("one"));
+            let system = Arc::make_mut(&mut trace.ledger.system);
+            system.without_persistence.insert(HostName::new("one"));
         }
         let boiler = trace.clean_client("boiler");
         trace.publish_qos1(boiler, "status", "online", RETAINED);

@@ -1,10 +1,8 @@
-//! Finds two mistakes of a user's client as a publisher, and reports each as a [`Cause`]:
+//! Finds two mistakes of a user's client as a publisher:
 //!
 //! - It publishes with QoS 2 and never sends PUBREL, for example because it exits too early.
 //! - Its packet is too large for the broker. Before MQTT 5, the only sign is that the connection
 //!   ends soon after a large PUBLISH without an acknowledgement.
-//!
-//! Each client has one [`Publishing`], which is told of its connections and packets.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -86,7 +84,6 @@ impl Publishing {
         self.doubtful = None;
     }
 
-    /// Follows a packet: `Out` is from the client, and `In` from its broker.
     pub(super) fn packet(
         &mut self,
         client: &Client,

@@ -1,5 +1,4 @@
-//! Finds two problems with the retained messages that a user's client receives, and reports each as
-//! a [`Cause`]:
+//! Finds two problems with the retained messages that a user's client receives:
 //!
 //! - The client subscribes, but some of the messages that the broker should retain never come.
 //! - A command such as `reboot` is retained, so the client receives it again at each reconnection.

@@ -1,11 +1,8 @@
-//! Finds three mistakes of a user's client as a subscriber, and reports each as a [`Cause`]:
+//! Finds three mistakes of a user's client as a subscriber:
 //!
 //! - It reconnects with a new session, and does not subscribe again.
 //! - It misses messages while it is offline, because of a clean session or QoS 0.
 //! - Its filters overlap, so it receives a message twice.
-//!
-//! Each client has one [`Subscribing`], which is told of its packets and of all messages that its
-//! broker accepts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -161,8 +158,7 @@ impl Subscribing {
     /// Its broker has accepted a message.
     pub(super) fn message(&mut self, client: &Client, at: Duration, message: &Accepted<'_>) {
         let topic = message.topic;
-        // A built-in program sends a marker, its fence, to itself. A subscriber to `#` that misses
-        // one has missed nothing.
+        // A subscriber to `#` that misses a fence has missed nothing.
         if is_fence(topic.as_str()) {
             return;
         }

@@ -1,5 +1,4 @@
-//! Finds two clients with one client id, by their *takeovers*: a broker ends a connection when a
-//! new one has the same id.
+//! Finds two clients with one client id, by their takeovers.
 //!
 //! A connection that its own client has ended is not taken over, even if the next CONNECT of that
 //! client reaches the broker first. So a takeover stays open until the older connection has ended.

@@ -1,11 +1,5 @@
-//! Tests that each usual mistake of an MQTT client is diagnosed, and that the correct clients which
-//! look most like it are not blamed. No broker runs here: each test writes the packets of both
-//! sides into a [`TestTrace`], and then expects one [`Cause`] or none.
-//!
-//! `TestTrace::outside()` has a broker of which only packets are known. Its helpers, such as
-//! `clean_subscriber(client_id, filter)`, return a connection; `cut` ends one without DISCONNECT. A
-//! *cable* is the lab's proxy on a connection, where faults are set. Most clients use the cable
-//! `front`.
+//! Tests that each usual mistake of a client is diagnosed, and that the correct clients which look
+//! most like it are not blamed. Most clients use the cable `front`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -498,14 +492,14 @@ fn new_values_at_a_start_are_not_defaults() {
     }
 }
 
-/// `card` publishes its state on `own`, but restores it from the copy that `relay` keeps on `all`.
+/// `card` publishes its state on `own`, but restores it from the copy that `mirror` keeps on `all`.
 #[test]
 fn an_older_copy_must_not_replace_the_retained_state() {
     for is_copy_older in [true, false] {
         let mut trace = TestTrace::outside();
         let card = trace.clean_client("card");
-        let relay = trace.clean_client("relay");
-        let mut messages = [(relay, "all", r#"{"a": 1, "b": 5}"#), (card, "own", r#"{"a": 2}"#)];
+        let mirror = trace.clean_client("mirror");
+        let mut messages = [(mirror, "all", r#"{"a": 1, "b": 5}"#), (card, "own", r#"{"a": 2}"#)];
         if !is_copy_older {
             messages.reverse();
         }
@@ -571,7 +565,7 @@ fn the_clients_that_left_first_make_room() {
 fn the_mistake_of_a_program_is_outdated_when_a_new_process_does_not_make_it() {
     let mut trace = TestTrace::new();
     let program = NodeName::new("card1_monitor");
-    Arc::make_mut(&mut trace.ledger.clients.lab).own_programs.insert(program.clone());
+    Arc::make_mut(&mut trace.ledger.system).own_programs.insert(program.clone());
     let mut outdated = Vec::new();
     for first_payload in ["default", "default", "changed", "default"] {
         trace.add_event(Fact::ProgramStarted { program: program.clone() }.into());

@@ -1,5 +1,5 @@
 //! Finds a *twin*: a client that the lab cannot see, and that uses the same client id as one of the
-//! lab's clients. That can happen at a remote broker, which runs outside the lab.
+//! lab's clients. That can happen at a broker outside the lab.
 //!
 //! MQTT 3.1.1 gives no reason for a takeover, so the only sign is that the broker accepts the lab's
 //! client and soon closes its connection, again and again. A broker that restarts does that too,
@@ -20,8 +20,8 @@ pub(crate) const TWIN_RETURNS_WITHIN: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct UnseenTwins {
-    /// When a remote broker has accepted each connection that neither its client nor the user has
-    /// ended.
+    /// When a broker outside the lab has accepted each connection that neither its client nor the
+    /// user has ended.
     accepted: BTreeMap<u64, Duration>,
     /// The clients whose last connection was closed soon, by their cables. That counts as a
     /// takeover if their next attempt is accepted.
@@ -29,9 +29,9 @@ pub(super) struct UnseenTwins {
 }
 
 impl UnseenTwins {
-    pub(super) fn record(&mut self, entry: &Entry, lab: &SystemFacts, causes: &mut Causes) {
+    pub(super) fn record(&mut self, entry: &Entry, system: &SystemFacts, causes: &mut Causes) {
         match &entry.event {
-            Event::Packet(event) if lab.is_remote(&event.connection.target) => {
+            Event::Packet(event) if system.is_remote(&event.connection.target) => {
                 let number = event.connection.number;
                 match event.packet() {
                     Some(Packet::ConnAck(answer)) if !answer.reason.is_error() => {

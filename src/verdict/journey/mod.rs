@@ -10,10 +10,6 @@
 //!
 //! The ledger makes journeys ([`Journeys`]), the world adds what no packet shows
 //! (`world::reading::follower`), and only [`text`] puts them into words.
-//!
-//! An *entry* is one packet or event in the trace of a run, from which the *ledger* keeps account
-//! of all messages. A *cable* is the lab's proxy on a connection, which can hold or drop packets. A
-//! *native* broker is Twinboard's own.
 
 pub(crate) mod text;
 
@@ -193,7 +189,7 @@ pub(crate) enum HopState {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Refusal {
-    /// The reason that Twinboard's own broker has reported.
+    /// The reason that a native broker has reported.
     Reported(DropReason),
     /// The reason code with which the broker has refused it.
     Code(Reason),

@@ -1,9 +1,5 @@
-//! Puts a *journey*, the story of one message, into words. The callouts, the lessons, the *Packets*
-//! view, the console and `trace --paths` all take their texts from here, so that they agree.
-//!
-//! A journey has a *visit* at each broker, and a *hop* to each receiver. [`words`] explains the
-//! state of one hop, such as "queued at the broker" with the reason. [`label`] is the short form
-//! for lists, and [`summary`] tells the whole journey.
+//! Puts a journey into words. The callouts, the lessons, *Packets*, the console and `trace --paths`
+//! all take their texts from here, so that they agree.
 
 use std::time::Duration;
 

@@ -1,7 +1,5 @@
 //! The irregularities that the ledger collects while it reads a trace: duplicates, a wrong order,
-//! forgotten sessions, loops. Each list counts all its cases, and keeps only the first ones.
-//!
-//! These types only hold the findings. The verdict turns them into breaches (broken promises).
+//! forgotten sessions, loops. The verdict turns them into breaches.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! An index of the system's bridges, with which the ledger finds the bridge behind a session.
 //!
 //! Each bridge has two sessions: one at its *local* broker, whose config file defines it, and one
-//! at the *remote* broker, to which it connects as a client.
+//! at the remote broker.
 
 use std::collections::{BTreeMap, BTreeSet};
 

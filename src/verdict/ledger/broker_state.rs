@@ -1,12 +1,9 @@
 //! What the ledger knows of one broker: its sessions, and the contents that it has a reason to
 //! send.
 //!
-//! Packets identify a message only by its *content*, which is its topic and payload. So the ledger
-//! counts how often each content was published, and remembers the wills of clients. With these it
-//! tells a duplicate or an invented message from one that merely equals another.
-//!
-//! The *ledger* is the account of which broker owes which message to whom. A `u64` is the number of
-//! a connection, or of an entry in the trace of the run. A *native* broker is Twinboard's own.
+//! Packets identify a message only by its [`Content`]. So the ledger counts how often each content
+//! was published, and remembers the wills of clients. With these it tells a duplicate or an
+//! invented message from one that merely equals another.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,9 +1,5 @@
 //! The ledger's table of all brokers: the state and the sessions of each, an index of its
-//! subscribers, and its ACL. The rest of the ledger looks sessions up here, and adds subscriptions
-//! here so that the index stays complete. The messages themselves are in `message.rs`.
-//!
-//! The *ledger* is the account of which broker owes which message to whom. An [`Endpoint`] names a
-//! broker here, and a [`SessionKey`] is a broker with a client id.
+//! subscribers, and its ACL. Subscriptions must be added here, so that the index stays complete.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -153,7 +149,8 @@ impl Brokers {
         self.wills.get(owner).or_else(without_id).map_or(&[], Vec::as_slice)
     }
 
-    /// A broker has ended a connection without reading a DISCONNECT, which its cable may show all the same.
+    /// A broker has ended a connection without reading a DISCONNECT, which its cable may show all
+    /// the same.
     pub(super) fn make_wills_due(&mut self, owner: &SessionKey) {
         for content in self.wills_of(owner).to_vec() {
             if let Some(will) = self.get_or_add(&owner.broker).wills.get_mut(&content) {

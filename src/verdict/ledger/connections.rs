@@ -1,39 +1,25 @@
-//! Records the packets of a connection in the ledger. [`Ledger::record_packet`] is the entry point.
-//!
-//! This file handles what begins, changes and ends a session: CONNECT, CONNACK, subscriptions,
-//! DISCONNECT and the end of the connection. It passes PUBLISH packets and their acknowledgements
-//! on to `incoming`, `outgoing` and `handshakes`.
+//! Records what begins, changes and ends a session: CONNECT, CONNACK, DISCONNECT and the end of a
+//! connection. [`Ledger::record_packet`] gets all packets, and passes the others on.
 //!
 //! The connection of a client has a session only at its broker. The connection of a bridge has one
-//! at each end. The *tracker* has seen each packet first, and its [`Transition`] says what the
-//! packet has meant for the connection.
-//!
-//! The *ledger* is the account of which broker owes which *delivery* (one message to one session).
-//! It sees packets at *cables*, the lab's proxies; a *native* broker, Twinboard's own, also reports
-//! events. *Peers* are brokers that share all messages, and a broker has *diverged* if its primary
-//! and its standby have different states. `number` is that of a connection, and `Direction::Out` is
-//! from the side that has opened it.
+//! at each end. The tracker has seen each packet first, and its [`Transition`] says what the packet
+//! has meant for the connection. A `number` is that of a connection.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::Ledger;
 use super::journey_log::Recorder;
-use super::message::{DeliveryProgress, Message};
+use super::message::DeliveryProgress;
 use super::outgoing::PublishPacket;
-use super::session::DeliveryKey;
-use super::session::{Content, Session, Subscription};
+use super::session::{Content, Session};
 use crate::broker::Event as BrokerEvent;
 use crate::broker::peer;
 use crate::cable::Direction;
-use crate::mqtt::packet::{
-    ConnAck, Connect, FilterAck, Notice, Subscribe, SubscribeOptions, Unsubscribe,
-};
-use crate::mqtt::{ClientId, Filter, Packet, QoS, Reason};
+use crate::mqtt::packet::{ConnAck, Connect, Notice};
+use crate::mqtt::{ClientId, Packet, QoS, Reason};
 use crate::system::HostName;
-use crate::trace::BridgeFacts;
-use crate::trace::Event;
-use crate::trace::{Connection, Endpoint, Entry, PacketEvent};
+use crate::trace::{BridgeFacts, Connection, Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::causes::Cause;
 use crate::verdict::journey::Loss;
 use crate::verdict::quirks::Quirk;
@@ -206,9 +192,16 @@ impl Ledger {
         let is_same_connect = old.is_some_and(|old| *old.connect == *connect);
         // A program or a bridge of the system may replace its own connection.
         if let Some(old) = old.map(|old| Arc::clone(&old.ends))
-            && (old.cable != connection.cable || self.clients.follows(connection))
+            && (old.cable != connection.cable || self.system.is_users_client(connection))
         {
-            self.clients.take_over(key, &old, connection, is_same_connect, &mut self.causes);
+            self.clients.take_over(
+                key,
+                &old,
+                connection,
+                is_same_connect,
+                &self.system,
+                &mut self.causes,
+            );
         }
         if !connect.clean_start && !connect.keeps_session() && !self.clients.has_started_clean(key)
         {
@@ -345,6 +338,7 @@ impl Ledger {
         self.unread.clear_subscriptions(key);
         self.restarts.take_lost_session(key);
         self.rumqttd.session_ended(key);
+        self.displaced.clear(key);
         let session = self.session(key);
         let rules = session.rules.take();
         let ended = std::mem::replace(session, Session { rules, ..Session::default() });
@@ -480,6 +474,7 @@ impl Ledger {
             let has_ended = !session.persistent && session.rules.is_none();
             self.cut_handshakes(key);
             self.rumqttd.connection_ended(key);
+            self.displaced.clear(key);
             if has_ended {
                 self.end_session(key, false);
                 self.brokers.get_or_add(&key.broker).sessions.remove(&key.client);
@@ -491,153 +486,6 @@ impl Ledger {
         // The broker no longer waits for a standby at the other end of this connection.
         if self.is_standby_link(connection) {
             self.update_all_queues();
-        }
-    }
-
-    /// The filters of a SUBSCRIBE on this connection, with the options that they have there.
-    fn filters_of(&self, number: u64, subscribe: &Subscribe) -> Vec<(Filter, SubscribeOptions)> {
-        let bridge =
-            self.tracker().connection(number).is_some_and(|connection| connection.connect.bridge);
-        // The bridge bit of CONNECT implies these options. [mosquitto.conf manual, `try_private`]
-        let options = |options: SubscribeOptions| SubscribeOptions {
-            no_local: options.no_local || bridge,
-            retain_as_published: options.retain_as_published || bridge,
-            ..options
-        };
-        let filters = subscribe.filters.iter();
-        filters.map(|(filter, requested)| (filter.clone(), options(*requested))).collect()
-    }
-
-    fn subscribe(
-        &mut self,
-        key: &SessionKey,
-        number: u64,
-        subscribe: &Subscribe,
-        entry_number: u64,
-    ) {
-        // The broker reads nothing on a connection that it has given up.
-        if self
-            .find_session(key)
-            .is_some_and(|session| session.connection == Some(number) && !session.is_online())
-        {
-            return;
-        }
-        for (filter, options) in self.filters_of(number, subscribe) {
-            let session = self.session(key);
-            session.add_subscription(&filter, options, entry_number);
-            // Before SUBACK, the broker may deliver messages but need not.
-            let existing = session.subscriptions.get(&filter).copied();
-            // A new subscription counts as unread only where that is certain: the broker reports
-            // each SUBSCRIBE that it reads, and the ledger has missed no earlier one. It must also
-            // have come after CONNACK. `connack` replays the earlier ones before it sets the
-            // connection, and the broker may have read those already.
-            if existing.is_none()
-                && session.connection == Some(number)
-                && self.restarts.knows_all_subscriptions(&key.broker)
-                && self.brokers.reports(&key.broker)
-                && self.saw_all_packets()
-            {
-                self.unread.add_subscription(key, &filter);
-            }
-            self.brokers.set_subscription(
-                key,
-                &filter,
-                existing.unwrap_or(Subscription { options, since: None }),
-            );
-        }
-    }
-
-    /// Records a SUBACK. For each granted filter, messages are owed from this trace entry on
-    /// (`since`).
-    fn suback(
-        &mut self,
-        key: &SessionKey,
-        number: u64,
-        request: &Subscribe,
-        answers: &FilterAck,
-        entry_number: u64,
-    ) {
-        self.unread.clear_subscriptions(key);
-        let filters = self.filters_of(number, request);
-        let is_diverged = self.is_diverged(&key.broker);
-        for ((filter, options), reason) in filters.into_iter().zip(&answers.reasons) {
-            if reason.is_error() {
-                self.causes.subscription_refused(key, &filter, *reason);
-            }
-            let session = self.session(key);
-            let subscriptions = &mut session.subscriptions;
-            match QoS::from_level(reason.code()) {
-                Some(qos) => {
-                    let options = SubscribeOptions { qos, ..options };
-                    let since = subscriptions
-                        .get(&filter)
-                        .and_then(|subscription| subscription.since)
-                        .or(Some(entry_number));
-                    session.grant(&filter, qos);
-                    self.brokers.set_subscription(key, &filter, Subscription { options, since });
-                }
-                // The other machine still has what it has granted.
-                None if is_diverged
-                    && subscriptions.get(&filter).is_some_and(|old| old.since.is_some()) => {}
-                // MQTT does not say whether the earlier subscription stays.
-                None => {
-                    let Some(refused) = subscriptions.get_mut(&filter) else { continue };
-                    let was_granted = refused.since.take().is_some();
-                    if !was_granted {
-                        subscriptions.remove(&filter);
-                        self.withdraw_deliveries(key, |_| true);
-                    }
-                }
-            }
-        }
-    }
-
-    /// A native broker has read an UNSUBSCRIBE. Its UNSUBACK may still wait for a commit, while the
-    /// broker already reads further messages, also those that a cable has shown earlier.
-    pub(super) fn unsubscribed(&mut self, key: &SessionKey, filter: &Filter) {
-        if let Some(session) = self.brokers.find_session_mut(key) {
-            session.subscriptions.remove(filter);
-            self.withdraw_deliveries(key, |message| message.number.is_none());
-        }
-    }
-
-    /// Ends the pending deliveries that were expected for a subscription which the broker does not
-    /// have. `is_affected` selects their messages.
-    fn withdraw_deliveries(&mut self, key: &SessionKey, is_affected: impl Fn(&Message) -> bool) {
-        let Some(session) = self.find_session(key) else { return };
-        let is_void = |(message, index): &&DeliveryKey| {
-            self.messages.get(*message).is_some_and(|message| {
-                is_affected(message)
-                    && !message.deliveries[*index].owed
-                    && session.count_matching(&message.topic) == 0
-            })
-        };
-        for delivery in session.pending.iter().filter(is_void).copied().collect::<Vec<_>>() {
-            self.end_delivery(
-                key,
-                delivery,
-                DeliveryProgress::SessionEnded,
-                Loss::NoSession { is_clean: false },
-            );
-        }
-    }
-
-    /// Records an UNSUBSCRIBE. Until UNSUBACK, messages may still come, but are not owed.
-    fn unsubscribe(&mut self, key: &SessionKey, unsubscribe: &Unsubscribe) {
-        for filter in &unsubscribe.filters {
-            if let Some(subscribed) = self.session(key).subscriptions.get_mut(filter) {
-                subscribed.since = None;
-            }
-        }
-    }
-
-    fn unsuback(&mut self, key: &SessionKey, request: &Unsubscribe, entry_number: u64) {
-        let session = self.session(key);
-        for filter in &request.filters {
-            session.subscriptions.remove(filter);
-            for period in session.history.iter_mut().filter(|period| period.filter == *filter) {
-                period.until.get_or_insert(entry_number);
-            }
         }
     }
 }

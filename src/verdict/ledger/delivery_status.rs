@@ -1,13 +1,9 @@
-//! Decides the status of a delivery, which is one message to one session: whether it is done, may
-//! still come, or is lost. The verdict counts these statuses, and the windows show them.
+//! Decides whether a delivery is done, may still come, or is lost. It can be lost only if it is
+//! [owed](Delivery::owed) and its message is [promised](Message::promised).
 //!
 //! The ledger stores only what it has seen ([`DeliveryProgress`]). The status also depends on the
 //! time and on the session: an unsent message is `Waiting` while its subscriber is offline, and
 //! `Lost` once the broker has had enough time to send it.
-//!
-//! A delivery can be lost only if it is *owed* (QoS 1 or 2, for a subscription that was granted in
-//! time) and its message is *promised* (the publisher has the acknowledgement). [`Doubts`] knows
-//! the brokers whose two machines, a primary and a standby, have *diverged* to different states.
 
 use std::time::Duration;
 

@@ -1,9 +1,8 @@
 //! Remembers what the ledger cannot be sure of, so that it does not call a message lost too early.
 //!
-//! - A broker that has ended may not have saved an open delivery (one message to one session). Its
-//!   next start shows whether it still has the delivery.
-//! - The two machines of a broker with a standby may have *diverged*: they have different states,
-//!   and perhaps only one has a message.
+//! - A broker that has ended may not have saved an open delivery. Its next start shows whether it
+//!   still has the delivery.
+//! - If the machines of a [pair](super::pairs) have diverged, perhaps only one has a message.
 //! - A bridge without a subscription may still fetch a retained message.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,11 +1,4 @@
-//! Records the *facts* of a trace in the ledger. A fact is an entry for something that the verdict
-//! must know and no packet shows: a broker has restored its state or has crashed, a disk was
-//! erased, the run has ended. Because facts are in the trace, a saved trace gives the same verdict
-//! as its run.
-//!
-//! The *trace* lists the packets and events of a run, and the *ledger* keeps account of its
-//! messages. [`Ledger::record_fact`] passes each fact on to the part that needs it, or adds a
-//! [`Cause`], an explanation for the user.
+//! Passes each [`Fact`] on to the part of the ledger that needs it, or adds a [`Cause`] for it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,6 +45,7 @@ impl Ledger {
         self.clients.record_fact(&fact, &mut self.causes);
         self.journeys.expect_forwards();
         match fact {
+            Fact::System(system) => self.system = Arc::new(system),
             Fact::Broker { board, change } => match change {
                 StateChange::Restored(inventory) => self.broker_started(&board, &inventory, entry),
                 StateChange::Copied(inventory) => self.state_copied(&board, &inventory, entry),
@@ -75,8 +69,6 @@ impl Ledger {
                 let total = Arc::make_mut(&mut self.totals).dropped_lines.entry(board).or_default();
                 *total = total.saturating_add(count);
             }
-            // A relay, the pair of clients that runs a bridge for rumqttd, may have left messages
-            // out.
             Fact::RelayGap { board, bridge, gap } => {
                 let limit = match gap {
                     RelayGap::Message(_) => RumqttdLimit::RelayMessage,
@@ -103,8 +95,7 @@ impl Ledger {
                 self.conclusion = Some((entry.number, Arc::new(verdict)));
             }
             // These concern at most `clients`, which has seen them above.
-            Fact::System(_)
-            | Fact::Address { .. }
+            Fact::Address { .. }
             | Fact::ClosedByClient { .. }
             | Fact::ProgramStarted { .. }
             | Fact::ProgramEnded { .. }

@@ -1,26 +1,40 @@
 //! Records the acknowledgements of QoS 1 and 2 in the ledger.
 //!
-//! For a message that comes to a broker, PUBACK or PUBREC is the broker's promise to deliver it,
-//! and the end of the handshake makes its deliveries *due*. For a message that a broker sends, the
-//! end of the handshake finishes that delivery. On a bridge both ends are brokers, so one packet
-//! has both meanings.
-//!
-//! A *delivery* is one message to one session; once it is due, it can be late. A session lists its
-//! open handshakes by packet id: `incoming` to the broker, `released` between their PUBREL and
-//! PUBCOMP, and `outgoing` from the broker.
+//! For a message that comes to a broker, PUBACK or PUBREC is the broker's promise, and the end of
+//! the handshake makes its deliveries [due](super::incoming). For a message that a broker sends,
+//! the end of the handshake finishes that delivery. On a bridge both ends are brokers, so one
+//! packet has both meanings.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Ledger;
 use super::connections::ConnectionEnd;
 use super::message::{DeliveryProgress, MessageKey};
 use super::outgoing::PublishPacket;
-use crate::mqtt::QoS;
-use crate::mqtt::{Packet, PacketId};
+use super::session::DeliveryKey;
+use crate::mqtt::{Packet, PacketId, QoS};
 use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::Cause;
 use crate::verdict::quirks::Quirk;
 use crate::verdict::tracker::SessionKey;
+
+/// The deliveries that lack only their PUBCOMP, and whose packet id the broker has already given to
+/// another message: see [`Quirk::ReusesPacketIds`].
+#[derive(Debug, Clone, Default)]
+pub(super) struct DisplacedDeliveries {
+    by_session: BTreeMap<SessionKey, BTreeMap<PacketId, DeliveryKey>>,
+}
+
+impl DisplacedDeliveries {
+    pub(super) fn clear(&mut self, session: &SessionKey) {
+        self.by_session.remove(session);
+    }
+
+    pub(super) fn clear_broker(&mut self, broker: &Endpoint) {
+        self.by_session.retain(|session, _| session.broker != *broker);
+    }
+}
 
 impl Ledger {
     /// Records a PUBACK, PUBREC, PUBREL or PUBCOMP that arrived. An end is `None` if it is a
@@ -64,8 +78,8 @@ impl Ledger {
                     if let Some(incoming) = session.incoming.remove(&ack.id) {
                         session.released.insert(ack.id, incoming.message);
                         self.add_packet(incoming.message, entry);
-                        // A broker may end before it reads the PUBREL. If it reports the messages that
-                        // it accepts, the next PUBLISH shows whether the id is free.
+                        // A broker may end before it reads the PUBREL. If it reports the messages
+                        // that it accepts, the next PUBLISH shows whether the id is free.
                         let message = self.messages.get(incoming.message);
                         if message.is_some_and(|message| message.number.is_some()) {
                             self.brokers.add_used_id(&end.session, ack.id);
@@ -121,7 +135,7 @@ impl Ledger {
         ends_handshake: bool,
     ) {
         // Of two handshakes with one packet id, the older one ends first.
-        let outgoing = match self.rumqttd.displaced.get_mut(&*end.session) {
+        let outgoing = match self.displaced.by_session.get_mut(&*end.session) {
             Some(displaced) if ends_handshake && displaced.contains_key(&id) => displaced,
             _ => &mut self.session(&end.session).outgoing,
         };
@@ -139,9 +153,9 @@ impl Ledger {
         }
     }
 
-    /// Frees the packet id of a PUBLISH from a broker that reuses ids, if the last delivery with that
-    /// id has had its PUBREL. The receiver takes the PUBLISH for a new
-    /// message, even if its content is equal. [MQTT-4.3.3-2]
+    /// Frees the packet id of a PUBLISH from a broker that reuses ids, if the last delivery with
+    /// that id has had its PUBREL. The receiver takes the PUBLISH for a new message, even if its
+    /// content is equal. [MQTT-4.3.3-2]
     pub(super) fn displace_released_delivery(&mut self, to: &SessionKey, sent: &PublishPacket<'_>) {
         let publish = sent.publish;
         // A PUBLISH that a cable repeats has DUP, and is still the old message.
@@ -160,7 +174,11 @@ impl Ledger {
         let awaits_pubcomp = last.connection.number == sent.connection;
         self.session(to).outgoing.remove(&id);
         if awaits_pubcomp {
-            self.rumqttd.displaced.entry(to.clone()).or_default().insert(id, (message_key, index));
+            self.displaced
+                .by_session
+                .entry(to.clone())
+                .or_default()
+                .insert(id, (message_key, index));
         }
     }
 

@@ -1,17 +1,11 @@
 //! Records in the ledger the messages that arrive at a broker. A message goes through these steps:
 //!
-//! 1. Its PUBLISH arrives, and it gets a *delivery* for each subscribed session.
-//! 2. A native broker, which is Twinboard's own, reports the number that it gave to the message.
-//! 3. PUBACK or PUBREC reaches the publisher: the message is *promised*, or refused.
-//! 4. The handshake ends: the deliveries are *due*, and can be late from then on.
-//!
-//! A message that a bridge brings is linked to its *parent* at the previous broker. That is how
-//! loops are found.
-//!
-//! [`Ledger::publish_arrived`], [`Ledger::record_number`], [`Ledger::acknowledged`] and
-//! [`Ledger::mark_due`] are the four steps. A [`DeliveryKey`] is a message with the index of one of
-//! its deliveries. `passed_on` counts how often the broker may forward a message, and is 0 if it
-//! has refused it. [`Recorder`] only takes notes for display.
+//! 1. [`Ledger::publish_arrived`]: it gets a delivery for each subscribed session.
+//! 2. [`Ledger::record_number`]: a native broker reports the number that it gave to the message.
+//! 3. [`Ledger::acknowledged`]: PUBACK or PUBREC reaches the publisher, so the message is promised
+//!    or refused.
+//! 4. [`Ledger::mark_due`]: the handshake ends. The deliveries are *due*, and can be late from then
+//!    on.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,39 +13,26 @@ use std::time::Duration;
 
 use super::connections::ConnectionEnd;
 use super::journey_log::Recorder;
-use super::message::{DeliveryProgress, Message, MessageKey, Publisher, RECENT};
+use super::loops::Lineage;
+use super::message::{DeliveryProgress, Message, MessageKey, Publisher};
 use super::outgoing::PublishPacket;
 use super::session::{DeliveryKey, IncomingPublish};
-use super::{DeliveryStatus, Ledger, Loop};
+use super::{DeliveryStatus, Ledger};
 use crate::broker::MessageId;
 use crate::broker::acl::Action;
-use crate::broker::event::{DropReason, IncomingPacket};
+use crate::broker::event::IncomingPacket;
 use crate::broker::http::is_for_bridge;
 use crate::broker::peer::Version;
 use crate::mqtt::packet::Publish;
 use crate::mqtt::{ClientId, Direction, QoS, Reason, Topic};
-use crate::trace::Event;
-use crate::trace::{Endpoint, Entry};
-use crate::verdict::causes::Cause;
+use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::clients::Accepted;
 use crate::verdict::journey::Refusal;
 use crate::verdict::tracker::SessionKey;
 
-/// The number of looping topics that are told apart.
-const MAX_LOOPS: usize = 1_000;
 /// An outgoing PUBLISH may have this many bytes more than the incoming one, in addition to its
 /// topic.
 const OVERHEAD_BYTES: usize = 16;
-
-/// Where a new message has been before.
-struct Lineage {
-    /// See [`Message::original`].
-    original: Option<MessageKey>,
-    /// See [`Message::visits`].
-    visits: BTreeMap<Endpoint, u32>,
-    /// How often it or its copies have come to this broker. More than once means a loop.
-    passes: u32,
-}
 
 impl Ledger {
     /// Records a PUBLISH that arrives at a broker. `delivery` is set if a bridge delivered it from
@@ -171,7 +152,11 @@ impl Ledger {
         let deliveries =
             if is_allowed { self.deliveries_for(from, topic, qos, retain) } else { Vec::new() };
         if is_allowed {
-            self.clients.message(entry.at, &Accepted { publisher: from, topic, publish });
+            self.clients.message(
+                entry.at,
+                &Accepted { publisher: from, topic, publish },
+                &self.system,
+            );
         }
         if self.is_diverged(&from.broker) {
             self.clients.forget_retained(&from.broker);
@@ -231,52 +216,6 @@ impl Ledger {
             self.add_loop(key, passes, entry);
         }
         key
-    }
-
-    /// Counts the visit of a new message at the broker of `from`. If a bridge has brought it from
-    /// `parent`, this also notes an echo, and an old topic in the payload.
-    fn record_visit(
-        &mut self,
-        from: &SessionKey,
-        topic: &Topic,
-        publisher: &Publisher,
-        parent: Option<MessageKey>,
-    ) -> Lineage {
-        let broker = &from.broker;
-        let Some(parent) = parent.and_then(|key| self.messages.get(key)) else {
-            let visits = BTreeMap::from([(broker.clone(), 1)]);
-            return Lineage { original: None, visits, passes: 1 };
-        };
-        let original = parent.original.unwrap_or(parent.key);
-        let mut visits = parent.visits.clone();
-        let visits_here = visits.entry(broker.clone()).or_default();
-        let cable_of = |session: &SessionKey| self.behind_bridge(session).map(|(_, cable)| cable);
-        // In an echo, the remote broker sends back what this bridge has published there.
-        let is_echo = *visits_here > 0
-            && publisher.rule.is_some()
-            && parent.publisher.rule.is_none()
-            && cable_of(&parent.publisher_key()) == cable_of(from);
-        if is_echo {
-            self.causes.add(Cause::Echo, from, || {
-                format!(
-                    "{topic} came back to `{broker}` as an echo, so its subscribers receive it \
-                     twice"
-                )
-            });
-        } else {
-            *visits_here += 1;
-        }
-        self.causes.bridged(from, &parent.topic, topic, &parent.payload);
-        let mut passes = *visits_here;
-        // Where bridges form a mesh, a message has many copies, and each may come back only once.
-        if passes > 1
-            && let Some(original) = self.messages.get_mut(original)
-        {
-            let returns = original.returns.entry(broker.clone()).or_default();
-            *returns += 1;
-            passes = passes.max(*returns + 1);
-        }
-        Lineage { original: Some(original), visits, passes }
     }
 
     /// Counts that the broker may forward a message once more.
@@ -361,50 +300,6 @@ impl Ledger {
         let retained = broker.retained.entry(topic.clone()).or_default();
         retained.payload = publish.payload.clone();
         retained.writers.insert(writer);
-    }
-
-    /// Records a message that came back to a broker.
-    fn add_loop(&mut self, key: MessageKey, passes: u32, entry: &Arc<Entry>) {
-        let Some(message) = self.messages.get(key) else { return };
-        let place = (message.broker.clone(), message.topic.clone());
-        if self.anomalies.loops.len() >= MAX_LOOPS && !self.anomalies.loops.contains_key(&place) {
-            return;
-        }
-        let path = self.loop_path(key);
-        let found = self.anomalies.loops.entry(place).or_insert_with(|| Loop {
-            passes,
-            messages: 0,
-            between: (entry.at, entry.at),
-            last: key,
-            path: Vec::new(),
-        });
-        found.passes = found.passes.max(passes);
-        found.messages += 1;
-        self.last_return = Some((key, passes));
-        found.between.1 = entry.at;
-        found.last = key;
-        found.path = path;
-    }
-
-    /// The way of a message since it was last at its broker.
-    fn loop_path(&self, key: MessageKey) -> Vec<(Endpoint, String)> {
-        let mut path = Vec::new();
-        let home = self.messages.get(key).map(|message| message.broker.clone());
-        let mut child = key;
-        while let Some(message) = self.messages.get(child)
-            && let Some(parent) = message.parent.and_then(|key| self.messages.get(key))
-        {
-            let delivery = parent.deliveries.iter().find(|delivery| delivery.child == Some(child));
-            let outgoing_rule = delivery.and_then(|delivery| delivery.rule.clone());
-            let rule = outgoing_rule.or_else(|| Some(message.publisher.rule.as_ref()?.0.clone()));
-            path.push((parent.broker.clone(), rule.unwrap_or_default()));
-            if Some(&parent.broker) == home.as_ref() {
-                break;
-            }
-            child = parent.key;
-        }
-        path.reverse();
-        path
     }
 
     /// Adds a packet to those by which the message came to its broker.
@@ -498,7 +393,7 @@ impl Ledger {
     }
 
     /// The broker refused the message, or has a newer one. So no session gets it.
-    fn reject_message(&mut self, key: MessageKey, reason: Option<Reason>) {
+    pub(super) fn reject_message(&mut self, key: MessageKey, reason: Option<Reason>) {
         self.count_no_forward(key);
         let Some(message) = self.messages.get_mut(key) else { return };
         message.refused = reason;
@@ -545,74 +440,6 @@ impl Ledger {
         self.remove_deliveries_for_unread_subscriptions(message);
         self.renew_deliveries(message);
         Some(message)
-    }
-
-    /// Records that a native broker got a retained message from a peer that is not newer than its
-    /// own: it ignores the message, or sends the newest one again after it.
-    pub(super) fn record_outdated(
-        &mut self,
-        broker: &Endpoint,
-        client: &ClientId,
-        topic: &Topic,
-        newest: Option<MessageId>,
-    ) {
-        if let Some(number) = newest {
-            if let Some(key) = self.messages.key_by_number(broker, number) {
-                self.count_forward(key);
-            }
-            return;
-        }
-        self.reject_published(broker, client, topic, None);
-    }
-
-    /// Records that a native broker gives a message of this client to nobody.
-    pub(super) fn reject_published(
-        &mut self,
-        broker: &Endpoint,
-        client: &ClientId,
-        topic: &Topic,
-        reason: Option<Reason>,
-    ) {
-        if let Some(key) = self.messages.next_unreported(broker, client, topic) {
-            self.reject_message(key, reason);
-        }
-    }
-
-    /// Records that a native broker refused a message for one session.
-    pub(super) fn refuse_delivery(
-        &mut self,
-        broker: &Endpoint,
-        number: Option<MessageId>,
-        client: &ClientId,
-        topic: &Topic,
-        reason: DropReason,
-        entry: &Arc<Entry>,
-    ) {
-        let key = SessionKey { broker: broker.clone(), client: client.clone() };
-        self.session(&key).may_resend_retained = true;
-        let numbered = number.and_then(|number| self.messages.key_by_number(broker, number));
-        let open_delivery = |message: &Message| {
-            message.deliveries.iter().position(|delivery| {
-                delivery.to.client == *client
-                    && delivery.topic == *topic
-                    && delivery.progress.is_open()
-            })
-        };
-        // Without a number, it is the newest message that matches.
-        let newest = || {
-            let recent = self.messages.iter().rev().take(RECENT);
-            let mut at_broker = recent.filter(|message| message.broker == *broker);
-            at_broker.find_map(|message| Some((message.key, open_delivery(message)?)))
-        };
-        let found = numbered
-            .and_then(|key| Some((key, open_delivery(self.messages.get(key)?)?)))
-            .or_else(newest);
-        let Some((message, index)) = found else { return };
-        if let Some(message) = self.messages.get_mut(message) {
-            message.deliveries[index].progress = DeliveryProgress::Refused(reason);
-            message.deliveries[index].packets.push(Arc::clone(entry));
-        }
-        self.close_delivery(&key, (message, index));
     }
 
     /// Packets are missing in the trace. They may contain any open delivery, so those that are not

@@ -1,8 +1,6 @@
 //! Explains to the user why brokers have lost or repeated messages: a disk was erased, a broker has
 //! no persistence, a primary and its standby had different states, a node has left its cluster,
 //! or a bridge had not subscribed yet.
-//!
-//! Each explanation is a [`Cause`], which becomes a note of the verdict.
 
 use std::sync::Arc;
 
@@ -68,8 +66,8 @@ impl Ledger {
             })
     }
 
-    /// A session ends. If it is that of a peer, what the subscribers there wait for is lost with it:
-    /// they have not asked for that end.
+    /// A session ends. If it is that of a peer, what the subscribers there wait for is lost with
+    /// it: they have not asked for that end.
     pub(super) fn lose_queue_of_peer(&mut self, key: &SessionKey) {
         if !self.find_session(key).is_some_and(|session| session.peer) {
             return;
@@ -170,7 +168,8 @@ impl Ledger {
         found
     }
 
-    /// The clients of this broker that would get a message on this topic, now or when they come back.
+    /// The clients of this broker that would get a message on this topic, now or when they come
+    /// back.
     fn subscribers_at(&self, broker: &Endpoint, topic: &Topic) -> impl Iterator<Item = &Session> {
         let clients = self.brokers.possible_subscribers(broker, topic).into_iter();
         let sessions = clients.filter_map(|client| self.brokers.get(broker)?.sessions.get(client));

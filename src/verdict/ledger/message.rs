@@ -1,9 +1,8 @@
-//! The messages that the ledger remembers, and their deliveries.
+//! The messages that the ledger remembers, and their deliveries. Old ones are forgotten, to bound
+//! the memory.
 //!
-//! A [`Message`] is one message at one broker, and has a [`Delivery`] for each session there that
-//! should or may get it. A message that crosses a bridge becomes a second `Message` at the next
-//! broker; `parent` and `child` link the two. [`Messages`] stores them, finds them by the numbers
-//! that a native (Twinboard's own) broker reports, and forgets old ones to bound its memory.
+//! A message that crosses a bridge becomes a second [`Message`] at the next broker; `parent` and
+//! `child` link the two.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -63,7 +62,8 @@ pub struct Message {
     pub incoming_packets: Vec<Arc<Entry>>,
     /// Whether an acknowledgement arrived that makes the broker responsible.
     pub promised: bool,
-    /// How often the broker may have forwarded it: once for each PUBLISH of QoS 1.
+    /// How often the broker may have forwarded it: once for each PUBLISH of QoS 1, and never if it
+    /// has refused it.
     pub passed_on: usize,
     /// The number that the native broker gave to it.
     pub number: Option<MessageId>,
@@ -83,7 +83,7 @@ pub struct Message {
     pub deliveries: Vec<Delivery>,
 }
 
-/// One message to one session.
+/// One message to one session that should or may get it.
 #[derive(Debug, Clone)]
 pub struct Delivery {
     pub to: SessionKey,
@@ -208,8 +208,9 @@ impl Message {
         (self.topic.clone(), self.publisher.client.clone(), self.qos, sent)
     }
 
-    /// Whether its broker has certainly accepted it before `other`. The first PUBLISH alone does not
-    /// show that: a broker that closes a connection, as with a full disk, reads only the repeats.
+    /// Whether its broker has certainly accepted it before `other`. The first PUBLISH alone does
+    /// not show that: a broker that closes a connection, as with a full disk, reads only the
+    /// repeats.
     pub(super) fn precedes(&self, other: &Self) -> bool {
         let last_arrival = |message: &Self| {
             let mut packets = message.incoming_packets.iter();
@@ -335,8 +336,8 @@ impl Messages {
         self.numbers.retain(|(number, owner), _| start(*number) != start(next) || owner != broker);
     }
 
-    /// Gives the numbers in a machine's queues back to their messages. The other machine of its pair
-    /// has used them again if it has started with an empty disk.
+    /// Gives the numbers in a machine's queues back to their messages. The other machine of its
+    /// pair has used them again if it has started with an empty disk.
     pub(super) fn restore_numbers(&mut self, broker: &Endpoint, inventory: &Inventory) {
         let queued = inventory.sessions.items.iter().flat_map(|session| &session.queue.items);
         let listed: BTreeMap<_, _> =

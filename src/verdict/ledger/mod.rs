@@ -1,7 +1,6 @@
-//! The ledger records which broker owes which message to which session. It judges by the packets on
-//! *cables*, the proxies through which all connections of the lab run, so it works for every kind
-//! of broker. A *native* broker, which is Twinboard's own, also reports events. The *facts* of the
-//! trace add what no packet shows, such as what a broker has restored.
+//! The *ledger* records which broker owes which [`Message`] to which session, as a [`Delivery`]. It
+//! judges by the packets on cables, so it works for every engine. The events of native brokers and
+//! the facts of the trace add what no packet shows.
 //!
 //! ```text
 //! trace ---> Ledger::record(entry)
@@ -16,12 +15,12 @@
 //! The PUBLISH of a bridge is both, so the path of a message through many brokers is known. The
 //! ledger does not decide what is a breach.
 //!
-//! Its state is in parts that keep their fields private: `Brokers`, `Messages`, `RecordedJourneys`,
-//! `RestartLog`, `PairLog`, `UnreadPackets`, `Doubts` and `RumqttdLog`. A method of `Ledger` is for
-//! what needs several of them.
+//! Its state is in parts that keep their fields private. A method of `Ledger` is for what needs
+//! several of them. A `u64` that names a connection or an entry is its number in the trace.
 
 mod anomalies;
 mod bridges;
+mod broker_events;
 mod broker_state;
 mod brokers;
 mod connections;
@@ -32,6 +31,7 @@ mod handshakes;
 mod incoming;
 mod journey_log;
 pub(super) mod journeys;
+mod loops;
 mod loss_causes;
 mod message;
 mod outgoing;
@@ -42,6 +42,7 @@ mod routing;
 mod rumqttd;
 mod session;
 mod subscribers;
+mod subscriptions;
 mod transit;
 mod unread;
 
@@ -65,39 +66,38 @@ use self::anomalies::CappedList;
 use self::bridges::Bridges;
 use self::brokers::Brokers;
 use self::doubts::Doubts;
+use self::handshakes::DisplacedDeliveries;
 use self::journey_log::{RecordedJourneys, Recorder};
 use self::journeys::Journeys;
 use self::message::Messages;
 use self::pairs::log::PairLog;
 use self::restarts::log::RestartLog;
 use self::rumqttd::RumqttdLog;
-use self::session::{ExpectedPublish, OutgoingRules};
+use self::session::OutgoingRules;
 use self::unread::UnreadPackets;
-use crate::broker::Event as BrokerEvent;
 use crate::broker::acl::Action;
-use crate::broker::event::DropReason;
 use crate::broker::http::is_for_bridge;
-use crate::broker::reasons::Ending;
-use crate::mqtt::{ClientId, Reason, Topic};
+use crate::mqtt::{ClientId, Topic};
 use crate::program;
 use crate::program::fence::is_fence;
 use crate::system::name::{CableName, NodeName};
+use crate::trace::fact::SystemFacts;
 use crate::trace::{BridgeFacts, Endpoint, Entry, EntryLog, Event};
-use crate::verdict::Counts;
-use crate::verdict::Verdict;
-use crate::verdict::causes::{Cause, Causes, Diagnosis};
+use crate::verdict::causes::{Causes, Diagnosis};
 use crate::verdict::clients::Clients;
 use crate::verdict::journey::JourneyKey;
 use crate::verdict::protocol::ProtocolChecker;
 use crate::verdict::quirks::Quirk;
 use crate::verdict::refusals::Refusals;
 use crate::verdict::tracker::{Tracker, Transition};
+use crate::verdict::{Counts, Verdict};
 
 /// The state of all brokers, sessions and messages. See the module.
 #[derive(Debug, Clone, Default)]
 pub struct Ledger {
     entries: EntryLog,
     now: Duration,
+    pub(super) system: Arc<SystemFacts>,
     protocol: ProtocolChecker,
     brokers: Brokers,
     bridges: Arc<Bridges>,
@@ -105,21 +105,23 @@ pub struct Ledger {
     journeys: RecordedJourneys,
     /// The starts and ends of brokers, and what they have lost.
     restarts: RestartLog,
-    /// The brokers that run on two machines, a primary and a standby.
     pairs: PairLog,
     /// The packets that have passed their cable, but that the receiver has not read.
     unread: UnreadPackets,
     /// The messages that a broker may or may not still have.
     doubts: Doubts,
+    displaced: DisplacedDeliveries,
     rumqttd: RumqttdLog,
     refusals: Refusals,
-    /// The user's own clients. Its field `lab` describes the system and its brokers.
+    /// The user's own clients.
     pub(crate) clients: Clients,
     /// Duplicates, loops, forgotten sessions and the like.
     anomalies: Anomalies,
     /// The explanations for the user, such as "two clients have the same id".
     causes: Causes,
     counts: Counts,
+    /// How many of the deliveries without a PUBLISH of a client are known to be will messages.
+    pub(super) sent_wills: u64,
     pub(crate) totals: Arc<Totals>,
     /// The final verdict with the number of its entry, until a command follows.
     conclusion: Option<(u64, Arc<Verdict>)>,
@@ -138,8 +140,14 @@ impl Ledger {
             return self.record_fact(fact, entry);
         }
         let transition = self.protocol.follow(entry);
-        self.clients.record(entry, &self.protocol.tracker, transition.as_ref(), &mut self.causes);
-        self.refusals.record(entry, &self.protocol, &self.clients, &mut self.causes);
+        self.clients.record(
+            entry,
+            &self.protocol.tracker,
+            transition.as_ref(),
+            &self.system,
+            &mut self.causes,
+        );
+        self.refusals.record(entry, &self.protocol, &self.system, &mut self.causes);
         match &entry.event {
             Event::Packet(event) => self.record_packet(entry, event, transition),
             Event::ConnectionEnded { .. } => {
@@ -181,9 +189,14 @@ impl Ledger {
             }
             // The whole system starts again without its data.
             Event::Fresh => {
-                let Self { bridges, brokers, protocol, clients, .. } = std::mem::take(self);
-                *self =
-                    Self { brokers: brokers.into_fresh(), clients, protocol, ..Self::default() };
+                let Self { bridges, brokers, protocol, clients, system, .. } = std::mem::take(self);
+                *self = Self {
+                    brokers: brokers.into_fresh(),
+                    clients,
+                    protocol,
+                    system,
+                    ..Self::default()
+                };
                 self.set_bridges(&bridges.all);
             }
             Event::Bridges(bridges) => {
@@ -255,17 +268,17 @@ impl Ledger {
     }
 
     fn is_in_memory(&self, broker: &Endpoint) -> bool {
-        broker.as_board().is_some_and(|board| self.clients.lab.without_persistence.contains(board))
+        broker.as_board().is_some_and(|board| self.system.without_persistence.contains(board))
     }
 
     pub(super) fn has_quirk(&self, broker: &Endpoint, quirk: Quirk) -> bool {
-        self.clients.lab.has_quirk(broker, quirk)
+        self.system.has_quirk(broker, quirk)
     }
 
     /// The reasons why something does not work as its owner expects, each in words.
     pub(crate) fn diagnoses(&self) -> Vec<Diagnosis> {
         let mut causes = self.causes.clone();
-        self.clients.add_open(self.now, &mut causes);
+        self.clients.add_open(self.now, &self.system, &mut causes);
         self.add_loss_causes(&mut causes);
         self.add_rumqttd_violations(&mut causes);
         self.totals.add_causes(&mut causes);
@@ -336,155 +349,12 @@ impl Ledger {
         self.counts.missed == 0
     }
 
-    /// Records an event of a native broker. These events say exactly which message a packet
-    /// contains.
-    fn record_broker_event(&mut self, board: &Endpoint, event: &BrokerEvent, entry: &Arc<Entry>) {
-        let broker = self.brokers.get_or_add(board);
-        broker.reports_refusals = true;
-        let key_of =
-            |client: &ClientId| SessionKey { broker: board.clone(), client: client.clone() };
-        match event {
-            BrokerEvent::StoreFails { reason } => {
-                self.causes.store_fails(board, reason);
-                self.update_all_queues();
-            }
-            BrokerEvent::StoreWorks => self.update_all_queues(),
-            BrokerEvent::Refused { client: Some(client), reason }
-                if self
-                    .protocol
-                    .tracker
-                    .connections()
-                    .any(|connection| connection.ends.client.as_ref() == Some(client)) =>
-            {
-                self.causes.refused(&key_of(client), reason);
-            }
-            BrokerEvent::TakenOut { message, becomes, .. } => {
-                self.messages.add_number(board, *message, *becomes);
-            }
-            BrokerEvent::Sent {
-                message: Some(message), client, packet_id, topic, cause, ..
-            } => {
-                let expected = ExpectedPublish {
-                    number: *message,
-                    packet_id: *packet_id,
-                    topic: topic.clone(),
-                    cause: *cause,
-                };
-                broker.sessions.entry(client.clone()).or_default().expected.push_back(expected);
-            }
-            BrokerEvent::Queued {
-                message,
-                client,
-                cause: crate::broker::event::Cause::Live,
-                ..
-            } => {
-                if let Some(key) = self.messages.key_by_number(board, *message) {
-                    self.add_unforeseen_delivery(key, &key_of(client));
-                }
-            }
-            BrokerEvent::Subscribed { client, filter, .. } => {
-                self.unread.remove_subscription(&key_of(client), filter);
-            }
-            BrokerEvent::Unsubscribed { client, filter } => {
-                self.unsubscribed(&key_of(client), filter);
-            }
-            BrokerEvent::Disconnected { client, reason }
-                if Ending::parse(reason) != Some(Ending::Disconnect) =>
-            {
-                self.brokers.make_wills_due(&key_of(client));
-            }
-            BrokerEvent::Connected { client, .. } => {
-                self.unread.awaiting_connack.insert(key_of(client));
-                // The last PUBLISH of the connection before may not have been sent.
-                if let Some(session) = broker.sessions.get_mut(client) {
-                    session.expected.clear();
-                }
-            }
-            BrokerEvent::Published { message, packet, client, topic, qos, retain, .. } => {
-                broker.first_number.get_or_insert(*message);
-                // A message of a client that has come without a packet is its will.
-                if let (None, Some(client)) = (packet, client) {
-                    let owner = key_of(client);
-                    let mut deliveries = self.deliveries_for(&owner, topic, *qos, *retain);
-                    if let Event::Broker { board, .. } = &entry.event {
-                        deliveries
-                            .retain(|delivery| !self.is_at_other_machine(&delivery.to, board));
-                    }
-                    Recorder::of(self).follow_will(&owner, event, deliveries, entry);
-                }
-                if let Some(key) =
-                    self.record_number(board, *message, topic, packet.as_deref(), client.as_ref())
-                {
-                    Recorder::of(self).tag_with_message(entry, key);
-                }
-            }
-            BrokerEvent::Dropped { .. } => self.record_drop(board, event, entry),
-            BrokerEvent::Outdated { client, topic, newest } => {
-                self.record_outdated(board, client, topic, *newest);
-            }
-            BrokerEvent::SessionExpired { client } => self.session_expired(board, client, entry),
-            _ => {}
-        }
-    }
-
-    /// Records that a native broker has not accepted a message (then the event has no message
-    /// number), or does not give it to one session.
-    fn record_drop(&mut self, board: &Endpoint, event: &BrokerEvent, entry: &Arc<Entry>) {
-        let BrokerEvent::Dropped { message, client, topic, reason, .. } = event else { return };
-        let session = SessionKey { broker: board.clone(), client: client.clone() };
-        if message.is_none() && !is_brokers_own(topic) {
-            self.causes.dropped(&session, topic, *reason);
-        }
-        match (message, reason) {
-            (_, DropReason::Away) => {
-                if self.is_wanted(&session, topic) {
-                    self.count_lost_on_the_way(topic);
-                }
-            }
-            // MQTT allows it: the settings of the broker do not let this client publish this.
-            (None, DropReason::NotAllowed | DropReason::ReservedTopic | DropReason::Service) => {
-                self.reject_published(board, client, topic, Some(Reason::NotAuthorized));
-            }
-            _ => {
-                if message.is_some() && *reason == DropReason::TooLarge {
-                    self.causes.add(Cause::TooLarge, &session, || {
-                        format!(
-                            "`{client}` did not get a message on {topic}: it is too large for its \
-                             Maximum Packet Size"
-                        )
-                    });
-                }
-                self.refuse_delivery(board, *message, client, topic, *reason, entry);
-                if message.is_none()
-                    && let Some(key) = self.messages.next_unreported(board, client, topic)
-                {
-                    self.count_no_forward(key);
-                }
-            }
-        }
-    }
-
     /// Counts a message with QoS 0 that has not arrived, unless brokers or programs have sent it
     /// for their own purposes.
     fn count_lost_on_the_way(&mut self, topic: &Topic) {
-        // A fence is a marker that a built-in program publishes to itself.
         let is_internal = is_brokers_own(topic) || is_fence(topic.as_str());
         if !is_internal || is_for_bridge(topic) {
             self.counts.lost_on_the_way += 1;
-        }
-    }
-
-    /// Whether a client misses a message that this session does not get. A peer is sent all
-    /// messages, also those to which none of its clients subscribes.
-    fn is_wanted(&self, session: &SessionKey, topic: &Topic) -> bool {
-        let is_peer = self.find_session(session).is_some_and(|session| session.peer);
-        match self.behind_bridge(session) {
-            Some((peer, _)) if is_peer && self.restarts.knows_all_subscriptions(peer) => {
-                let mut sessions =
-                    self.brokers.get(peer).into_iter().flat_map(|state| state.sessions.values());
-                sessions.any(|client| !client.peer && client.count_matching(topic) > 0)
-            }
-            _ => true,
         }
     }
 
@@ -532,11 +402,6 @@ impl Ledger {
         self.counts
     }
 
-    /// How many of the deliveries without a PUBLISH of a client are known to be will messages.
-    pub(super) fn sent_wills(&self) -> u64 {
-        self.journeys.sent_wills()
-    }
-
     /// The retained messages that a split brain has cost, besides those with a lost delivery.
     pub(crate) fn retained_set_aside(&self) -> &CappedList<Message> {
         self.pairs.retained_set_aside()
@@ -567,8 +432,8 @@ impl Ledger {
         self.journeys.log().publication(entry)
     }
 
-    /// The number of the entry with which a client first published the message in `entry`. `None` if
-    /// that was before all that the ledger remembers.
+    /// The number of the entry with which a client first published the message in `entry`. `None`
+    /// if that was before all that the ledger remembers.
     pub(crate) fn published_with(&self, entry: &Entry) -> Option<u64> {
         self.journeys.log().published_with(entry)
     }

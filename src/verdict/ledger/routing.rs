@@ -1,14 +1,9 @@
 //! Predicts which sessions should get a message that has come to a broker. The ledger does this
 //! routing itself, so that it can check the broker's.
 //!
-//! Each such session gets a [`Delivery`]. That is *owed* only if the broker must send it: with
-//! QoS 1 or 2, for a subscription that was acknowledged before. A broker may read packets in
-//! another order than the trace has them, so the prediction is corrected when a broker reports that
-//! it accepts or queues the message.
-//!
-//! [`Ledger::deliveries_for`] makes the prediction. A session has `rules` if it belongs to a bridge
-//! of this broker. *Peers*, such as the nodes of a cluster, are brokers that each have a bridge to
-//! all others. A *group* is a shared subscription, which gets a session named after its filter.
+//! A broker may read packets in another order than the trace has them, so the prediction is
+//! corrected when a broker reports that it accepts or queues the message. The group of a shared
+//! subscription gets a session that is named after its filter.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

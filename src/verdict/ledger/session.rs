@@ -2,13 +2,8 @@
 //! subscriptions, its open handshakes, and the deliveries that wait for it. The ledger asks it
 //! whether a message should reach this session, and whether that message is overdue.
 //!
-//! A bridge has two sessions: an ordinary one at the remote broker, and one at its own broker,
-//! where [`OutgoingRules`] take the place of subscriptions. A point in time of the type `u64` is
-//! the number of a trace entry.
-//!
-//! A *delivery* is one message to this session, and is *owed* if the broker must send it. Packets
-//! are seen at a *cable*, the lab's proxy on the connection. A *native* broker is Twinboard's own,
-//! which also reports what it does.
+//! At a bridge's own broker, [`OutgoingRules`] take the place of subscriptions. A point in time of
+//! the type `u64` is the number of a trace entry.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;

@@ -1,14 +1,9 @@
 //! Decides whether a message that has not arrived at the end of a run is lost, or still on its way:
-//! in a *cable* (the proxy on which the lab sets network faults), or in the queue of a broker that
-//! has not had the chance to send it.
+//! in a cable, or in the queue of a broker that has not had the chance to send it.
 //!
 //! Only a fault on the message's own way counts, and a delay counts only for as long as it can
 //! last. After 10 s, for example, a delay of 20 s on the subscriber's cable excuses a missing
 //! message, but a delay of 50 ms does not.
-//!
-//! [`Transit::final_status`] gives that answer for a *delivery*, one message to one session. The
-//! *ledger* is the account of all messages of the run. A message has a `number` if Twinboard's own
-//! broker has reported that it accepts it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -76,8 +76,8 @@ impl UnreadPackets {
         }
     }
 
-    /// A program has connected again. If its last process has ended while it was frozen, this returns
-    /// the entry from which on that has read nothing.
+    /// A program has connected again. If its last process has ended while it was frozen, this
+    /// returns the entry from which on that has read nothing.
     pub(super) fn take_unread_since(&mut self, program: &NodeName) -> Option<u64> {
         self.frozen_since.remove(program)
     }

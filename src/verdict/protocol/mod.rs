@@ -1,19 +1,12 @@
-//! Checks from the packets alone whether both sides of each connection obey the MQTT standard.
+//! Checks from the packets alone whether both sides of each connection obey the MQTT standard. The
+//! `Tracker` finds the broken rules. This file decides which are reported, and follows the faults
+//! that excuse a late packet.
 //!
-//! ```text
-//! entries ---> Tracker ---> broken rules ---> ProtocolChecker: is it certain, and whose? ---> ProtocolViolation
-//! ```
-//!
-//! It reports only what is certain. Packets are recorded at a *cable*, the proxy between the two
-//! sides. A packet that came to a cable was sent. If it also arrived, the receiver may have read it
-//! or not. A packet that was lost before its cable is not known at all. A client may lose its
-//! session state without a sign, so its earlier connections do not count; a broker that sends
-//! "session present" still has the state. Only the brokers and the clients of the system are
-//! checked, not other clients.
-//!
-//! The `Tracker` finds the broken rules. This file decides which are reported, and follows the
-//! faults that excuse a late packet. [`Direction::Out`] is from the client (the *dialer*) to the
-//! broker (the *target*).
+//! It reports only what is certain. A packet that came to a cable was sent. If it also arrived, the
+//! receiver may have read it or not. A packet that was lost before its cable is not known at all. A
+//! client may lose its session state without a sign, so its earlier connections do not count; a
+//! broker that sends "session present" still has the state. Only the brokers and the clients of the
+//! system are checked, not other clients.
 
 mod remaining_delays;
 #[cfg(test)]

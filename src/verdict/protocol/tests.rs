@@ -2,9 +2,9 @@
 //! cases list the packets between one client and its broker as [`Step`]s, with the rules that they
 //! break.
 //!
-//! The client is a *program*, one that the lab runs, because outside clients are not checked. The
-//! number in `publish(1, "a")` or `pubrec(1)` is the packet id. `publish` has QoS 2, and `resend`
-//! is the same packet with DUP.
+//! The client is a program, because outside clients are not checked. The number in
+//! `publish(1, "a")` or `pubrec(1)` is the packet id. `publish` has QoS 2, and `resend` is the same
+//! packet with DUP.
 
 use Direction::{In, Out};
 use Step::{Broker, Client, Lost, NewSession, ResumedSession};
@@ -29,7 +29,6 @@ fn program() -> Endpoint {
     Endpoint::Program(NodeName::new("program"))
 }
 
-/// A step of a trace.
 #[derive(Clone)]
 enum Step {
     /// The program connects, and gets a new session. An earlier connection is cut first.

@@ -1,17 +1,9 @@
-//! Follows one MQTT connection packet by packet: what CONNECT and CONNACK agreed, what it
-//! subscribes to, and which packets wait for an answer. On the way, it finds the rules of the
-//! standard that a packet breaks. The tracker has one [`TrackedConnection`] for each open
-//! connection.
+//! Follows one connection packet by packet: what CONNECT and CONNACK agreed, what it subscribes to,
+//! and which packets wait for an answer. On the way, it finds the rules of the standard that a
+//! packet breaks.
 //!
-//! A *handshake* is the exchange for one QoS 1 or 2 message, from PUBLISH to PUBACK or PUBCOMP.
-//! [`Handshakes`] has the unfinished ones: what each sender still waits for (`sending`), and what
-//! each receiver may acknowledge (`receiving`). They belong to the session, and outlive a connection.
-//!
-//! [`Direction::Out`] is from the client to the broker, and [`Direction::In`] is back. Arrays of
-//! two are indexed by the direction.
-//!
-//! Packets are seen at a *cable*, the lab's proxy on the connection, which may drop or repeat them.
-//! So a packet that was sent need not have arrived.
+//! A cable may drop or repeat packets, so one that was sent need not have arrived. Arrays of two
+//! are indexed by the [`Direction`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,10 +1,8 @@
 //! Follows the open QoS 1 and 2 handshakes of a session, to find packets that break MQTT's rules: a
 //! packet id that is still in use, a repeat without DUP, or an acknowledgement of nothing.
 //!
-//! Each direction has a [`Sending`], with the messages whose sender waits for an answer, and a
-//! [`Receiving`], with the acknowledgements that the receiver may send. They belong to the session,
-//! because handshakes go on over a new connection. [`Direction::In`] is from the broker to the
-//! client.
+//! Each [`Direction`] has a [`Sending`] and a [`Receiving`]. They belong to the session, because
+//! handshakes go on over a new connection.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -10,10 +10,6 @@
 //!
 //! It owns no message, and reports nothing. It uses no other folder of `verdict`, and none of a
 //! broker's decisions.
-//!
-//! [`Tracker::follow`] is the entry point. A connection is known by its number, and its packets are
-//! recorded at a *cable*, the lab's proxy between the client (the *dialer*) and the broker (the
-//! *target*).
 
 mod connection;
 mod handshakes;
@@ -42,7 +38,6 @@ use crate::trace::{Endpoint, Entry, Event, PacketEvent, PacketOutcome};
 /// The state of all connections and sessions. See the module.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Tracker {
-    /// The machines that count as one broker, such as a primary and its standby.
     pub same_brokers: SameBrokers,
     /// The session of each bridge at its own broker.
     bridges: BTreeMap<CableName, Arc<SessionKey>>,

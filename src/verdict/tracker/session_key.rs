@@ -1,8 +1,5 @@
-//! Identifies a session by its broker and client id, for all parts of the verdict.
-//!
-//! Several boards can be one broker for their clients, such as a primary and its standby.
-//! [`SameBrokers`] maps them to one name, so that a client keeps its [`SessionKey`] when it fails
-//! over.
+//! Identifies a session by its broker and client id, for all parts of the verdict. With
+//! [`SameBrokers`], a client keeps its key when it fails over from a primary to its standby.
 
 use std::collections::BTreeMap;
 

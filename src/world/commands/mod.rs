@@ -1,14 +1,12 @@
-//! Carries out the requests to a world: starts, stops and freezes nodes (brokers, programs and
-//! balancers), switches the power of hosts, sets faults on cables and disks, and replaces the
-//! system after an edit.
+//! Carries out the requests to a world: starts, stops and freezes nodes, switches the power of
+//! hosts, sets faults on cables and disks, and replaces the system after an edit.
 //!
 //! This file checks whether a request is possible, records it in the trace, and orders its steps.
 //! It acts only through [`WorldBackend`], so the live and the simulated world follow the same
 //! rules. [`execute`] is the entry point. Each error is a sentence for the user.
 //!
-//! A host (or board) is one computer of the system. A cable carries the connections between two
-//! nodes. A frozen node keeps its connections but does nothing, and a spare one starts only on
-//! request. The flag of `world.end` is true for a clean stop, and false for a kill.
+//! A spare node starts only on request. The flag of `world.end` is true for a clean stop, and false
+//! for a kill.
 
 mod goal;
 pub(super) mod membership;
@@ -132,7 +130,7 @@ fn retry_bridges<W: WorldBackend>(world: &mut W) -> Result<(), String> {
     for (index, _, broker) in system.brokers() {
         if *world.run_state(index) == RunState::Running {
             // Only bridges that run in this process take commands: those of Twinboard's own broker,
-            // and the relays that stand in for bridges at rumqttd.
+            // and relays.
             let takes_commands = |bridge: &usize| {
                 broker.engine == Engine::Native || system.is_relay(broker, *bridge)
             };
@@ -570,7 +568,7 @@ fn check_power<W: WorldBackend>(world: &W, host: usize, action: Action) -> Resul
     Ok(())
 }
 
-/// Fails for a remote broker: it cannot be started or stopped here.
+/// Fails for an external broker: it cannot be started or stopped here.
 fn check_local_broker(broker: &Broker, host: &Host) -> Result<(), String> {
     let Engine::Remote(address) = &broker.engine else { return Ok(()) };
     let title = &host.title;

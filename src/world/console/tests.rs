@@ -1,12 +1,8 @@
-//! Tests the console: what its `mosquitto_pub` and `mosquitto_sub` lines print, and where their
-//! messages go. Most tests simulate the built-in dual board: two brokers on the ports 1883 and
-//! 1884, joined by a bridge. Lines are numbered from 1, and their clients are called "mosquitto_sub
-//! 1" and so on.
+//! Tests what the lines of the console print, and where their messages go. Lines are numbered from
+//! 1, and their clients are called "mosquitto_sub 1" and so on.
 //!
-//! [`SimLab`] lets time pass after each action, so that its effects are complete. The programs
-//! `card1_monitor` and `card2_monitor` publish the sensors of the two boards, and the bridge
-//! forwards `sensors/card1` from the first to the second. A snapshot's `mistakes` are those that
-//! were found in the user's clients.
+//! Most tests run the dual board in a [`SimLab`]. Its brokers have the ports 1883 and 1884, and its
+//! bridge forwards `sensors/card1` from the first to the second.
 
 use super::Printed;
 use crate::files::folder::Folder;
@@ -41,8 +37,7 @@ fn output_of_line(lab: &mut SimLab, number: usize) -> String {
     printed.collect::<Vec<_>>().join("\n")
 }
 
-/// What has become of the message of the line with this number. A journey has a hop for each
-/// receiver.
+/// What has become of the message of the line with this number.
 fn journey(lab: &mut SimLab, number: usize) -> Journey {
     let snapshot = lab.snapshot();
     snapshot.lab.console[number - 1].journey(&snapshot.follower()).expect("a message")

@@ -1,9 +1,6 @@
 //! The transcript of the console: the `mosquitto_pub` and `mosquitto_sub` lines that the user has
 //! entered, each with its output. The output is worked out from the client's packets in the trace,
 //! so it outlasts the client. Each snapshot has a copy of the lines.
-//!
-//! The trace is the numbered list of all that has happened. The ledger reads it, and knows each
-//! message's journey: its way to all receivers.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

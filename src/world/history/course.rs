@@ -1,6 +1,6 @@
-//! The points for a chart of the numbered test messages (1, 2, 3, …) that a program has received
-//! over time. When there are too many points, their spacing doubles. So the memory is bounded, and
-//! the chart still covers the whole run.
+//! The points for a chart of the numbers that a program has received from a counter over time. When
+//! there are too many points, their spacing doubles. So the memory is bounded, and the chart still
+//! covers the whole run.
 
 use std::time::Duration;
 

@@ -1,12 +1,9 @@
 //! How each sensor and each part of a system (a board, a node or a cable) has changed over time.
 //! The timeline shows it, and `reading` asks it what state a part had earlier.
 //!
-//! Each sensor and each part has a lane: a list of changes, such as "connected" or "killed", which
-//! is filled from the entries of the trace. Lanes reach further back than the trace, because they
-//! have no single messages. Each lane forgets its oldest changes, so its memory is bounded.
-//!
-//! The trace is the numbered list of all that has happened, and a cable carries the connections of
-//! one program or bridge. [`History::record`] is the entry point.
+//! [`History::record`] fills a [`Lane`] for each from the trace, with changes such as "connected"
+//! or "killed". Lanes reach further back than the trace, because they have no single messages. Each
+//! lane forgets its oldest changes, so its memory is bounded.
 
 mod absences;
 mod course;
@@ -104,7 +101,7 @@ impl Change {
 pub(crate) struct History {
     /// The number and the time of the first entry.
     pub start: Option<(u64, Duration)>,
-    /// How many fences programs have published: messages that they send only to themselves.
+    /// How many fences programs have published.
     pub fences: u64,
     /// Whether any other message has passed a cable.
     pub has_messages: bool,

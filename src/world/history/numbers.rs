@@ -1,9 +1,8 @@
-//! Records which numbered test messages each program has received, and from which broker. Windows
-//! and reports show with them what a failure has lost or repeated.
+//! Records which numbers of a counter each program has received, and from which broker. Windows and
+//! reports show with them what a failure has lost or repeated.
 //!
-//! A counter is a built-in program that publishes `{"n": 1, …}`, `{"n": 2, …}` and so on. The
-//! numbers are kept in batches: 1, 2, 3, 7, 8 is the two batches 1 to 3 and 7 to 8, with a gap of
-//! three numbers.
+//! The numbers are kept in batches: 1, 2, 3, 7, 8 is the two batches 1 to 3 and 7 to 8, with a gap
+//! of three numbers.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -1,12 +1,8 @@
 //! Records the values that devices have published, so that `reading/truth.rs` can check whether the
 //! displays show them.
 //!
-//! A tile is the place of one value on a program's display. A device is a client outside the
-//! system, such as a real thermometer. The lab cannot look into a device, so its last message
-//! counts as the true value.
-//!
-//! [`Readings::of`] finds the tiles of a system, and [`Readings::record`] gives them each message.
-//! The ledger, which follows all packets, tells which entries of the trace publish one.
+//! A *device* is a client outside the system, such as a real thermometer. The lab cannot look into
+//! a device, so its last message counts as the true value.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,9 +1,5 @@
-//! Implements [`WorldBackend`] for the live world: the single actions of which `commands` makes a
-//! command, such as starting a broker or cutting a cable.
-//!
-//! Most methods pass the action on to a [`LiveNode`]: a broker, a balancer, a built-in program, or
-//! a program of the user (`Command`). Nodes connect through cables, which are proxies that can have
-//! faults. So when a node starts or ends, the cables that lead to it get a new target.
+//! Implements [`WorldBackend`] for the live world. Most methods pass the action on to a
+//! [`LiveNode`]. When a node starts or ends, the cables that lead to it get a new target.
 
 use std::path::Path;
 use std::sync::Arc;

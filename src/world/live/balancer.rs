@@ -1,8 +1,5 @@
-//! Starts, freezes and ends a load balancer in the live world. The balancing itself is in
-//! `net::Balancer`.
-//!
-//! This file puts cables around it, the proxies that report packets and can have faults: one at its
-//! public port, and one to each of its brokers (its targets).
+//! Starts, freezes and ends a balancer in the live world, with one cable at its public port and one
+//! to each of its targets. The balancing itself is in `net::Balancer`.
 
 use std::io;
 use std::sync::Arc;

@@ -1,13 +1,8 @@
-//! Starts, freezes and ends a broker in the live world. Its engine says what runs: Twinboard's own
-//! (native) broker in this process, a child process (mosquitto, rumqttd or nats-server), or
-//! nothing, for a remote broker.
+//! Starts, freezes and ends a broker in the live world. The native engine runs in this process, and
+//! mosquitto, rumqttd and nats-server as child processes. Nothing is run for an external broker.
 //!
-//! The ports of the config file belong to a cable in front of the broker: a proxy that reports
-//! packets and can have faults. Each bridge connects through a cable, too. So every engine can be
-//! traced and disturbed in the same way.
-//!
-//! A standby is a second broker that copies the state of its primary, and takes over when that
-//! fails. A text client sends plain lines, which a translator turns into MQTT.
+//! The ports of the config file belong to a cable in front of the broker, and each bridge connects
+//! through a cable, too. So every engine can be traced and disturbed in the same way.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -115,7 +110,7 @@ impl BrokerNode {
             is_standby: broker.settings.standby.as_ref().is_some_and(|options| options.is_standby),
             host,
             ports: PublicPorts::new(broker.listen.clone(), ports)?
-                .with_text(&broker.conf.origins.text_listeners),
+                .with_text(&broker.conf.origins.settings.text_listeners),
             target: Target::Nowhere,
             text: Translator::for_text(None),
             text_hold: None,
@@ -180,10 +175,14 @@ impl BrokerNode {
             public.iter().map(|socket| socket.local_addr().map_or(0, |address| address.port()));
         let listeners: Vec<_> = ports.zip(&broker.transports).collect();
         let origins = &broker.conf.origins;
-        let hold = if origins.holds_text_clients { TextHold::new(&broker.settings) } else { None };
+        let hold = if origins.settings.holds_text_clients {
+            TextHold::new(&broker.settings)
+        } else {
+            None
+        };
         let translators = Translator::with_text_listeners(
             &listeners,
-            &origins.text_listeners,
+            &origins.settings.text_listeners,
             hold.as_ref(),
             &broker.settings,
         )?;
@@ -443,9 +442,11 @@ impl BrokerNode {
     }
 }
 
-/// Where cables connect to a remote broker: with TLS if its board has a `cafile`.
+/// Where cables connect to an external broker: with TLS if its board has a `cafile`.
 fn remote_target(address: &Address, broker: &Broker) -> Target {
-    let Some(cafile) = &broker.conf.origins.cafile else { return Target::Host(address.clone()) };
+    let Some(cafile) = &broker.conf.origins.deployment.cafile else {
+        return Target::Host(address.clone());
+    };
     let tls = BridgeTls {
         authorities: Authorities { file: Some(cafile.clone()), ..Authorities::default() },
         certificate: None,

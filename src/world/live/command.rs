@@ -1,8 +1,8 @@
 //! Runs one of the user's own programs (`kind = "command"`) as a child process of the live world.
 //!
-//! The program gets the port of its cable, a proxy to its broker that reports each packet. The lab
-//! cannot look into the process, so it infers from these packets whether the program is connected
-//! and what its sensors show. A click on a sensor becomes a line on its standard input.
+//! The program gets the port of its cable. The lab cannot look into the process, so it infers from
+//! the packets there whether the program is connected and what its sensors show. A click on a
+//! sensor becomes a line on its standard input.
 
 use std::collections::BTreeSet;
 use std::io;

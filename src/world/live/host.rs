@@ -1,6 +1,5 @@
-//! The hosts and nodes of the live world. A host stands for one computer of the system, whose nodes
-//! share its power and its disk. [`LiveNode`] lets the world treat all kinds of nodes alike, above
-//! all their cables: the proxies through which they connect ("dial") and are reached.
+//! The hosts and nodes of the live world. [`LiveNode`] lets the world treat all kinds of nodes
+//! alike, above all the cables through which they connect and are reached.
 
 use std::io;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 //! Gives each host of the live world one thread with a tokio runtime. It runs the host's broker,
-//! its balancer, and their cables (the proxies that connections go through).
+//! its balancer, and their cables.
 //!
 //! A packet on its way through cable and broker then wakes no other thread. That saves more time
 //! than a second thread could, and hosts do not wait for each other.

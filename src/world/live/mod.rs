@@ -1,6 +1,4 @@
-//! The live world: runs a system (the brokers, programs and balancers of a scenario) over real TCP,
-//! in real time. Its connections go through cables, which are proxies that report each packet and
-//! can have faults. This file starts the world, sets up its nodes, and has its main loop.
+//! Starts the [live world](super), sets up its nodes, and has its main loop.
 //!
 //! ```text
 //! Request --> thread "world" (a tokio runtime)                         --> Snapshot

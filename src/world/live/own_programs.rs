@@ -1,8 +1,8 @@
 //! Looks after all of the user's own programs in the live world: passes their packets on to their
 //! nodes (`command.rs`), and notices when their processes end.
 //!
-//! Such a program connects to the port of its cable, a proxy in front of its broker. That port is
-//! closed while the broker is down, so that the program is refused as it would be without the lab.
+//! The port of such a program's cable is closed while its broker is down, so that the program is
+//! refused as it would be without the lab.
 
 use std::sync::Arc;
 

@@ -1,7 +1,6 @@
-//! Chooses and opens the public ports of a broker or balancer in the live world: those at which
+//! Chooses and opens the *public ports* of a broker or balancer in the live world: those at which
 //! clients from outside connect. They come from the config file, but 1883 is often taken by an
-//! installed mosquitto, so [`PortChoice`] says when another port may be used. A text port is a
-//! listener that takes lines of text instead of MQTT.
+//! installed mosquitto, so [`PortChoice`] says when another port may be used.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -1,7 +1,5 @@
-//! Starts, freezes and ends a built-in program in the live world, such as a sensor board or a
-//! client of the console. `program::driver` runs it as a task with a real MQTT client. It connects
-//! through its own cable, a proxy that reports packets and can have faults. The user's own programs
-//! are in `command.rs`.
+//! Starts, freezes and ends a built-in program in the live world. `program::driver` runs it as a
+//! task with a real MQTT client. The user's own programs are in `command.rs`.
 
 use std::io;
 
@@ -109,7 +107,7 @@ impl ProgramNode {
             program: process,
             cable: self.cable.named.cable.clone(),
             address: joined(addresses, "or"),
-            has_tls: brokers.any(|broker| broker.conf.origins.cafile.is_some()),
+            has_tls: brokers.any(|broker| broker.conf.origins.deployment.cafile.is_some()),
         })
     }
 

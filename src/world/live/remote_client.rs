@@ -1,5 +1,5 @@
-//! Tells a program why it cannot connect to a broker outside the lab. The program itself sees only
-//! its cable, which closes each connection that fails.
+//! Tells a program why it cannot connect to an external broker. The program itself sees only its
+//! cable, which closes each connection that fails.
 
 use std::time::Duration;
 

@@ -1,6 +1,5 @@
-//! The channel on which brokers, programs and cables (the proxies that see all packets) report to
-//! the live world from their own threads. It carries events for the trace, and a signal that a new
-//! snapshot is needed.
+//! The channel on which brokers, programs and cables report to the live world from their own
+//! threads. It carries events for the trace, and a signal that a new snapshot is needed.
 //!
 //! A sender never waits, so that tracing cannot slow the system down. When the world falls behind,
 //! reports are dropped and counted.

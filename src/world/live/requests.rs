@@ -26,8 +26,7 @@ use crate::world::request::{HttpCall, Launch, LiveRequest};
 const HTTP_LIMIT: Duration = Duration::from_secs(35);
 
 impl World {
-    /// Carries out one request. A `Launch` is code to execute, with its folder. A `Trial` is a step
-    /// of `twinboard test`, which puts the user's program through failures.
+    /// Carries out one request.
     pub(super) async fn carry_out_live(&mut self, request: LiveRequest) -> Result<(), String> {
         match request {
             LiveRequest::Allow(launches) => {

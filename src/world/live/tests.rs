@@ -1,11 +1,8 @@
 //! Tests the live world with real sockets and files: ports that are in use, states that survive or
 //! are lost between two starts, and nodes that end.
 //!
-//! Most tests run the built-in dual board: two bridged brokers, and three programs that all show
-//! sensor 2, which belongs to `card1_monitor`.
-//!
-//! A sensor is OK (`true`) or KO (`false`), and starts as OK. A test sends commands to the world,
-//! and waits for a snapshot of its state that shows their effect.
+//! Most tests run the dual board, whose three programs all show sensor 2. It belongs to
+//! `card1_monitor`, and starts as OK (`true`).
 
 use std::net::{TcpListener, TcpStream};
 
@@ -146,8 +143,8 @@ fn a_bridge_that_ends_leaves_no_held_packet() {
     let (world, _second) = start_at(port, PortChoice::ConfOrFree, data.path());
     let send = |command| world.commands.send(command).expect("the world runs");
     wait_until(&world, |snapshot| all_show_sensor_2(snapshot, true));
-    // The bridge's cable (a proxy) holds back packets, but only those to board 2. What board 2 has
-    // sent before its end would rightly stay in the cable.
+    // The bridge's cable holds back packets, but only those to board 2. What board 2 has sent
+    // before its end would rightly stay in the cable.
     let hold = CableCommand::Set(Fault::one_way(Direction::In, Hold::default()));
     send(Command::Cable { cable: CableName::new("bridge_to_broker1"), command: hold });
     send(Command::Toggle { program: NodeName::new("card1_monitor"), sensor: 2.into() });

@@ -1,6 +1,4 @@
-//! Carries out the special steps of `twinboard test` in the live world. That command runs trials:
-//! each puts the user's program through one situation, such as a broker that is down or refuses it,
-//! and watches how it reacts. [`TrialRequest`] describes the steps.
+//! Carries out a [`TrialRequest`] of `twinboard test` in the live world.
 
 use tokio::sync::watch;
 
@@ -24,7 +22,7 @@ impl World {
         match request {
             TrialRequest::AskToStop(program) => self.command_named(&program)?.ask_to_stop(),
             TrialRequest::WatchClosedPorts { broker, program } => {
-                // The program may connect to the broker's ports, or to its own proxy (its cable).
+                // The program may connect to the broker's ports, or to its cable.
                 let program_cable = &self.command_named(&program)?.cable;
                 let address = program_cable.addresses().next();
                 let cable = program_cable.named.cable.clone();

@@ -1,12 +1,8 @@
-//! Records what brokers, programs and cables report to the live world in its trace, and makes the
-//! world's snapshots for the windows and the command line.
+//! Records what brokers, programs and cables report to the live world ([`World::record_report`]),
+//! and makes its snapshots ([`World::snapshot`]).
 //!
 //! For a snapshot, it asks each node for its state, renews the verdict if that is due, and adds
 //! what only a live world has, such as real ports and the output of the user's programs.
-//!
-//! The trace lists all that has happened, a snapshot is the state at one moment, and the verdict
-//! says whether MQTT's promises were kept. A cable is a proxy that reports each packet. The entry
-//! points are [`World::record_report`] and [`World::snapshot`].
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -21,8 +17,8 @@ use crate::engine;
 use crate::engine::{RunningBroker, mosquitto};
 use crate::mqtt::ClientId;
 use crate::mqtt::QoS;
+use crate::mqtt::heartbeat_topic::is_heartbeat;
 use crate::net::{CableEvent, CableEventKind, DiskState};
-use crate::program::sensors::heartbeat::is_heartbeat;
 use crate::system::DiskFault;
 use crate::system::{Broker, HostName, NodeIndex, Role};
 use crate::trace::fact::Fact;
@@ -81,8 +77,8 @@ impl World {
         }
     }
 
-    /// Whether this is a heartbeat between a built-in program and a remote broker. In a day, these
-    /// would fill the trace, and with it 100 MB of a small machine.
+    /// Whether this is a heartbeat between a built-in program and an external broker. In a day,
+    /// these would fill the trace, and with it 100 MB of a small machine.
     fn is_remote_heartbeat(&self, ends: &CableEnds, event: &Event) -> bool {
         let (Event::Packet(packet), Some(Endpoint::Program(dialer))) = (event, &ends.dialer) else {
             return false;
@@ -200,7 +196,7 @@ impl World {
             let failed = named.cable.attempts();
             let mut attempts =
                 Attempts { count: failed.count, most_per_second: failed.most_per_second };
-            // Nothing else in the trace shows that a remote broker was down.
+            // Nothing else in the trace shows that an external broker was down.
             if named.cable_ends.target.as_board().is_some_and(|board| remote.contains(&board)) {
                 attempts.count += named.cable.failed_dials();
             }

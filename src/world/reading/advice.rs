@@ -1,8 +1,5 @@
 //! Adds advice for a message that has stopped at a bridge: which `topic` rule is missing, and what
 //! mosquitto would do differently. `follower` calls this for each journey that it returns.
-//!
-//! A journey is all that has become of one message. It has a visit for each broker that the message
-//! has reached, and a hop from there to each receiver. A crossing is one direction of a bridge.
 
 use std::cell::LazyCell;
 

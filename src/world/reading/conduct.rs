@@ -2,8 +2,8 @@
 //! connects. `twinboard run`, `twinboard test` and the windows all ask this module. The mistakes in
 //! its packets are found in `verdict/clients`.
 //!
-//! The live world collects the facts in a [`Conduct`], and a [`Standing`] sums them up. The program
-//! should connect through its cable: a proxy at `MQTT_PORT`, on which faults can be set.
+//! The live world collects its observations in a [`Conduct`], and a [`Standing`] sums them up. The
+//! program should connect to `MQTT_PORT`, which is the port of its cable.
 
 use std::fmt;
 use std::time::Duration;

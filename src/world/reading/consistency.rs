@@ -1,7 +1,6 @@
-//! Adds to the verdict what packets alone cannot show: programs that display something wrong. It
-//! compares the programs in a snapshot with each other, and with the ledger, which knows from the
-//! packets what was published and acknowledged. Each finding is a `Breach`, a violation in the
-//! verdict. A sensor's state is OK (`true`) or KO (`false`).
+//! Adds the breaches to the verdict that packets alone cannot show: programs that display something
+//! wrong. It compares the programs in a snapshot with each other, and with the ledger. The state
+//! `true` of a sensor is OK.
 
 use std::collections::BTreeMap;
 
@@ -114,8 +113,7 @@ fn lost_sensor_states(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
     breaches
 }
 
-/// Finds counters (programs that publish 1, 2, 3, …) that report more acknowledgements than
-/// arrived. This is a breach at any time.
+/// Finds counters that report more acknowledgements than arrived. This is a breach at any time.
 pub fn false_claims<'a>(
     ledger: &Ledger,
     states: impl IntoIterator<Item = (&'a NodeName, &'a ProgramState)>,

@@ -1,10 +1,6 @@
 //! Works out which routes messages can take from broker to broker at the moment of a snapshot. A
-//! [`Crossing`] is one direction of one bridge. A search along the crossings finds the rules that a
-//! route lacks, and a search against them finds where a message can have come from.
-//!
-//! A rule is a `topic` line of a bridge. Peers are brokers that all connect to each other, and need
-//! no rules. A broker is named by its host (or board), the computer on which it runs. A cable
-//! carries a program's or a bridge's connection, and can be cut.
+//! search along the [`Crossing`]s finds the rules that a route lacks, and a search against them
+//! finds where a message can have come from. Peers need no rules. A broker is named by its host.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -1,12 +1,8 @@
 //! Answers "what has become of this message?" for the windows and the console.
 //!
-//! The answer is a journey: a visit for each broker that the message has reached, and a hop from
-//! there to each receiver. The ledger builds journeys from packets alone. This file adds what no
-//! packet shows: subscribers that missed the message because they had no session, and cables (the
-//! links between nodes) that hold its packet or are cut silently, so that neither end notices.
-//!
-//! [`Follower::journey`] is the entry point. An entry is one numbered event of the trace, so entry
-//! numbers tell what came first. A cable has the name of its program or bridge.
+//! The ledger builds a [`Journey`] from packets alone. [`Follower::journey`] adds what no packet
+//! shows: subscribers that missed the message because they had no session, and cables that hold its
+//! packet or are cut silently.
 
 use super::advice::add_advice;
 use crate::cable::CableState;
@@ -34,7 +30,7 @@ struct Subscriber {
     is_persistent: bool,
     /// Whether it is a plain client, whose user may expect any message.
     is_plain: bool,
-    /// Whether it is a bridge between peers: brokers that all connect to each other.
+    /// Whether it is a bridge between peers.
     is_peer: bool,
 }
 

@@ -5,9 +5,8 @@
 //! Programs have no disk, so a state survives only in a broker. Such a loss breaks no promise of
 //! MQTT, and the verdict does not count it.
 //!
-//! For each sensor, [`lost_states`] compares the present state with the sensor's lane: the list of
-//! its changes in the history. The reason comes from the journey of the message that carried the
-//! change, whose first visit is its arrival at the program's broker.
+//! [`lost_states`] compares each sensor's present state with its [history](crate::world::history).
+//! The reason comes from the journey of the message that carried the change.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

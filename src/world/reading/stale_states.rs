@@ -1,15 +1,11 @@
 //! Finds the sensor states that a program still shows, although a change could not reach it now.
 //! Such a state is called *old*: it may still be right, but nothing keeps it up to date.
 //!
-//! A *board* is a computer with a broker and programs, which publish the states of their own
-//! sensors and show those of other boards. A state is old if any part of this chain is down:
+//! A state is old if any part of this chain is down:
 //!
 //! ```text
 //! publisher ---> its broker ---> bridges ---> the program's broker ---> program
 //! ```
-//!
-//! [`Crossings`] has a snapshot of the system, and knows which bridges work in it. A *cable* is the
-//! lab's proxy on a connection, which the user can cut.
 
 use std::time::Duration;
 
@@ -52,8 +48,7 @@ impl Crossings<'_> {
             Some((is_up, since)) if !is_up && sensor.needs_bridge => Some(since),
             _ => None,
         };
-        // Of a remote broker, which the lab does not run, it sees neither the bridge nor who
-        // publishes behind it.
+        // Of an external broker, the lab sees neither the bridge nor who publishes behind it.
         let broker = self.snapshot.broker_of(program);
         let is_remote = broker
             .is_some_and(|board| self.snapshot.system.remote_address(board.as_str()).is_some());

@@ -1,12 +1,10 @@
 //! Checks whether displays are right. The verdict of the command line and the windows both use it.
 //!
-//! A tile is the place where a program (the viewer) shows a sensor of another board. Its truth is
-//! the state of that sensor in the program that owns it. For a device, which is a client outside
-//! the system, the truth is the last value that the device has published.
+//! The *viewer* of a tile is the program that shows it. Its *truth* is the state of the sensor at
+//! its [`Owner`]. For a device, that is the last value that it has published.
 //!
 //! A sensor's field `of` names the board that it belongs to, and is `None` in the program that owns
-//! it. [`tiles`] pairs each tile with its truth, and [`disagreement`] describes the first
-//! difference.
+//! it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,7 +20,7 @@ const LATE_AFTER: Duration = Duration::from_secs(2);
 /// Times that differ by no more than this count as the same moment.
 const TIME_TOLERANCE: Duration = Duration::from_millis(100);
 
-/// A sensor of another board, as one program shows it.
+/// A tile that shows a sensor of another board, paired with its truth.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Tile<'a> {
     pub viewer: &'a ProgramView,

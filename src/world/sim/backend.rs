@@ -1,8 +1,5 @@
-//! Implements [`WorldBackend`] for the simulated world: the single actions of which `commands`
-//! makes a command, such as starting a broker or cutting a cable.
-//!
-//! Most methods look up the number that [`Sim`] has for a node of the system (a broker, a program
-//! or a balancer), and pass the action on. The `async` ones never wait.
+//! Implements [`WorldBackend`] for the simulated world. Most methods look up the number that
+//! [`Sim`] has for a node, and pass the action on. The `async` ones never wait.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -58,7 +55,7 @@ impl WorldBackend for World {
         self.hosts[host].power = on;
         for node in &self.hosts[host].nodes {
             if let NodeKind::Broker { number, .. } | NodeKind::Balancer(number) = node.kind {
-                self.sim.nodes[number.0].is_dark = !on;
+                self.sim.nodes[number.0].is_host_off = !on;
             }
         }
     }

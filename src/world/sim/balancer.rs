@@ -41,7 +41,7 @@ impl Sim {
         let targets = targets.map(|(to, cable)| (cable.clone(), self.node_number(to)));
         let targets: Vec<_> = targets.collect();
         let name = HostName::new(name.as_str());
-        let NodeNumber(number) = self.set_board(name, &[], Settings::default());
+        let NodeNumber(number) = self.set_node(name, &[], Settings::default());
         let old = self.nodes[number].balancer.take();
         let (is_running, pairs) = old.map(|old| (old.is_running, old.pairs)).unwrap_or_default();
         self.nodes[number].balancer = Some(Balancer {

@@ -1,6 +1,6 @@
 //! Lists the events that could happen next in a simulated world: a packet arrives, a connection
-//! ends, or a write to a disk (a commit) completes. `run::explore` copies the world and tries them
-//! in every order, to find failures that depend on a race.
+//! ends, or a commit completes. `run::explore` copies the world and tries them in every order, to
+//! find failures that depend on a race.
 //!
 //! Time stands still meanwhile. So the way to a state does not matter: the same state has the same
 //! [`fingerprint`](World::fingerprint).

@@ -1,5 +1,4 @@
-//! The data of one simulated MQTT client, and how to build one. A client is a `Session`, the
-//! protocol state machine that live programs have too, and the brokers that it connects to.
+//! The data of one simulated MQTT client: its [`Session`], and the brokers that it connects to.
 //!
 //! A test drives a client directly, or the client belongs to a program of the system. `clients.rs`
 //! has what happens to clients while the simulation runs.
@@ -24,7 +23,7 @@ pub struct Client {
     nodes: VecDeque<NodeNumber>,
     /// Its name in the trace.
     pub(super) endpoint: Endpoint,
-    /// The cable that its connections go through, on which faults can be set.
+    /// The cable that its connections go through.
     pub(super) cable: CableName,
     /// The timers of a program's client. Other clients have none: they send no pings, and reconnect
     /// after a fixed pause.

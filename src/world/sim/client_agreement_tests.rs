@@ -1,9 +1,6 @@
 //! Tests that a program cannot tell the simulated MQTT client from the live one. Each test plays
 //! the broker's side of an exchange, with cuts and resumed sessions: once against the simulated
 //! client, and once over TCP against the live client. Both must give the program the same inputs.
-//!
-//! A program is a state machine that its MQTT client tells of connections, messages and
-//! acknowledgements. [`agreed_inputs`] runs one exchange, and makes the comparison.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io::{Read, Write};

@@ -1,6 +1,6 @@
-//! Handles the events of simulated clients: they connect ("dial"), send and receive packets, ping,
-//! give up on a silent broker, and reconnect. The MQTT protocol itself is in each client's
-//! `Session`. A frozen client is like a suspended process: its events wait until it is thawed.
+//! Handles the events of simulated clients: they connect, send and receive packets, ping, give up
+//! on a silent broker, and reconnect. The MQTT protocol itself is in each client's `Session`. The
+//! events of a frozen client wait until it is thawed.
 //!
 //! Timers cannot be cancelled. So each carries `dials`, the number of the connection that it was
 //! set for, and is ignored if the client has connected again since.
@@ -16,6 +16,12 @@ use crate::world::sim::connections::ConnectionEnd;
 const REDIAL: Duration = Duration::from_millis(20);
 
 impl Sim {
+    /// Restarts a client's process. The client keeps only its configuration.
+    pub fn kill_client(&mut self, number: ClientNumber) {
+        self.clients[number.0].session.reset_state();
+        self.break_client(number);
+    }
+
     /// Freezes a client, or thaws it and processes the events that waited.
     pub(super) fn freeze_client(&mut self, client: ClientNumber, frozen: bool) {
         if frozen {

@@ -1,6 +1,5 @@
-//! The disk of a simulated broker. The broker saves its state in commits, which are batches of
-//! records and take time to write. A power failure keeps the finished commits, and may lose the one
-//! that is being written.
+//! The disk of a simulated broker. A commit takes time to write. A power failure keeps the finished
+//! commits, and may lose the one that is being written.
 //!
 //! A commit is stored as a whole or not at all, like a transaction of the live world's store: a
 //! write that breaks off has a wrong checksum and does not count.

@@ -1,6 +1,6 @@
-//! Decides how long a packet travels and how long a commit (a broker's write to its disk) takes in
-//! simulated time. The times are fixed, or random from a seed: another seed then gives another
-//! order of events, and the same seed repeats a run exactly.
+//! Decides how long a packet travels and how long a commit takes in simulated time. The times are
+//! fixed, or random from a seed: another seed then gives another order of events, and the same seed
+//! repeats a run exactly.
 
 use std::time::Duration;
 

@@ -78,10 +78,10 @@ use client::Client;
 use connections::SimConnections;
 use disk::Disk;
 use latency::LatencyModel;
-use nodes::{Directory, Machine};
+use nodes::{Directory, NodeState};
 use raw_clients::RawClient;
 
-/// The number of a broker in a [`Sim`].
+/// The number of a broker or balancer in a [`Sim`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodeNumber(pub usize);
 
@@ -97,7 +97,7 @@ pub struct Sim {
     /// Counts the scheduled events. Those that are due at the same time happen in this order.
     order: u64,
     event_queue: BTreeMap<(Duration, u64), SimEvent>,
-    nodes: Vec<Machine>,
+    nodes: Vec<NodeState>,
     /// Shared with copies, until one of them gets another system.
     directory: Arc<Directory>,
     clients: Vec<Client>,
@@ -200,7 +200,7 @@ impl Sim {
     /// Adds a broker that listens on `port`, and starts it.
     pub fn add_broker(&mut self, port: u16, settings: Settings) -> NodeNumber {
         let name = HostName::new(&format!("board{}", self.nodes.len() + 1));
-        let number = self.set_board(name, &[port], settings);
+        let number = self.set_node(name, &[port], settings);
         self.power_on(number);
         number
     }

@@ -1,8 +1,8 @@
-//! Runs the brokers of a simulation, each on a [`Machine`] that has power and a disk.
+//! Starts, stops and freezes the nodes of a simulation. In [`Sim`], only brokers and balancers are
+//! nodes; programs are among its clients.
 //!
-//! A broker does no I/O: it takes an `Input` and returns `Output`s. This file gives it its inputs,
-//! turns its outputs into simulated packets and connections, and schedules its timers and its
-//! commits (writes to the disk). It also starts, stops and freezes brokers.
+//! This file gives a broker's core its inputs, turns its outputs into simulated packets and
+//! connections, and schedules its timers and its commits.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,9 +34,10 @@ pub(super) struct Directory {
     ports: BTreeMap<u16, NodeNumber>,
 }
 
-/// A simulated machine with its disk. It runs a broker or a balancer.
+/// The state of one node. It outlasts the starts and stops of the node.
 #[derive(Debug, Clone)]
-pub(super) struct Machine {
+pub(super) struct NodeState {
+    /// A broker has the name of its host, which the trace calls `board`.
     pub(super) name: HostName,
     settings: Settings,
     /// The broker, which may be a standby; `None` while it does not run, and for a balancer.
@@ -46,22 +47,22 @@ pub(super) struct Machine {
     /// Only nodes that are balancers have one.
     pub(super) balancer: Option<Balancer>,
     pub(super) disk: Disk,
-    /// Whether the host has no power. Then an attempt to connect gets no answer, not even a
-    /// refusal.
-    pub(super) is_dark: bool,
+    /// Whether its whole host is switched off. Then an attempt to connect gets no answer, not even
+    /// a refusal.
+    pub(super) is_host_off: bool,
     /// Whether its ports are closed, and it only waits for its last commit.
     is_stopping: bool,
     /// Counts the starts: events of an earlier start are ignored.
     start: u64,
     /// When the broker's next timer is due.
     pub(super) wake: Option<Duration>,
-    /// Inputs that wait until the broker is thawed; `None` if it is not frozen.
+    /// Inputs that wait until the node is thawed; `None` if it is not frozen.
     frozen: Option<Vec<Input>>,
     next_conn: u64,
 }
 
-impl Machine {
-    /// A broker without power.
+impl NodeState {
+    /// A node that does not run yet.
     pub(super) fn new(name: HostName, settings: Settings) -> Self {
         Self {
             name,
@@ -70,7 +71,7 @@ impl Machine {
             observer: StateObserver::default(),
             balancer: None,
             disk: Disk::default(),
-            is_dark: false,
+            is_host_off: false,
             is_stopping: false,
             start: 0,
             wake: None,
@@ -102,7 +103,7 @@ impl Machine {
             || self.is_balancing()
     }
 
-    /// Whether it has had power since that start.
+    /// Whether it has been running since that start.
     pub(super) fn still_runs(&self, start: u64) -> bool {
         self.start == start && self.is_running()
     }
@@ -113,9 +114,9 @@ impl Machine {
 }
 
 impl Sim {
-    /// Adds a broker without power that listens on these ports of loopback, or opens the ports and
-    /// changes the settings of the one with that name, from its next start on.
-    pub(super) fn set_board(
+    /// Gives the node with this name these ports of loopback, and these settings for its next start.
+    /// If there is no such node, it is added, but not started.
+    pub(super) fn set_node(
         &mut self,
         name: HostName,
         ports: &[u16],
@@ -124,18 +125,18 @@ impl Sim {
         let directory = Arc::make_mut(&mut self.directory);
         let number = *directory.names.entry(name.clone()).or_insert(NodeNumber(self.nodes.len()));
         for port in ports {
-            // Of several brokers with the same port, the one that was added first gets it.
+            // Of several nodes with the same port, the one that was added first gets it.
             let first = directory.ports.entry(*port).or_insert(number);
             *first = number.min(*first);
         }
         match self.nodes.get_mut(number.0) {
-            Some(node) => node.settings = settings,
-            None => self.nodes.push(Machine::new(name, settings)),
+            Some(state) => state.settings = settings,
+            None => self.nodes.push(NodeState::new(name, settings)),
         }
         number
     }
 
-    /// Closes the ports of all brokers, until [`Sim::set_board`] opens them again.
+    /// Closes the ports of all nodes, until [`Sim::set_node`] opens them again.
     pub(super) fn close_ports(&mut self) {
         Arc::make_mut(&mut self.directory).ports.clear();
     }
@@ -146,7 +147,7 @@ impl Sim {
         *number.expect("brokers and balancers are added before what refers to them")
     }
 
-    /// The broker that listens at an address.
+    /// The node that listens at an address.
     pub(super) fn listener(&self, address: &Address) -> Option<NodeNumber> {
         if !address.is_loopback() {
             return None;
@@ -154,20 +155,20 @@ impl Sim {
         self.directory.ports.get(&address.port).copied()
     }
 
-    /// Cuts a broker's power. It closes no connection and saves nothing.
+    /// Ends a node as a power failure does: it closes no connection and saves nothing.
     pub fn power_off(&mut self, node: NodeNumber) {
         let commit_reached_disk = self.latency_model.reaches_disk();
         if self.nodes[node.0].broker.is_some() {
             self.record_change(node, StateChange::Stopped);
         }
-        let machine = &mut self.nodes[node.0];
-        machine.broker = None;
-        machine.frozen = None;
-        machine.wake = None;
-        if let Some(balancer) = &mut machine.balancer {
+        let state = &mut self.nodes[node.0];
+        state.broker = None;
+        state.frozen = None;
+        state.wake = None;
+        if let Some(balancer) = &mut state.balancer {
             balancer.end();
         }
-        machine.disk.lose_power(commit_reached_disk);
+        state.disk.lose_power(commit_reached_disk);
         for number in self.connections.of_node(node) {
             let Some(connection) = self.connections.get(number) else { continue };
             let is_dialer =
@@ -180,7 +181,7 @@ impl Sim {
         }
     }
 
-    /// Stops a broker cleanly: it closes its connections and saves its state, however slow its disk is.
+    /// Stops a node cleanly: it closes its connections and saves its state, however slow its disk is.
     pub(super) fn shut_down(&mut self, node: NodeNumber) {
         self.freeze_node(node, false);
         self.input(node, Input::Shutdown);
@@ -193,14 +194,14 @@ impl Sim {
         self.power_off(node);
     }
 
-    /// Freezes or thaws a broker.
+    /// Freezes or thaws a node.
     pub(super) fn freeze_node(&mut self, node: NodeNumber, frozen: bool) {
-        let machine = &mut self.nodes[node.0];
+        let state = &mut self.nodes[node.0];
         if frozen {
-            machine.frozen.get_or_insert_default();
+            state.frozen.get_or_insert_default();
             return;
         }
-        for input in machine.frozen.take().unwrap_or_default() {
+        for input in state.frozen.take().unwrap_or_default() {
             self.input(node, input);
         }
         self.input(node, Input::DeadlineReached);
@@ -217,14 +218,14 @@ impl Sim {
         self.input(node, Input::StoreFull { reason });
     }
 
-    /// Replaces the disk of a broker without power by an empty one.
+    /// Replaces the disk of a broker that does not run by an empty one.
     pub fn empty_disk(&mut self, node: NodeNumber) {
         let fault = self.nodes[node.0].disk.fault();
         self.nodes[node.0].disk = Disk::default();
         self.nodes[node.0].disk.set(fault);
     }
 
-    /// Gives a broker power after some time.
+    /// Starts a node after some time.
     pub fn power_on_after(&mut self, node: NodeNumber, after: Duration) {
         self.schedule(after, SimEvent::PowerOn(node));
     }
@@ -232,19 +233,19 @@ impl Sim {
     /// Starts a balancer, or a broker with the state on its disk, unless it runs already.
     pub(super) fn power_on(&mut self, node: NodeNumber) {
         let now = self.now;
-        let machine = &mut self.nodes[node.0];
-        if machine.is_running() {
+        let state = &mut self.nodes[node.0];
+        if state.is_running() {
             return;
         }
-        machine.start += 1;
-        if machine.balancer.is_some() {
-            let start = machine.start;
+        state.start += 1;
+        if state.balancer.is_some() {
+            let start = state.start;
             return self.start_balancer(node, start);
         }
-        let seed = machine.start ^ self.latency_model.seed();
-        let stored_state = machine.disk.open();
-        machine.observer = StateObserver::default();
-        machine.broker = Some(Replica::new(now, machine.settings.clone(), stored_state, seed));
+        let seed = state.start ^ self.latency_model.seed();
+        let stored_state = state.disk.open();
+        state.observer = StateObserver::default();
+        state.broker = Some(Replica::new(now, state.settings.clone(), stored_state, seed));
         self.apply_outputs(node, Vec::new());
         if self.nodes[node.0].disk.full().is_some() {
             self.send_store_full(node);
@@ -268,7 +269,7 @@ impl Sim {
             // imitates mosquitto.
             let is_silent =
                 settings.limits.has(crate::broker::differences::Difference::HastyReturn)
-                    && remote.is_some_and(|remote| self.nodes[remote.0].is_dark);
+                    && remote.is_some_and(|remote| self.nodes[remote.0].is_host_off);
             let failure =
                 if is_silent { ConnectFailure::NoAnswer } else { ConnectFailure::Refused };
             let reason = failure.at(address);
@@ -286,28 +287,28 @@ impl Sim {
 
     /// Finishes a write to the disk and tells the broker, unless that has restarted since `start`.
     pub(super) fn committed(&mut self, node: NodeNumber, start: u64) {
-        let machine = &mut self.nodes[node.0];
-        if machine.start != start {
+        let state = &mut self.nodes[node.0];
+        if state.start != start {
             return;
         }
-        if let Some(number) = machine.disk.finish() {
+        if let Some(number) = state.disk.finish() {
             self.input(node, Input::Committed { number });
         }
     }
 
-    /// Gives an input to a broker, if it runs.
+    /// Gives an input to a node, if it runs.
     pub fn input(&mut self, node: NodeNumber, input: Input) {
         #[cfg(test)]
         self.witness_input(node, &input);
         let now = self.now;
-        let machine = &mut self.nodes[node.0];
-        if let Some(waiting) = &mut machine.frozen {
+        let state = &mut self.nodes[node.0];
+        if let Some(waiting) = &mut state.frozen {
             waiting.push(input);
-        } else if let Some(broker) = &mut machine.broker {
+        } else if let Some(broker) = &mut state.broker {
             let mut outputs = Vec::new();
             broker.handle(now, input, &mut outputs);
             self.apply_outputs(node, outputs);
-        } else if machine.is_running() {
+        } else if state.is_running() {
             self.balance(node, input);
         }
     }
@@ -316,7 +317,7 @@ impl Sim {
     pub(super) fn apply_outputs(&mut self, node: NodeNumber, outputs: Vec<Output>) {
         let start = self.nodes[node.0].start;
         if self.record.is_some()
-            && let Machine { broker: Some(replica), observer, .. } = &mut self.nodes[node.0]
+            && let NodeState { broker: Some(replica), observer, .. } = &mut self.nodes[node.0]
         {
             for change in observer.changes(replica) {
                 self.record_change(node, change);
@@ -355,20 +356,20 @@ impl Sim {
     /// Begins to write a broker's next commit if its disk is idle, and sets its timer.
     fn schedule_commit_and_timer(&mut self, node: NodeNumber, start: u64) {
         let now = self.now;
-        let machine = &mut self.nodes[node.0];
-        let Some(broker) = &mut machine.broker else { return };
-        let commit = if machine.disk.writing().is_some() { None } else { broker.take_commit() };
+        let state = &mut self.nodes[node.0];
+        let Some(broker) = &mut state.broker else { return };
+        let commit = if state.disk.writing().is_some() { None } else { broker.take_commit() };
         let deadline = broker.deadline();
         if let Some(commit) = commit {
-            machine.disk.begin(commit);
+            state.disk.begin(commit);
             let duration = self.latency_model.commit() + self.nodes[node.0].disk.extra_delay();
             self.schedule(duration, SimEvent::Committed { node, start });
         }
-        let machine = &mut self.nodes[node.0];
+        let state = &mut self.nodes[node.0];
         if let Some(at) = deadline
-            && machine.wake.is_none_or(|wake| at < wake)
+            && state.wake.is_none_or(|wake| at < wake)
         {
-            machine.wake = Some(at);
+            state.wake = Some(at);
             self.schedule(at.saturating_sub(now), SimEvent::Wake { node, start });
         }
     }
@@ -383,8 +384,8 @@ impl Sim {
     }
 
     pub(super) fn new_conn(&mut self, node: NodeNumber) -> ConnId {
-        let machine = &mut self.nodes[node.0];
-        machine.next_conn += 1;
-        ConnId(machine.next_conn)
+        let state = &mut self.nodes[node.0];
+        state.next_conn += 1;
+        ConnId(state.next_conn)
     }
 }

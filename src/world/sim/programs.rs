@@ -1,8 +1,8 @@
-//! Runs the built-in programs, such as sensor boards and counters, in simulated time.
+//! Runs the built-in programs in simulated time.
 //!
-//! A program is the same state machine as in the live world. Here it has a simulated MQTT client,
-//! by whose number it is known. This file starts and ends programs, passes events and outputs
-//! between each program and its client, and keeps its timer (its alarm).
+//! Each has a simulated MQTT client, by whose number it is known. This file starts and ends
+//! programs, passes events and outputs between each program and its client, and keeps its timer
+//! (its alarm).
 
 use super::client::Client;
 use super::{ClientNumber, Sim, SimEvent};

@@ -1,6 +1,6 @@
 //! The timers of a program's simulated MQTT client: whether a ping is unanswered, when it gives up
-//! on a silent broker, and how long it pauses before it connects ("dials") again. `clients.rs` acts
-//! on them. The live world's driver does the same with rumqttc.
+//! on a silent broker, and how long it pauses before it connects again. `clients.rs` acts on them.
+//! The live world's driver does the same with rumqttc.
 
 use std::time::Duration;
 

@@ -1,13 +1,9 @@
-//! Tests failover in simulated time. Two machines form one broker: the primary (machine 0) serves
-//! the clients, and copies its state over a link to the standby (machine 1), which takes over when
-//! the primary fails. The tests break machines and the link, and check the roles and that each
-//! QoS 2 message arrives exactly once.
+//! Tests the failover to a [`standby`](crate::standby) in simulated time. Machine 0 begins as the
+//! primary, and machine 1 as its standby. The tests break machines and their link, and check the
+//! roles and that each QoS 2 message arrives exactly once.
 //!
-//! With `refuse_alone`, a primary that has lost its standby refuses clients instead of going on. A
-//! primary that must give way to the other machine "sets aside" the messages that only it has.
-//!
-//! In the roles, `is_copied` means that the standby has the primary's state, and `Waiting` that the
-//! machine refuses clients. `sample::of` takes only some of its cases, except in a full search.
+//! With `refuse_alone`, a primary that has lost its standby must refuse clients, in the role
+//! `Waiting`. `sample::of` takes only some of its cases, except in a full search.
 
 use std::time::Duration;
 
@@ -51,7 +47,7 @@ fn settings(other: u16, is_standby: bool, refuse_alone: bool) -> Settings {
 }
 
 impl PairTest {
-    /// A primary, its standby, which can take over, and two clients.
+    /// A primary, its standby, and two clients.
     fn new(refuse_alone: bool) -> Self {
         let mut sim = Sim::new();
         let machines =

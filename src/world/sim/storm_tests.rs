@@ -1,12 +1,8 @@
-//! Small simulated runs with many faults, with which other tests check the verdict itself.
+//! Small simulated runs with many faults, with which other tests check the verdict itself. Each
+//! [`Scene`] must have no breach without a planted [`defect`](crate::defect), and some with it.
 //!
-//! Such a test plants a defect, which is a bug that `crate::defect` switches on, and runs one of
-//! these scenes. The scene returns the breaches (violations) in its final verdict. There must be
-//! none without a defect, and some with it.
-//!
-//! The scenes are [`storm`], [`forgetful`], [`counting_alone`] and [`foreign_word`]. The verdict
-//! comes from the ledger, which works out from the packets which message is owed to whom. The flag
-//! of `Client::new` is Clean Session.
+//! The scenes are [`storm`], [`forgetful`], [`counting_alone`] and [`foreign_word`]. The flag of
+//! `Client::new` is Clean Session.
 
 use std::time::Duration;
 
@@ -257,7 +253,6 @@ pub(crate) fn forgetful(step: u64) -> Vec<Breach> {
     sim.add_broker(1883, settings.clone());
     sim.add_broker(1884, Settings { bridges, ..settings });
     sim.watch();
-    // A tally is a built-in program that subscribes, and counts what it receives.
     let client = Client::new(ONE, "tally", false);
     let endpoint = Endpoint::Program(NodeName::new("tally"));
     let client = client.of_program(endpoint, CableName::new("tally"));
@@ -278,7 +273,7 @@ pub(crate) fn forgetful(step: u64) -> Vec<Breach> {
     judged(&sim, &[BreachKind::Forgot])
 }
 
-/// A counter, the built-in program that publishes 1, 2, 3, …, goes on while it is cut off.
+/// A counter goes on while it is cut off.
 pub(crate) fn counting_alone(seed: u64) -> Vec<Breach> {
     let mut world = World::new(builtin_system("counting"), seed).expect("it can be simulated");
     world.run_until(Duration::from_secs(5));

@@ -1,9 +1,7 @@
 //! Tests the basics of the simulation: the same seed gives the same run, a copy of a world is
 //! independent, and simulated clients keep the rules of flow control and of the QoS 2 handshake.
 //!
-//! A [`World`] runs a whole scenario: here the dual board, two bridged brokers with programs whose
-//! sensors can be toggled. [`Sim`] is the bare event loop below it. The flag of `Client::new` is
-//! Clean Session, and that of `Message::new` is retain.
+//! The flag of `Client::new` is Clean Session, and that of `Message::new` is retain.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,4 @@
-//! Records what happens in a simulation. Connections, packets and the events of programs become
-//! entries of the trace, from which the ledger works out which message is owed to whom.
+//! Records the connections, packets and events of a simulation in its trace.
 //!
 //! A `World` always records. A bare [`Sim`] records only after [`Sim::watch`]; before that, the
 //! `record_*` methods do nothing.

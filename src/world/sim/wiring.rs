@@ -1,7 +1,6 @@
 //! An index of what is connected to what in a simulated system: the programs of each broker, and
-//! the two ends of each cable (a named link between nodes, on which faults can be set). It is
-//! worked out once, so that the start of a node does not search all others, and copies of a world
-//! share it.
+//! the two ends of each cable. It is worked out once, so that the start of a node does not search
+//! all others, and copies of a world share it.
 
 use std::collections::BTreeMap;
 

@@ -1,9 +1,8 @@
 //! Lets tests look inside a simulation: what the brokers really hold, and which packets each end of
 //! a connection was really handed.
 //!
-//! Twinboard infers what has become of each message from its trace of packets, in the ledger.
-//! `gui/tests/judge` checks these inferences against the facts from here. So this file must not
-//! read the trace or the ledger.
+//! `gui/tests/judge` checks the ledger's inferences against this. So this file must not read the
+//! trace or the ledger.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -97,16 +96,16 @@ impl Sim {
 
     /// Notes the state of a broker at the moment when it reads a PUBLISH, or ends a session.
     pub(super) fn witness_input(&mut self, node: NodeNumber, input: &Input) {
-        let machine = &self.nodes[node.0];
-        let Some(replica) = &machine.broker else { return };
-        if self.sightings.is_none() || machine.is_frozen() {
+        let state = &self.nodes[node.0];
+        let Some(replica) = &state.broker else { return };
+        if self.sightings.is_none() || state.is_frozen() {
             return;
         }
         match input {
             Input::Packet { packet: Packet::Publish(publish), .. } => {
                 self.witness(Sighting::Read {
                     at: self.now,
-                    broker: machine.name.clone(),
+                    broker: state.name.clone(),
                     publish: publish.clone(),
                     sessions: replica.status().sessions,
                 });
@@ -254,11 +253,11 @@ impl World {
 
     /// Whether a broker has a standby, and that does not have its state.
     pub(crate) fn is_pair_apart(&self) -> bool {
-        let mut machines =
+        let mut pair =
             self.sim.nodes.iter().filter(|node| node.settings().standby.is_some()).peekable();
         let in_sync = Some(Role::Primary { is_copied: true });
-        machines.peek().is_some()
-            && machines
+        pair.peek().is_some()
+            && pair
                 .filter_map(|node| node.broker.as_ref())
                 .all(|replica| replica.status().role != in_sync)
     }

@@ -1,6 +1,5 @@
-//! Runs a system (the brokers, programs and balancers of a scenario) in simulated time, as
-//! [`live`](crate::world::live) does in real time. [`World`] gives each node of the system a place
-//! in the event loop [`Sim`], takes commands, and makes snapshots.
+//! The simulated [`World`] gives each node of a system a place in the event loop [`Sim`], takes
+//! commands, and makes snapshots.
 //!
 //! ```text
 //! Command ---> carry_out ---+
@@ -128,7 +127,7 @@ impl World {
         self.sim.close_ports();
         for (_, host, broker) in system.brokers() {
             let ports: Vec<_> = broker.listen.iter().map(std::net::SocketAddr::port).collect();
-            self.sim.set_board(host.name.clone(), &ports, broker.settings.clone());
+            self.sim.set_node(host.name.clone(), &ports, broker.settings.clone());
         }
         for node in system.hosts.iter().flat_map(|host| &host.nodes) {
             if let Role::Balancer(balancer) = &node.role {

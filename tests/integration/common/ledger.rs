@@ -1,5 +1,6 @@
 //! Publishers of numbered messages, subscribers with persistent sessions, and a ledger of the
 //! acknowledged and the received numbers, for tests that break connections at random moments.
+//! This [`Ledger`] is the tests' own, and shares no code with that of the verdict.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;

@@ -14,7 +14,7 @@ use super::brokers::{ONE, TWO, TwoBrokers, bridge, expect_no_breach, message, nu
 
 const MESSAGES: usize = 4;
 
-struct Trial {
+struct Setup {
     name: &'static str,
     /// Publisher and subscriber may be on different brokers, with the bridge between them.
     publisher: NodeNumber,
@@ -22,11 +22,11 @@ struct Trial {
     direction: Direction,
 }
 
-const TRIALS: [Trial; 4] = [
-    Trial { name: "one broker", publisher: ONE, subscriber: ONE, direction: Direction::In },
-    Trial { name: "bridge in", publisher: ONE, subscriber: TWO, direction: Direction::In },
-    Trial { name: "bridge out", publisher: TWO, subscriber: ONE, direction: Direction::Out },
-    Trial { name: "bridge both", publisher: TWO, subscriber: ONE, direction: Direction::Both },
+const SETUPS: [Setup; 4] = [
+    Setup { name: "one broker", publisher: ONE, subscriber: ONE, direction: Direction::In },
+    Setup { name: "bridge in", publisher: ONE, subscriber: TWO, direction: Direction::In },
+    Setup { name: "bridge out", publisher: TWO, subscriber: ONE, direction: Direction::Out },
+    Setup { name: "bridge both", publisher: TWO, subscriber: ONE, direction: Direction::Both },
 ];
 
 /// The MQTT versions in use, and the Receive Maximum of the subscribers.
@@ -56,15 +56,15 @@ const V311_WITH_V5_BRIDGE: Versions = Versions { bridge: ProtocolLevel::V5, ..AL
 const V5_WITH_V311_BRIDGE: Versions = Versions { bridge: ProtocolLevel::V311, ..ALL_V5 };
 const MARK: [Property; 1] = [Property::UserProperty("of", "the publisher")];
 
-/// Runs a trial with these faults and returns the number of packets that crossed.
+/// Runs a setup with these faults and returns the number of packets that crossed.
 fn run(
-    trial: &Trial,
+    setup: &Setup,
     versions: Versions,
     qos: QoS,
     window: u16,
     faults: &[(u64, PacketFault)],
 ) -> u64 {
-    let mut bridge = bridge(&[("t/#", trial.direction, "", "")]);
+    let mut bridge = bridge(&[("t/#", setup.direction, "", "")]);
     bridge.level = versions.bridge;
     let mut brokers = TwoBrokers::new(vec![bridge]);
     brokers.limits.max_inflight_messages = window;
@@ -79,11 +79,11 @@ fn run(
         let client = client.with_level(versions.subscriber);
         versions.receive_maximum.map_or(client.clone(), |count| client.with_receive_maximum(count))
     };
-    let subscriber = sim.add_client(watch(trial.subscriber, "subscriber"));
+    let subscriber = sim.add_client(watch(setup.subscriber, "subscriber"));
     // A subscriber at the publisher's broker would notice an echo.
-    let local_subscriber = sim.add_client(watch(trial.publisher, "local"));
+    let local_subscriber = sim.add_client(watch(setup.publisher, "local"));
     sim.run_for(Duration::from_millis(300));
-    let publisher = Client::new(trial.publisher, "publisher", false).with_level(versions.publisher);
+    let publisher = Client::new(setup.publisher, "publisher", false).with_level(versions.publisher);
     let publisher = sim.add_client(publisher);
     for number in 0..MESSAGES {
         let mut message = message("t/x", &number.to_string(), qos, number % 2 == 0);
@@ -93,7 +93,7 @@ fn run(
         sim.run_for(Duration::from_millis(if number == 1 { 30 } else { 0 }));
     }
     sim.run_for(Duration::from_secs(3));
-    let context = format!("{}, {versions:?}, {qos}, window {window}, {faults:?}", trial.name);
+    let context = format!("{}, {versions:?}, {qos}, window {window}, {faults:?}", setup.name);
     assert!(
         sim.client(publisher).is_done(),
         "{context}: the publisher still waits for acknowledgements"
@@ -146,12 +146,12 @@ const FAULTS: [PacketFault; 4] = [
 
 /// Runs each case with every fault at every packet.
 fn fault_at_every_packet(versions: Versions, cases: &[(QoS, u16)]) {
-    for trial in &TRIALS {
+    for setup in &SETUPS {
         for (qos, window) in cases {
-            let packets = run(trial, versions, *qos, *window, &[]);
-            assert!(packets > 15, "{}: only {packets} packets", trial.name);
+            let packets = run(setup, versions, *qos, *window, &[]);
+            assert!(packets > 15, "{}: only {packets} packets", setup.name);
             for fault in sample::of((1..=packets).flat_map(|at| FAULTS.map(|fault| (at, fault)))) {
-                run(trial, versions, *qos, *window, &[fault]);
+                run(setup, versions, *qos, *window, &[fault]);
             }
         }
     }
@@ -184,8 +184,8 @@ fn messages_survive_a_fault_at_any_packet_with_mixed_versions() {
 
 /// A sample of all pairs of faults, the same in each run of the test.
 fn two_faults_in_one_run(versions: Versions) {
-    for trial in &TRIALS {
-        let packets = run(trial, versions, QoS::ExactlyOnce, 20, &[]);
+    for setup in &SETUPS {
+        let packets = run(setup, versions, QoS::ExactlyOnce, 20, &[]);
         let mut pair: u64 = 0;
         for first in sample::of(1..=packets) {
             for gap in [1, 2, 3, 5, 8, 13, 21] {
@@ -193,7 +193,7 @@ fn two_faults_in_one_run(versions: Versions) {
                 let kind = |number: u64| FAULTS[usize::try_from(number % 4).expect("below 4")];
                 let faults = [(first, kind(pair)), (first + gap, kind(pair / 4))];
                 let window = if pair.is_multiple_of(2) { 20 } else { 2 };
-                run(trial, versions, QoS::ExactlyOnce, window, &faults);
+                run(setup, versions, QoS::ExactlyOnce, window, &faults);
             }
         }
     }

@@ -1,12 +1,5 @@
-//! Bridges: which messages cross them, what is remembered, and notifications. [mosquitto.conf
-//! manual, section "Configuring bridges"]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
-//! completes its handshake. `bench.stored` is what the disk has. A bridge rule is
-//! `(pattern, direction, QoS, local prefix, remote prefix)`. `take_bridge_sent` grants the bridge's
-//! subscriptions, and returns its other packets without its notification.
+//! Tests which messages cross a bridge, what it remembers, and its notifications.
+//! [mosquitto.conf manual, section "Configuring bridges"]
 
 use std::collections::BTreeSet;
 

@@ -1,12 +1,5 @@
 //! Bridges with MQTT 5: their CONNECT and SUBSCRIBE, and the limits of the remote broker.
 //! [mosquitto.conf manual, `bridge_protocol_version`]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
-//! `bench.publish` sends one and completes its handshake. A bridge rule is
-//! `(pattern, direction, QoS, local prefix, remote prefix)`. `take_bridge_sent` grants the bridge's
-//! subscriptions, and returns its other packets without its notification.
 
 use crate::broker::event::DropReason;
 use crate::broker::monitoring::status::BridgeState;

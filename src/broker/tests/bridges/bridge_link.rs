@@ -1,11 +1,5 @@
-//! Tests the connection of a bridge: when it dials (connects) and to which address, how it obeys
-//! commands, and its keep-alive. Each test plays the remote broker.
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
-//! completes its handshake. A bridge rule is
-//! `(pattern, direction, QoS, local prefix, remote prefix)`.
+//! Tests the connection of a bridge: when it dials and to which address, how it obeys commands, and
+//! its keep-alive. Each test plays the remote broker.
 
 use crate::broker::monitoring::status::BridgeState;
 use crate::broker::settings::StartType;

@@ -4,4 +4,5 @@ mod bridge;
 mod bridge5;
 mod bridge_link;
 mod cluster;
+mod cluster_bench;
 mod peer;

@@ -1,13 +1,5 @@
-//! Tests peers: brokers that share all messages by bridges. Each test drives one broker, and plays
-//! its peers. A retained message between peers has a version, `TIME QOS BROKER`, and the newest
-//! wins.
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
-//! `bench.publish` sends one and completes its handshake. `bench.stored` is what the disk has. A
-//! bridge rule is `(pattern, direction, QoS, local prefix, remote prefix)`. `take_bridge_sent`
-//! grants the bridge's subscriptions, and returns its other packets without its notification.
+//! Tests [peers](crate::broker::bridges::peer). Each test drives one broker, and plays its peers.
+//! The version of a retained message is written as `TIME QOS BROKER`.
 
 use crate::broker::bridges::peer::{PEER_PROPERTY, Version};
 use crate::broker::tests::test_bench::*;

@@ -1,9 +1,4 @@
 //! Topic aliases in both directions. [MQTT 5.0, section 3.3.2.3.4]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
-//! `bench.publish` sends one and completes its handshake.
 
 use crate::broker::tests::test_bench::*;
 

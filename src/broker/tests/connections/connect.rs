@@ -1,9 +1,5 @@
 //! CONNECT, takeover, and connections that do not begin with CONNECT. [MQTT 3.1.1, sections 3.1,
 //! 3.2, 4.8]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet.
 
 use crate::broker::tests::test_bench::*;
 

@@ -1,10 +1,5 @@
 //! Reason codes in DISCONNECT and CONNACK, for clients that the broker disconnects or refuses.
 //! [MQTT 5.0, sections 3.2.2.2, 3.14.2.1 and 4.13]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
-//! `has_session(id, expiry_s)` reconnects, and returns Session Present.
 
 use crate::broker::tests::test_bench::*;
 use crate::mqtt::codec::DecodeError;

@@ -1,10 +1,5 @@
 //! Tests flow control: while a subscriber has a long queue and still reads, the broker delays its
 //! publishers instead of dropping messages. Nobody waits for a subscriber that has stopped reading.
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. A bridge rule is
-//! `(pattern, direction, QoS, local prefix, remote prefix)`.
 
 use std::time::Duration;
 

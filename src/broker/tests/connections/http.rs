@@ -1,12 +1,5 @@
-//! Tests the MQTT clients that stand for HTTP requests. Such a client can publish to
-//! `$bridge/NAME/TOPIC`: the message goes to the remote broker of that bridge, whatever its rules
-//! say, and the client learns whether it has arrived.
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. A bridge rule is
-//! `(pattern, direction, QoS, local prefix, remote prefix)`. `take_bridge_sent` grants the bridge's
-//! subscriptions, and returns its other packets without its notification.
+//! Tests the [MQTT clients that stand for HTTP requests](crate::broker::connections::http), and
+//! what they learn about a message to `$bridge/NAME/TOPIC`.
 
 use crate::broker::connections::http::{PROPERTY, bridge_topic};
 use crate::broker::tests::test_bench::*;

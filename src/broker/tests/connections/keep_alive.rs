@@ -1,7 +1,4 @@
 //! Keep-alive of clients. [MQTT-3.1.2-22; 3.1.1: MQTT-3.1.2-24]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time.
-//! `publish(topic, payload, qos, packet_id)` builds a packet.
 
 use crate::broker::tests::test_bench::*;
 

@@ -1,9 +1,5 @@
 //! Tests that the broker sends no packet above a client's Maximum Packet Size, and drops such a
 //! message for that client. [MQTT 5.0, sections 3.1.2.11.4 and 3.2.2.3.6]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time.
-//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
-//! `bench.publish` sends one and completes its handshake. `bench.stored` is what the disk has.
 
 use crate::broker::event::DropReason;
 use crate::broker::tests::test_bench::*;

@@ -1,8 +1,4 @@
-//! Receive Maximum: how many messages may be in flight, in both directions. [MQTT 5.0, section 4.9]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet.
+//! Tests Receive Maximum in both directions. [MQTT 5.0, section 4.9]
 
 use crate::broker::tests::test_bench::*;
 

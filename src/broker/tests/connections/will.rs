@@ -1,7 +1,4 @@
 //! Wills and the Will Delay Interval. [MQTT 5.0, sections 3.1.2.5, 3.1.3.2 and 3.14]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look. `bench.stored` is what the disk has.
 
 use crate::broker::tests::test_bench::*;
 

@@ -1,10 +1,4 @@
-//! Tests the Message Expiry Interval: queued and retained messages are dropped when it has passed,
-//! and are otherwise sent with the time that is left. [MQTT 5.0, section 3.3.2.3.3]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
-//! `bench.publish` sends one and completes its handshake. `bench.stored` is what the disk has.
+//! Tests the Message Expiry Interval of queued and retained messages. [MQTT 5.0, section 3.3.2.3.3]
 
 use crate::broker::event::DropReason;
 use crate::broker::tests::counts;

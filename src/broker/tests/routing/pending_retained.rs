@@ -1,9 +1,4 @@
 //! Retained messages for a new subscription are sent as fast as the client reads.
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
-//! completes its handshake.
 
 use crate::broker::tests::test_bench::*;
 

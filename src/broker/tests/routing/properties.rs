@@ -1,9 +1,5 @@
 //! Properties that are forwarded with a message, and requests with their responses. [MQTT 5.0,
 //! sections 3.3.2.3 and 4.10]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time.
-//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
-//! `bench.publish` sends one and completes its handshake.
 
 use crate::broker::tests::test_bench::*;
 use crate::mqtt::codec;

@@ -1,10 +1,4 @@
 //! PUBLISH: which clients get a message, and with which QoS. [MQTT 3.1.1, section 3.3]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
-//! completes its handshake. `take_bridge_sent` grants the bridge's subscriptions, and returns its
-//! other packets without its notification.
 
 use crate::broker::event::DropReason;
 use crate::broker::tests::test_bench::*;

@@ -1,9 +1,4 @@
-//! Retained messages. [MQTT 3.1.1, section 3.3.1.3]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
-//! completes its handshake. `bench.stored` is what the disk has.
+//! Tests retained messages. [MQTT 3.1.1, section 3.3.1.3]
 
 use crate::broker::tests::test_bench::*;
 

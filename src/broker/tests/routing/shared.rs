@@ -1,10 +1,4 @@
-//! Shared subscriptions: each message goes to one member of the group. [MQTT 5.0, section 4.8.2]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
-//! `bench.publish` sends one and completes its handshake. A connection takes no bytes from
-//! `Stalled` until `Drained`.
+//! Tests which member of a shared subscription gets a message. [MQTT 5.0, section 4.8.2]
 
 use crate::broker::event::DropReason;
 use crate::broker::settings::Limits;

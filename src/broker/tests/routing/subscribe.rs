@@ -1,9 +1,4 @@
 //! SUBSCRIBE with its options, and UNSUBSCRIBE. [MQTT 5.0, sections 3.8 to 3.11]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time. `bench.expect` checks all that
-//! the broker has sent on a connection since the last look.
-//! `publish(topic, payload, qos, packet_id)` builds a packet, and `with` adds properties.
-//! `bench.publish` sends one and completes its handshake.
 
 use crate::broker::tests::test_bench::*;
 

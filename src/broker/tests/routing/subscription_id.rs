@@ -1,9 +1,5 @@
 //! Tests that a delivered message has the identifiers of the subscriptions that it matches.
 //! [MQTT 5.0, section 3.8.2.1.2]
-//!
-//! A `TestBench` runs one broker without sockets, in simulated time.
-//! `publish(topic, payload, qos, packet_id)` builds a packet. `bench.publish` sends one and
-//! completes its handshake.
 
 use crate::broker::tests::test_bench::*;
 

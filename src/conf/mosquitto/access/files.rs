@@ -9,9 +9,8 @@
 //!                     topic sensors/#         for ann
 //! ```
 //!
-//! Besides invalid lines, the parsers report *remarks*: lines that mosquitto refuses although their
-//! meaning is clear, and lines that do not do what they seem to do. Each report has its line
-//! number, and the caller adds the file's name.
+//! Besides invalid lines, the parsers report [remarks](crate::conf::mosquitto::value::Remarks).
+//! Each report has its line number, and the caller adds the file's name.
 
 use std::collections::BTreeMap;
 

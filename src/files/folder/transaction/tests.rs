@@ -1,9 +1,7 @@
 //! Tests that saving several files leaves all of them old or all of them new, also after an error
 //! or a kill, and that it respects later edits, read-only files and links.
 //!
-//! A [`Transaction`] first *stages* each new text in a hidden file, then lists the targets in a
-//! *journal*, and then replaces them one by one. After a kill, `Folder::read` already sees the
-//! staged texts, and `finish` puts them in place.
+//! After a kill, `Folder::read` already sees the staged texts, and `finish` puts them in place.
 
 use std::time::{Duration, SystemTime};
 

@@ -13,9 +13,10 @@ use crate::broker::settings::StartType;
 use crate::broker::{BridgeSettings, Settings};
 use crate::conf::mosquitto::rule_line;
 use crate::conf::scenario::Program;
+use crate::mqtt::heartbeat_topic::TOPICS;
 use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
 use crate::program::SensorName;
-use crate::program::sensors::heartbeat::{CONFIRMED_BY, HEARTBEAT, TOPICS};
+use crate::program::sensors::heartbeat::{CONFIRMED_BY, HEARTBEAT};
 
 #[derive(Debug, Default)]
 pub(super) struct Plan {

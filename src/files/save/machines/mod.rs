@@ -1,7 +1,7 @@
 //! Writes the files with which a system runs on real machines, into `machines/BOARD/`.
 //!
-//! In *the lab*, that is inside Twinboard, each board is a simulated machine, and all brokers
-//! listen on 127.0.0.1. The `mosquitto.conf` for a real machine has the real addresses instead:
+//! In the lab, all brokers listen on 127.0.0.1. The `mosquitto.conf` for a real machine has the
+//! real addresses instead:
 //!
 //! ```text
 //! listener 1884 127.0.0.1    -->   listener 1883
@@ -9,7 +9,7 @@
 //! standby 127.0.0.1:1885     -->   # Only in Twinboard: standby 127.0.0.1:1885
 //! ```
 //!
-//! A broker that was opened from the user's own files has an *original*. It gets those files back,
+//! A broker that was opened from the user's own files has an `Original`. It gets those files back,
 //! with the user's changes. Each other broker can get passwords and TLS, and its machine also gets
 //! a scenario with the board's programs.
 
@@ -228,6 +228,19 @@ impl Folder {
             .collect()
     }
 
+    /// Whether [`Self::machine_confs`] has any file. This is quicker, because it makes none.
+    pub(crate) fn has_machine_confs(&self) -> bool {
+        // An original keeps the names of its files.
+        let has_conf = |original: &Original| {
+            original.files.iter().any(|file| file.name.rsplit('/').next() == Some("mosquitto.conf"))
+        };
+        self.read_machines().iter().any(|machine| {
+            machine.belongs_to_user()
+                && machine.board.machine.is_some()
+                && machine.original.is_none_or(has_conf)
+        })
+    }
+
     /// All files for the machines that `scenario.toml` names, and a README that says where they go.
     pub(crate) fn machine_files(&self) -> BTreeMap<String, String> {
         self.files_of(|machine| machine.board.machine.is_some())
@@ -333,12 +346,14 @@ fn insert_below(all: &mut Files, folder: &str, files: Files) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::files::localize::originals::WITHOUT_TEXT;
+    use crate::files::localize::merge::WITHOUT_TEXT;
 
     #[test]
     fn mosquitto_gets_no_text_protocol() {
         let mut folder = Folder::builtin("greenhouse").expect("a built-in scenario");
+        assert!(!folder.has_machine_confs());
         folder.set_machine("house", "house.local").expect("a board");
+        assert!(folder.has_machine_confs());
         let house = folder.files.get_mut("house.conf").expect("a file");
         house.push_str("listener 8080 127.0.0.1\nprotocol text\n");
         let house = &folder.machine_confs()["machines/house/mosquitto.conf"];

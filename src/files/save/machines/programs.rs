@@ -3,7 +3,7 @@
 //! When a system is saved for real machines, mosquitto takes over its brokers, but its sensors and
 //! displays still need Twinboard. So each machine gets a small `scenario.toml` with the programs of
 //! its board. One more scenario has a copy of each display, with which a laptop watches the
-//! machines. In all of them the brokers are `remote`, and each has only the logins that it needs.
+//! machines. In all of them the brokers are external, and each has only the logins that it needs.
 
 use std::collections::BTreeMap;
 
@@ -181,8 +181,8 @@ impl<'a> Systems<'a> {
         }
     }
 
-    /// The files of a scenario with these remote brokers. It runs on the machine `from`, or else on
-    /// the laptop. `programs` has the tables of the programs by their boards.
+    /// The files of a scenario with these external brokers. It runs on the machine `from`, or else
+    /// on the laptop. `programs` has the tables of the programs by their boards.
     fn files(
         &self,
         title: &str,

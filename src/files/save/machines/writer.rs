@@ -12,15 +12,15 @@ use crate::conf::mosquitto::{
     Config, DEFAULT_PORT, Document, Entry, bridge_address, is_own_option,
 };
 use crate::conf::scenario::Board;
+use crate::conf::site::PACKAGE_LOCATION;
 use crate::files::folder::Folder;
 use crate::files::folder::security::{Security, TLS_FILES, Tls};
 use crate::files::localize::conf_copy::LEFT_OUT;
-use crate::files::localize::originals::{Original, WITHOUT_TEXT};
+use crate::files::localize::merge::WITHOUT_TEXT;
+use crate::files::localize::originals::Original;
 use crate::mqtt::QoS;
 use crate::program::sensors::heartbeat;
 
-/// Where Debian keeps the state of mosquitto.
-const STORE_FOLDER: &str = "/var/lib/mosquitto/";
 /// The default `persistence_file`, and the only one that Ubuntu's `AppArmor` profile allows.
 const STORE_FILE: &str = "mosquitto.db";
 
@@ -112,7 +112,7 @@ impl<'a> Writer<'a> {
         if file == STORE_FILE || file.contains('/') || self.is_shared(machine) {
             return None;
         }
-        let folder = persistence_location.as_deref().unwrap_or(Path::new(STORE_FOLDER));
+        let folder = persistence_location.as_deref().unwrap_or(Path::new(PACKAGE_LOCATION));
         Some([file.as_str(), STORE_FILE].map(|name| crate::text::with_slashes(folder.join(name))))
     }
 
@@ -334,7 +334,7 @@ impl<'a> Writer<'a> {
         let mut lines = vec![format!("# The broker of {title}, at {}.", machine.main_address())];
         if document.has("persistence") && !document.has("persistence_location") {
             let comment = "# The folder of Debian's package. Other systems may have another one.";
-            lines.extend([comment.to_owned(), format!("persistence_location {STORE_FOLDER}")]);
+            lines.extend([comment.to_owned(), format!("persistence_location {PACKAGE_LOCATION}")]);
         }
         if machine.gets_passwords {
             lines.push(format!("password_file {}", self.security.path(name, "passwords")));

@@ -1,8 +1,5 @@
-//! Shows the number of running nodes (brokers) of a cluster beside the map, between a minus and a
-//! plus button.
-//!
-//! Plus starts a further node, preferably on a spare board: a computer that the system defines, but
-//! that has no power at first. Minus stops the last node. `network` draws the nodes' links.
+//! Shows the number of a cluster's running nodes beside the map, between two buttons. Plus starts a
+//! further node, preferably on a spare board, and minus stops the last one.
 
 pub(super) mod network;
 

@@ -1,8 +1,7 @@
-//! Draws the brokers of a cluster (its nodes) on the map as if they shared one network, instead of
-//! a line for each pair.
+//! Draws the nodes of a cluster as if they shared one network, instead of a line for each pair.
 //!
-//! A bar runs above each row of boards, and a short line, the tap, leads down to each node. The
-//! label of a tap says whether the last published message was sent to that node, and why.
+//! A bar runs above each row of boards, and a [`Tap`] leads down to each node. The label of a tap
+//! says whether the last published message was sent to that node, and why.
 
 use egui::{Align2, Pos2, Rect, Stroke, StrokeKind, pos2, vec2};
 

@@ -1,8 +1,6 @@
 //! The tab *Console*, in which the user types `mosquitto_pub` and `mosquitto_sub` command lines.
-//!
-//! A valid line is sent to the running system, which starts a client for it. This file has the
-//! input field with its history, the buttons that stop such clients, and the lines that the user
-//! has kept as buttons. `rows` shows the output.
+//! The world starts a client for each valid line. This file has the input field and the buttons,
+//! and `rows` shows the output.
 
 mod rows;
 #[cfg(test)]
@@ -34,7 +32,6 @@ const MAX_KEPT: usize = 12;
 /// The most characters on a button.
 const MAX_LABEL: usize = 28;
 
-/// What the tab remembers between frames.
 #[derive(Debug, Default)]
 pub(crate) struct Console {
     typed: String,

@@ -1,9 +1,7 @@
-//! Shows the output of the tab *Console*, like a terminal: the typed `mosquitto_pub` and
-//! `mosquitto_sub` lines, and what they print.
+//! Shows the output of the tab *Console*, like a terminal.
 //!
-//! The output of clients comes from the snapshot of the system. Help texts and syntax errors start
-//! no client, and are kept in `Notes`. Both are merged by their position in the trace, which is the
-//! numbered log of all packets and events.
+//! The output of clients comes from the snapshot. Help texts and syntax errors start no client, and
+//! are kept in `Notes`. Both are merged by their position in the trace.
 
 use egui::text::LayoutJob;
 use egui::{Align, Label, ScrollArea, TextFormat, TextStyle, Ui};
@@ -35,7 +33,6 @@ pub(super) struct Notes {
     pub scrolls: bool,
 }
 
-/// One row of the output.
 enum Row<'a> {
     Typed(&'a str),
     /// The name of a client, and a line that it has printed.

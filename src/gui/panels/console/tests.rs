@@ -1,6 +1,4 @@
-//! Tests the tab *Console* by typing `mosquitto_pub` and `mosquitto_sub` lines into the
-//! application, which runs without a display and in simulated time: valid lines, wrong lines and
-//! repeated ones.
+//! Tests the tab *Console* in simulated time, by typing valid lines, wrong lines and repeated ones.
 
 use egui::{Key, vec2};
 

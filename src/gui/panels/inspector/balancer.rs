@@ -1,7 +1,5 @@
-//! What the inspector (the panel for the selected part) shows of a load balancer: its port, the
-//! rank and the health of each broker behind it, and the clients at each broker.
-//!
-//! `parts::balancer` reads these facts from the snapshot.
+//! What the inspector shows of a load balancer: its port, the rank and the health of each broker
+//! behind it, and the clients at each broker.
 
 use egui::Ui;
 use lucide_icons::Icon;

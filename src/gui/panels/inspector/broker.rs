@@ -1,6 +1,5 @@
-//! What the inspector (the panel for the selected part) shows of a broker: its state and ports, its
-//! sessions, who can reach it, the end of its log, and its config file. The broker's messages are
-//! in the tab *Topics*.
+//! What the inspector shows of a broker: its state and ports, its sessions, who can reach it, the
+//! end of its log, and its config file. The broker's messages are in the tab *Topics*.
 //!
 //! Only Twinboard's own broker reports its counts (`reports_status`), so other brokers show less.
 
@@ -45,12 +44,10 @@ pub(super) fn show_state(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, bro
     let settings = parts::broker(&snapshot.system, &board.name);
     let transports = settings.into_iter().flat_map(|broker| &broker.transports);
     for (index, transport) in transports.enumerate().skip(1) {
+        let is_text = settings
+            .is_some_and(|broker| broker.conf.origins.settings.text_listeners.contains(&index));
         let protocol = match transport.protocol {
-            _ if settings
-                .is_some_and(|broker| broker.conf.origins.text_listeners.contains(&index)) =>
-            {
-                "lines of text"
-            }
+            _ if is_text => "lines of text",
             Protocol::Mqtt => "MQTT",
             Protocol::WebSockets => "WebSockets",
             Protocol::Http => "HTTP",
@@ -112,7 +109,7 @@ pub(super) fn show_sections(
     let Some(conf) = parts::broker(&cx.system, &host.name).map(|broker| &broker.conf) else {
         return;
     };
-    let ports = &conf.origins.reach;
+    let ports = &conf.origins.deployment.reach;
     let is_unusual = ports.iter().any(|port| port.from_network || !port.from_machine);
     if controls::section(ui, "reach", "Who can reach it", is_unusual) {
         reach(ui, ports);
@@ -181,7 +178,7 @@ fn session(ui: &mut Ui, snapshot: &Snapshot, session: &SessionView) {
         super::waiting_text(session)
     );
     controls::status(ui, level, &text);
-    // A fence is a marker that a built-in program publishes to itself. Its topic is internal.
+    // The topic of a fence is internal.
     let subscriptions =
         session.subscriptions.iter().filter(|(filter, _)| !is_fence(filter.as_str()));
     let subscriptions: Vec<_> =

@@ -1,9 +1,5 @@
-//! What the inspector (the panel for the selected part) shows of a cable: the network path through
-//! which one bridge or client connects.
-//!
-//! Its buttons set faults. A cut closes the connection, a silent cut only lets nothing pass, and a
-//! hold keeps each packet until the user releases it. *Mend* removes all faults. If a bridge uses
-//! the cable, its state, its rules and its counts follow.
+//! What the inspector shows of a cable: its faults, with the buttons that set them. If a bridge
+//! uses the cable, its state, its rules and its counts follow.
 
 use std::time::Duration;
 
@@ -46,8 +42,7 @@ const KINDS: [PacketKind; 5] = [
     PacketKind::PUBCOMP,
 ];
 
-/// Shows one button that cuts or mends both cables between two peers: brokers that have a bridge in
-/// each direction.
+/// Shows one button that cuts or mends both cables between two peers.
 pub(super) fn show_pair(ui: &mut Ui, cx: &ViewContext, cables: [&CableName; 2], outbox: &Outbox) {
     let bridges = cables.into_iter().filter_map(|cable| cx.bridge_of(cable));
     let name = bridges.clone().map(|(host, _)| &*host.title).collect::<Vec<_>>().join(" and ");
@@ -104,7 +99,7 @@ fn show_bridge(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox)
     show_bridge_state(ui, bridge, cx.clock, outbox);
     show_rules(ui, cx, host, bridge);
     show_end_states(ui, palette, cx, host, bridge);
-    // Only Twinboard's broker and its relay for rumqttd count the messages of a bridge.
+    // Only Twinboard's broker and the relay count the messages of a bridge.
     let reports_status = host.broker().is_some_and(|broker| broker.reports_status);
     if !reports_status && bridge.crossed == (0, 0) {
         return;
@@ -152,7 +147,7 @@ pub(super) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &O
         CableState::Cut => (Level::Bad, "cut"),
         CableState::Silent => (Level::Bad, "cut silently"),
     };
-    // The dialer is the end that connects. The cable at a broker's public port has no fixed one.
+    // The cable at a broker's public port has no fixed dialer.
     let is_public = cable.is_some_and(|cable| cable.dialer.is_none());
     let cable_text = if is_public { "Cable for clients from outside" } else { "Cable" };
     let faults = cable.map_or(&[][..], |cable| &cable.faults);

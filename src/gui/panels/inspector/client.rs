@@ -1,8 +1,8 @@
-//! What the inspector (the panel for the selected part) shows of MQTT clients that the user brings
-//! along: outside clients at a broker's public port, the user's programs, and those of the console.
+//! What the inspector shows of MQTT clients that the user brings along: outside clients at a
+//! broker's public port, the user's programs, and those of the console.
 //!
-//! The lab knows such a client from its packets: its session, its last messages, and its mistakes,
-//! which are wrong uses of MQTT. The switch that opens a broker to the network is here, too.
+//! The lab knows such a client from its packets: its session, its last messages, and its mistakes.
+//! The switch that opens a broker to the network is here, too.
 
 use egui::{Label, RichText, ScrollArea, Ui};
 use lucide_icons::Icon;

@@ -1,8 +1,6 @@
-//! What the inspector (the panel for the selected part) shows of a broker that is a node of a
-//! cluster: the other nodes that it knows (the members), and their subscriptions.
-//!
-//! A node forwards a message only to the members whose clients subscribe to it, unless it is
-//! retained. The user can type a topic to see where it would go, and cut the link to each member.
+//! What the inspector shows of a broker in a cluster: the other members that it knows, and their
+//! subscriptions. The user can type a topic to see where it would go, and cut the link to each
+//! member.
 
 use egui::{Label, Ui};
 

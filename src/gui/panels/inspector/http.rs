@@ -1,8 +1,8 @@
-//! What the inspector (the panel for the selected part) shows of a broker's HTTP listener, through
-//! which clients publish without MQTT: its address, a form for a request, and the last requests.
+//! What the inspector shows of a broker's HTTP listener: its address, a form for a request, and the
+//! last requests.
 //!
-//! The window opens no socket. The running system sends the request, and the answer comes back in a
-//! later snapshot. The request can also be copied as a `curl` line.
+//! The window opens no socket. The world sends the request, and the answer comes back in a later
+//! snapshot. The request can also be copied as a `curl` line.
 
 use egui::{ComboBox, Label, RichText, Role, TextEdit, Ui, WidgetInfo};
 use lucide_icons::Icon;

@@ -1,10 +1,8 @@
 //! The inspector: the state of the part that is selected on the map, and the buttons that change
 //! it. It is one column.
 //!
-//! A part is a board (a computer), a node on it (a broker, a program or a balancer), a cable (a
-//! connection that can be given faults), an outside client or an HTTP listener. `show` hands each
-//! kind to its submodule; boards and built-in programs are shown here. The inspector reads a
-//! snapshot, and its buttons put commands into the `Outbox`.
+//! A part is a board, a node, a cable, an outside client or an HTTP listener. `show` hands each
+//! kind to its submodule; boards and built-in programs are shown here.
 
 mod balancer;
 mod broker;

@@ -1,8 +1,5 @@
-//! What the inspector (the panel for the selected part) shows of a broker that runs on two
-//! machines. The primary serves the clients and copies its state to the standby, which takes over
-//! when the primary falls silent.
-//!
-//! The same section appears for either machine, and for the cable (the link) between them.
+//! What the inspector shows of a primary and its [`standby`](crate::standby). The same section
+//! appears for either machine, and for the cable between them.
 
 use std::time::Duration;
 

@@ -1,8 +1,6 @@
-//! Draws the ladder, the sequence diagram in the tab *Packets*, with a column for each broker and
-//! client and a row for each entry of the trace.
-//!
-//! A packet is an arrow between two columns, an event is a ring on its column, and a command is a
-//! line across all columns. `LadderView` does the scrolling and the selection.
+//! Draws the ladder of the tab *Packets*. A packet is an arrow between two columns, an event is a
+//! ring on its column, and a command is a line across all columns. `LadderView` does the scrolling
+//! and the selection.
 
 use egui::{
     Align2, Color32, FontId, Label, Painter, Pos2, Rangef, Rect, Stroke, Ui, UiBuilder, pos2, vec2,
@@ -10,6 +8,7 @@ use egui::{
 
 use super::fence::without_fence;
 use super::http::Arrow;
+use super::wording::{packet_text, row_text};
 use crate::gui::style::text::times;
 use crate::gui::style::theme::packet_colour;
 use crate::gui::style::tokens::{NARROW, Palette, space};
@@ -93,7 +92,6 @@ impl<'a> Diagram<'a> {
         }
     }
 
-    /// Draws the vertical line of each column.
     pub(crate) fn draw_columns(&self, painter: &Painter, left: f32, colour: Color32) {
         let visible = painter.clip_rect();
         let painter = painter.with_clip_rect(without_time(visible));
@@ -102,8 +100,8 @@ impl<'a> Diagram<'a> {
         }
     }
 
-    /// Draws the mark of a commit (a write to the disk) on the column of its broker, between two
-    /// rows. Returns its place, or `None` if the broker has no column.
+    /// Draws the mark of a commit on the column of its broker, between two rows. Returns its place,
+    /// or `None` if the broker has no column.
     pub(crate) fn draw_commit(
         &self,
         painter: &Painter,
@@ -137,7 +135,7 @@ impl<'a> Diagram<'a> {
         if self.list_width.is_some() {
             let text = match http {
                 Some(arrow) => arrow.describe(system),
-                None => super::text(system, &entry.event) + will,
+                None => row_text(system, &entry.event) + will,
             };
             return draw_text_row(ui, rect, time, &text, colour);
         }
@@ -166,7 +164,7 @@ impl<'a> Diagram<'a> {
             RowContent::Arrow { from, to, text, remark, passage } => {
                 let ends = (self.x(left, *from), self.x(left, *to));
                 let text = match &entry.event {
-                    Event::Packet(packet) => &super::packet_text(packet),
+                    Event::Packet(packet) => &packet_text(packet),
                     _ => text,
                 };
                 let text = if remark.is_empty() { text } else { &format!("{remark}: {text}") };
@@ -180,7 +178,7 @@ impl<'a> Diagram<'a> {
             RowContent::Line { is_fault, .. } => {
                 canvas.line_across(
                     whole,
-                    &super::text(system, &entry.event),
+                    &row_text(system, &entry.event),
                     if *is_fault { palette.bad } else { palette.text },
                 );
             }

@@ -1,8 +1,5 @@
-//! Keeps fences out of the ladder, the sequence diagram in the tab *Packets*.
-//!
-//! A fence is a message that a program publishes to itself, to learn when all retained and queued
-//! messages have arrived (see [`crate::program::fence`]). It tells the user nothing about the
-//! system, so its PUBLISH, its acknowledgements and its subscription are hidden.
+//! Keeps [fences](crate::program::fence) out of the tab *Packets*. A fence tells the user nothing
+//! about the system, so its PUBLISH, its acknowledgements and its subscription are hidden.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,5 @@
-//! Lists the fields of an MQTT packet, each with a sentence that explains it to a learner.
-//!
-//! The tab *Packets* shows this list for the selected packet. This file only makes the texts.
+//! Lists the fields of the packet that is selected in the tab *Packets*, each with a sentence that
+//! explains it to a learner. This file draws nothing.
 
 use super::payload;
 use crate::mqtt::packet::{Connect, ProtocolLevel, Publish, Subscribe};

@@ -2,8 +2,7 @@
 //! PUBLISH packets on all connections, and their acknowledgements.
 //!
 //! Packets are known by their entry numbers in the trace. PUBLISH packets belong together if they
-//! have the same journey, which is the record of one message's way through the brokers. An
-//! acknowledgement joins the group by its handshake: sender, receiver and packet id.
+//! have the same journey. An acknowledgement joins the group by its [`Handshake`].
 
 use std::collections::BTreeMap;
 use std::time::Duration;

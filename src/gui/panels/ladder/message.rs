@@ -1,9 +1,8 @@
 //! Finds all packets of the message that is selected in the tab *Packets*, so that their rows and
-//! their cables (connections) on the map can be highlighted.
+//! their cables on the map can be highlighted.
 //!
-//! The journey of a message is its way from the publisher over the brokers to the subscribers, with
-//! a hop for each connection. It tells which PUBLISH packets belong to the message. This file adds
-//! the acknowledgements of each PUBLISH, its handshake, by reading the entries of the trace.
+//! The journey tells which PUBLISH packets belong to the message. This file adds the
+//! acknowledgements of each PUBLISH, its handshake, by reading the entries of the trace.
 
 use std::collections::BTreeSet;
 

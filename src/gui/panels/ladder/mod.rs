@@ -1,9 +1,5 @@
-//! The tab *Packets*, called the ladder: a sequence diagram with a column for each broker and
-//! client, and an arrow for each message, which unfolds to all its packets.
-//!
-//! Each row is an entry of the trace, the numbered log of all packets and events. Selecting a row
-//! shows the packet's fields, and the journey of its message: the way from publisher to
-//! subscribers.
+//! The tab *Packets*: a ladder with an arrow for each message, which unfolds to all its packets.
+//! Each row is an entry of the trace. This file does the scrolling and the selection.
 //!
 //! ```text
 //! EntryLog --- RowFilter ---> RowList ---> the visible rows ---> Diagram
@@ -14,6 +10,7 @@
 //! Only new entries are filtered, and only visible rows are drawn, so a frame costs the same with
 //! ten and with 100,000 entries.
 
+mod details;
 mod draw;
 mod fence;
 mod fields;
@@ -24,41 +21,35 @@ pub(crate) mod message;
 mod rows;
 #[cfg(test)]
 mod tests;
+mod wording;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use egui::text::LayoutJob;
 use egui::{
-    Align2, EventFilter, Id, Key, Label, Margin, Panel, Rect, RichText, Role, ScrollArea, Sense,
-    TextFormat, Ui, WidgetInfo, vec2,
+    Align2, EventFilter, Id, Key, Margin, Panel, Rect, Role, ScrollArea, Sense, Ui, WidgetInfo,
+    vec2,
 };
 
 use self::draw::{Diagram, HEADER_HEIGHT, ShownRow};
-use self::fence::without_fence;
 use self::filter::RowFilter;
 use self::message::MessagePackets;
 use self::rows::RowList;
+pub(crate) use self::wording::payload;
+use self::wording::row_text;
 use crate::gui::context::view::ViewContext;
 use crate::gui::parts::http::Listener;
 use crate::gui::style::text::times;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::{NARROW, Palette, Sizes, space};
-use crate::gui::texts::event_text::EventText;
-use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::run::story::payload_text;
-use crate::system::{CableName, System};
-use crate::text::visible;
-use crate::trace::{Endpoint, Entry, Event, PacketEvent, remark};
-use crate::verdict::journey::{self, Journey};
+use crate::system::CableName;
+use crate::trace::{Endpoint, Entry};
 use crate::verdict::ladder::Columns;
 use crate::world::Snapshot;
 use lucide_icons::Icon;
 
-/// The number of bytes of a payload that are shown in the details.
-const MAX_PAYLOAD: usize = 2_000;
 /// From this width on, the details are beside the rows; in points.
 const WIDE: f32 = 800.0;
 /// The width of the details beside the rows, in points.
@@ -73,10 +64,6 @@ const FILTER_HINT: &str = "Show only rows with these words: names of nodes, topi
                            packets.\nPUBLISH    sensors/#    -$SYS (without this word)\n\
                            Commands, such as a cut, are always shown.";
 
-const WILL: &str = "This is a will message: the broker published it for a client whose \
-                    connection had ended without DISCONNECT.";
-
-/// The state of the ladder.
 #[derive(Debug, Default)]
 pub(crate) struct LadderView {
     /// The text of the filter.
@@ -147,7 +134,7 @@ impl LadderView {
                 .frame(egui::Frame::new().inner_margin(margin))
                 .show_separator_line(false)
                 .resizable(false)
-                .show(ui, |ui| show_details(ui, cx, entry, self.message.as_ref()))
+                .show(ui, |ui| details::show(ui, cx, entry, self.message.as_ref()))
                 .inner;
             match selected {
                 None => {
@@ -281,7 +268,7 @@ impl LadderView {
     }
 
     /// Changes the filter so that an entry has a row. If the entry is folded into the first row of
-    /// its message, the head, that message is unfolded.
+    /// its message, that message is unfolded.
     fn reveal(&mut self, number: u64, snapshot: &Snapshot) {
         if !self.rows.contains(number) && self.rows.folds.head_of(number).is_none() {
             self.words.clear();
@@ -410,7 +397,7 @@ impl LadderView {
             response.widget_info(|| {
                 let text = match &arrow {
                     Some(arrow) => arrow.describe(&cx.system),
-                    None => text(&cx.system, &entry.event),
+                    None => row_text(&cx.system, &entry.event),
                 };
                 let text = format!("{time} {text}");
                 WidgetInfo::selected(Role::Button, true, is_selected, text)
@@ -521,141 +508,6 @@ impl LadderView {
         ui.memory_mut(|memory| memory.request_focus(row_id(number)));
         Some(number)
     }
-}
-
-/// Shows the whole packet or event. Returns the entry that is selected then; none if the user closes it.
-fn show_details(
-    ui: &mut Ui,
-    cx: &ViewContext,
-    entry: &Entry,
-    message: Option<&MessagePackets>,
-) -> Option<u64> {
-    let log = &cx.entries;
-    let system = &*cx.system;
-    let mut selected = Some(entry.number);
-    ui.horizontal_wrapped(|ui| {
-        ui.spacing_mut().item_spacing.x = 4.0;
-        if Button::symbol(Icon::X, "Close details").clicked(ui) {
-            selected = None;
-        }
-        for (number, name) in message.iter().flat_map(|message| message.handshake_of(log, entry)) {
-            if Button::choice(name, number == entry.number)
-                .hint("A packet of the same handshake")
-                .clicked(ui)
-            {
-                selected = Some(number);
-            }
-        }
-    });
-    let area =
-        ScrollArea::vertical().id_salt(("details", entry.number)).auto_shrink([false, false]);
-    area.min_scrolled_height(0.0).show(ui, |ui| {
-        ui.spacing_mut().item_spacing.y = 2.0;
-        ui.add(Label::new(theme::bold(heading(system, &entry.event))).wrap());
-        let mut more = format!("{}, entry {}", cx.clock.hms_milli(entry.at), entry.number);
-        let journey = message.and_then(|message| message.journey.as_ref());
-        if journey.is_some_and(Journey::is_will) {
-            ui.add(Label::new(WILL).wrap());
-        }
-        if let Event::Packet(event) = &entry.event {
-            for field in event.packet().iter().flat_map(|packet| fields::of(packet, event.topic()))
-            {
-                show_field(ui, field);
-            }
-            let ms = entry.at.saturating_sub(event.received_at).as_secs_f64() * 1_000.0;
-            let cable = names::part(system, event.connection.cable.as_str());
-            let size = event.bytes.len();
-            more = format!("{more}, {size} bytes, {ms:.1} ms in the cable of {cable}");
-        }
-        if let Some(journey) = journey {
-            let summary = journey::text::summary(journey, system).join("\n");
-            more =
-                format!("Way: {}\n{summary}\n{more}", journey::text::route(&journey.hops, system));
-        }
-        ui.add(Label::new(RichText::new(more).small().weak()).wrap());
-    });
-    selected
-}
-
-fn show_field(ui: &mut Ui, (name, value, meaning): fields::Field) {
-    let palette = theme::palette(ui);
-    let mut job = LayoutJob::default();
-    for (text, colour) in [
-        (format!("{name}: "), palette.text),
-        (value, palette.accent),
-        (format!("  {meaning}"), palette.weak),
-    ] {
-        job.append(&text, 0.0, TextFormat::simple(theme::sizes(ui).font(), colour));
-    }
-    ui.add(Label::new(job).wrap());
-}
-
-/// The heading of the details. It has only what the fields of a packet do not say.
-fn heading(system: &System, event: &Event) -> String {
-    match event {
-        Event::Packet(packet) if packet.packet().is_some() => {
-            let [from, to] =
-                [packet.sender(), packet.receiver()].map(|end| names::endpoint(system, end));
-            let remark = remark(packet);
-            visible(format!(
-                "From {from} to {to}{}{remark}",
-                if remark.is_empty() { "" } else { ", " }
-            ))
-        }
-        _ => text(system, event),
-    }
-}
-
-/// A packet with what its message says: `PUBLISH 3 sensors/all QoS 2 retained "sensor 2 KO"`.
-fn packet_text(packet: &PacketEvent) -> String {
-    packet.describe_briefly(|payload| {
-        let summary = payload_text(payload);
-        // JSON has quotes of its own, and "(empty)" is a description.
-        if summary.starts_with(['{', '(']) { summary } else { format!("\"{summary}\"") }
-    })
-}
-
-/// An event in one line: "Board 1 -> Board 2: PUBLISH 1 a QoS 2, dropped (drop)".
-fn text(system: &System, event: &Event) -> String {
-    let name = |end| names::endpoint(system, end);
-    let text = match (event, event.action_text()) {
-        (Event::Packet(packet), _) => format!(
-            "{} -> {}: {}",
-            name(packet.sender()),
-            name(packet.receiver()),
-            packet_text(packet)
-        ),
-        (_, Some(action)) => format!("{}: {}", names::place(system, action.subject), action.short),
-        (Event::Note(_) | Event::Fresh | Event::Missed { .. }, _) => event.describe(),
-        _ => {
-            let EventText { subject, text, .. } = EventText::in_system(system, event);
-            format!("{subject}: {text}")
-        }
-    };
-    let text = without_fence(event, visible(text));
-    match event {
-        Event::Packet(packet) if !remark(packet).is_empty() => {
-            format!("{text}, {}", remark(packet))
-        }
-        _ => text,
-    }
-}
-
-/// The payload as text, or as hexadecimal numbers.
-pub(crate) fn payload(bytes: &[u8]) -> String {
-    let shown = &bytes[..bytes.len().min(MAX_PAYLOAD)];
-    let text = match std::str::from_utf8(shown) {
-        Ok(text) => text.to_owned(),
-        // The last character may be cut.
-        Err(error) if error.error_len().is_none() => {
-            String::from_utf8_lossy(&shown[..error.valid_up_to()]).into_owned()
-        }
-        Err(_) => {
-            let bytes: Vec<String> = shown.iter().map(|byte| format!("{byte:02x}")).collect();
-            bytes.join(" ")
-        }
-    };
-    if shown.len() < bytes.len() { format!("{text}…") } else { text }
 }
 
 fn row_id(number: u64) -> Id {

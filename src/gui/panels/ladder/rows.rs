@@ -1,9 +1,8 @@
-//! Keeps the list of rows for the ladder, the sequence diagram in the tab *Packets*. A row is the
-//! number of an entry in the trace, the log of all packets and events.
+//! Keeps the list of the trace entries that have a row in the tab *Packets*.
 //!
 //! An entry has no row if the filter hides it, if it is folded into the row of its message, or if
-//! it is a fence (a marker that a program publishes to itself). A frame reads only the new entries,
-//! unless the filter has changed or a simulated run has gone back in time.
+//! it is a fence. A frame reads only the new entries, unless the filter has changed or a simulated
+//! run has gone back in time.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -32,7 +31,7 @@ pub(crate) struct RowList {
     pub http: BTreeMap<u64, Part>,
     /// The numbers of the entries, oldest first.
     numbers: VecDeque<u64>,
-    /// The numbers of the commits (the brokers' disk writes), which are marks between the rows.
+    /// The numbers of the commits, which are marks between the rows.
     commits: VecDeque<u64>,
     /// The log at the last update.
     log: EntryLog,
@@ -88,7 +87,7 @@ impl RowList {
                     self.numbers.push_back(entry.number);
                 }
             } else if filter.matches(&entry.event) {
-                // The head is the message's first entry, into whose row this one is folded, if any.
+                // The entry into whose row this one is folded, if any.
                 let head = if filter.each_packet {
                     None
                 } else {

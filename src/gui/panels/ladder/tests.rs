@@ -1,10 +1,7 @@
-//! Tests the ladder, the sequence diagram in the tab *Packets*: its rows and columns, its filter,
-//! scrolling, selection and folding. The tests show it small traces (logs of packets) without a
-//! display, and use it by accessible names, with pointer and keyboard.
+//! Tests the tab *Packets*: its rows and columns, its filter, scrolling, selection and folding.
 //!
 //! `TestTrace` makes a trace packet by packet: entry n is at n ms after 12:00, and `Out` leads away
-//! from the end that has connected. `SimLab` is a simulated system without a window, which comes to
-//! rest after each command.
+//! from the end that has connected.
 
 use std::time::Duration;
 
@@ -13,6 +10,7 @@ use egui::{Key, Vec2, vec2};
 use egui_kittest::Harness;
 use egui_kittest::kittest::{NodeT, Queryable};
 
+use super::details::heading;
 use super::*;
 use crate::broker;
 use crate::cable::{CableCommand, Direction};
@@ -20,7 +18,7 @@ use crate::gui::fixtures::{self, SimLab};
 use crate::mqtt::packet::{Connect, ProtocolLevel, Publish};
 use crate::mqtt::{ClientId, Packet, PacketId, Properties, QoS, Topic, codec};
 use crate::system::{CableName, HostName, NodeName};
-use crate::trace::{CableEnds, ObservedPacket, PacketOutcome, TraceBuilder};
+use crate::trace::{CableEnds, Event, ObservedPacket, PacketOutcome, TraceBuilder};
 
 use Direction::{In, Out};
 
@@ -374,9 +372,9 @@ fn a_message_has_one_row_until_it_is_unfolded() {
             .collect::<Vec<_>>()
     };
     let rows = new_rows(&harness);
-    let texts = rows
-        .iter()
-        .map(|row| text(&snapshot.system, &snapshot.entries.get(*row).expect("an entry").event));
+    let texts = rows.iter().map(|row| {
+        row_text(&snapshot.system, &snapshot.entries.get(*row).expect("an entry").event)
+    });
     let texts: Vec<_> = texts.collect();
     assert!(
         matches!(&texts[..], [card1, all] if card1.starts_with("Card 1 monitor -> Board 1: PUBLISH")

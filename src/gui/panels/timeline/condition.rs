@@ -1,9 +1,8 @@
-//! Computes the timeline's bars for a part: a bridge, a broker, a program or a balancer.
+//! Computes the timeline's [`Span`]s for a bridge or a node.
 //!
 //! The history of a run has the changes of each part, such as commands and new connections.
-//! `conditions` replays them, and begins a new span (a bar) whenever the state changes, as in
-//! "connected", "cut", "connected". The power of the part's board (its computer) and the faults of
-//! its cable (its network path) count, too.
+//! `conditions` replays them, and begins a new span whenever the state changes, as in "connected",
+//! "cut", "connected". The power of the part's board and the faults of its cable count, too.
 
 use std::time::Duration;
 

@@ -1,9 +1,5 @@
-//! Paints the lanes of the tab *Timeline*, and converts between times and screen positions.
-//!
-//! A lane is the row of one sensor, bridge, broker or client. Its spans (times with one state)
-//! become bars, or a line chart if they have numbers, and its marks (commands and problems) become
-//! pins. A difference is a span in which a display disagrees with its sensor; it lies over the
-//! other bars. The parent module handles the clicks.
+//! Paints the [lanes](super::lanes) of the tab *Timeline*, and converts between times and screen
+//! positions. Spans become bars, or a line chart if they have numbers, and marks become pins.
 
 use std::time::Duration;
 

@@ -1,8 +1,6 @@
-//! The panel that explains a mark of the timeline after a click on it. A mark is one event in the
-//! lane (the row) of a part: a command, a problem, or a new value of a sensor.
-//!
-//! The panel says what happened and what that means in MQTT. It then tells what followed in the
-//! trace until the next command, as scenes: one sentence for each step of a message.
+//! The panel that explains a mark of a [lane](super::lanes) after a click on it. It says what
+//! happened and what that means in MQTT, and then lists the scenes that followed until the next
+//! command.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -34,7 +32,6 @@ const MAX_SCENES: usize = 20;
 /// The packet that brings a state is reported at most so many entries before the state.
 const ENTRIES_BEFORE_STATE: u64 = 12;
 
-/// The open panel for one mark.
 #[derive(Debug)]
 pub(super) struct Explanation {
     /// The name of its lane.

@@ -1,9 +1,9 @@
 //! Decides which lanes (rows) the tab *Timeline* has, in which order, and what is in each. It reads
 //! the history in a snapshot, and draws nothing.
 //!
-//! A lane has spans (times with one state) and marks (single events). A sensor has one lane for the
-//! truth, its state at the source, and one for each tile: the same sensor as another program
-//! displays it. Where a tile lags behind the truth, it gets a span "out of date".
+//! A lane has [`Span`]s, and *marks* for single events: commands, problems and new values. A sensor
+//! has one lane for its true state, and one for each of its tiles. Where a tile lags behind, it
+//! gets a span "out of date".
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -28,8 +28,7 @@ use crate::world::snapshot::{HostView, NodeView, ProgramView};
 /// A tile that follows its sensor within this time is not out of date.
 const USUAL_DELAY: Duration = Duration::from_millis(300);
 
-/// So many tallies (subscribers that count numbered messages) have their lanes above the brokers.
-/// More would push the brokers out of view.
+/// So many tallies have their lanes above the brokers. More would push the brokers out of view.
 const FEW_TALLIES: usize = 2;
 
 /// What a lane shows.
@@ -90,10 +89,9 @@ pub(super) fn sources<'a>(
     let tallies =
         cx.programs().filter(|(_, program)| program.state.shown.number("missing").is_some());
     let mut numbers: Vec<_> = tallies.map(|(_, program)| Source::Numbers(program)).collect();
-    // The trace has no history of a remote broker and its bridges.
+    // The trace has no history of a broker that runs elsewhere, nor of its bridges.
     let local_brokers = cx.brokers().filter(|(_, broker)| !parts::remote::is_remote(cx, broker));
     let bridges = local_brokers.flat_map(|(_, broker)| &broker.bridges);
-    // Peers are two brokers with a bridge in each direction.
     let (peers, bridges): (Vec<_>, Vec<_>) =
         bridges.partition(|bridge| cx.system.opposite_bridge(&bridge.name).is_some());
     let nodes = cx.hosts.iter().flat_map(|host| host.nodes.iter().map(move |node| (host, node)));

@@ -1,8 +1,6 @@
-//! The tab *Timeline*: a horizontal lane for each sensor, bridge, broker and program, and for each
-//! tile, which is a sensor as another program displays it.
+//! The tab *Timeline*: a horizontal lane for each sensor, tile, bridge, broker and program.
 //!
-//! A lane has spans (bars for its states) and marks (commands, problems and changes of value).
-//! `lanes` makes them from the history of the run, `draw` paints them, and this file handles the
+//! [`lanes`] makes them from the history of the run, `draw` paints them, and this file handles the
 //! time axis and the clicks. A click on a mark explains it. In simulated time, a click anywhere
 //! else takes the run to that moment.
 
@@ -50,7 +48,6 @@ const EXPLANATION_WIDTH: f32 = 420.0;
 /// How near to a mark a click must be, in points.
 const REACH: f32 = 14.0;
 
-/// What the tab remembers between frames.
 #[derive(Debug, Default)]
 pub(crate) struct Timeline {
     /// The index in [`LENGTHS`].

@@ -1,6 +1,5 @@
-//! Computes the spans (bars) for the lanes of the timeline that only some systems have: the
-//! numbered messages that a test subscriber has received, the number of running nodes in a cluster,
-//! and the HTTP requests to a broker. `lanes` decides which of them are shown.
+//! Computes the [`Span`]s for the lanes that only some systems have: the numbers that a tally has
+//! received, the running nodes of a cluster, and the HTTP requests to a broker.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! Lays out and paints one cell of the table in the tab *Topics*: one topic at one broker (a
-//! place).
+//! Lays out and paints the cell of one [`Place`] in the tab *Topics*.
 //!
 //! The cell has the last payload, where and when that came from, the messages that are queued on
 //! the topic, and a small chart if the payloads are numbers. If the broker across a bridge has

@@ -1,8 +1,8 @@
 //! The tab *Topics* shows the last messages of all brokers side by side: a row for each topic, and
 //! a column for each broker. It marks where brokers differ that a bridge should keep equal.
 //!
-//! A place is one topic at one broker. A click on a place shows the payload, and the hops (packets)
-//! by which the message came. From there, the user can put a value on a display, as a new tile.
+//! A click on the cell of a [`Place`] shows the payload, and the hops by which the message came.
+//! From there, the user can put a value on a display, as a new tile.
 //!
 //! ```text
 //! Snapshot ---> Tree ---> the rows that the user has opened ---> a Cell for each visible place
@@ -61,7 +61,6 @@ const CELL_WIDTH_BESIDE_NAME: f32 = 220.0;
 /// The pause before the tree is made again, for each topic at each broker. 10,000 topics at two brokers make one second.
 const TIME_PER_TOPIC: Duration = Duration::from_micros(50);
 
-/// What the tab remembers between frames.
 #[derive(Debug, Default)]
 pub(crate) struct Topics {
     tree: Tree,

@@ -2,7 +2,7 @@
 //! folds, and anything else as text.
 //!
 //! Each single value is a button. The caller attaches a menu to it, with which the user puts the
-//! value on a display program, as a tile.
+//! value on a display, as a tile.
 
 use bytes::Bytes;
 use egui::{CursorIcon, Label, Response, RichText, Sense, Ui};

@@ -1,8 +1,7 @@
 //! Tests the tab *Topics* with systems in simulated time: which topics differ between two brokers
 //! while their bridge is cut, what a cell says, and how very many topics are grouped and filtered.
 //!
-//! `SimLab` is a simulated system without a window, which comes to rest after each command. In
-//! `dual-board`, a click on a sensor publishes a retained message: `card1_monitor` on
+//! In `dual-board`, a click on a sensor publishes a retained message: `card1_monitor` on
 //! `sensors/card1` at `board1`, and `card2_monitor` on `sensors/all` at `board2`.
 
 use super::*;

@@ -1,7 +1,6 @@
 //! The menu "Show this value on", which opens from a value in the tab *Topics*.
 //!
-//! A display is a program that subscribes to topics and shows each value as a tile. The menu lists
-//! the displays of each board (computer), and returns the choice as a `NewTile`; it changes no file
+//! It lists the displays of each board, and returns the choice as a `NewTile`; it changes no file
 //! itself. Bridges may add prefixes, so the tile gets the topic that the message has at its board.
 
 use egui::Ui;

@@ -1,8 +1,8 @@
 //! Merges the topics of all brokers into one tree for the tab *Topics*, and finds where the brokers
 //! differ. It draws nothing.
 //!
-//! Brokers are compared along each crossing, which is one direction of a bridge. They differ in a
-//! topic if a rule forwards it, but the receiving broker lacks the message, as after a cut.
+//! The brokers at the ends of a bridge differ in a topic if a rule forwards it, but the receiving
+//! broker lacks the message, as after a cut.
 
 use std::collections::{BTreeMap, BTreeSet};
 

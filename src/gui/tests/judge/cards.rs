@@ -1,12 +1,8 @@
-//! A part of the judge, the randomized test of what the Lab says. It compares the cards of the map
-//! (the boxes of brokers, clients and connections) with the simulated brokers themselves.
+//! The part of the [judge](super) that compares the cards of the map with the simulated brokers
+//! themselves.
 //!
 //! It also remembers what each sensor showed, to check that the Lab calls a state lost if a restart
 //! has changed it, and not if the restart has restored it.
-//!
-//! A `Statement` has the texts and numbers of one card. A pair is a primary broker with its
-//! standby: each is a replica, and they are apart while the standby lacks the primary's state.
-//! `ensure(condition, kind, details)` fails with `kind`, which describes the falsehood.
 
 use std::collections::BTreeMap;
 

@@ -1,12 +1,5 @@
-//! The first question of the judge, a randomized test: is what the Lab says about messages true?
-//!
-//! A snapshot has a journey for each message, made of hops: transfers to one receiver, each with a
-//! state such as queued, delivered or lost. This file compares each hop, the counts and the
-//! window's header with the `Truth`, which is read directly from the brokers and the packets.
-//!
-//! A message is identified by its payload, also called its content, and an `Item` is a client id
-//! with such a payload. A visit is the stay of a message at one broker. The verdict sums up a run,
-//! with counts and with breaches (violated guarantees). A pair is a primary with its standby.
+//! The first question of the [judge](super): is what the Lab says about messages true? This file
+//! compares each hop of the journeys, the counts and the window's header with the [`Truth`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

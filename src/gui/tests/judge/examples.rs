@@ -1,13 +1,8 @@
-//! Tests with fixed schedules (lists of commands and faults) whose results are known. Each asserts
-//! what the Lab says in one difficult case, such as an erased disk or a split brain.
+//! Fixed schedules whose results are known. Each test asserts what the Lab says in one difficult
+//! case, such as an erased disk or a split brain. The [judge](super) checks these runs, too.
 //!
-//! The judge of the parent module checks these runs, too: it compares the Lab's statements with
-//! what the simulated brokers really hold.
-//!
-//! A step is a line of a scenario's script, in TOML. The verdict counts the run's messages
-//! (`waiting` means queued), and a hop is the transfer of one message to one receiver. The built-in
-//! systems used most are `dual-board` (two bridged brokers), `primary-backup` (a broker with its
-//! standby), and `cluster`, whose `node4` has no persistence and is off at first.
+//! In the verdict's counts, `waiting` means queued. In the system `cluster`, `node4` has no
+//! persistence and is off at first.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,11 +1,7 @@
-//! Makes the random schedules that the judge plays to test what the Lab says. A schedule is a list
-//! of script steps, such as publishing, cutting a cable (a connection) or killing a broker. The
-//! schedules have every kind of step, and several failures at once.
+//! Makes the random schedules that the [judge](super) plays. They have every kind of step, and
+//! several failures at once.
 //!
 //! `run/explore` has a generator of its own, which cannot get further steps: saved runs store only their seeds.
-//!
-//! The judge is the randomized test in the parent module. A step is a line of TOML, such as `cut =
-//! 'bridge_to_broker1'`, and a `Lab` is a built-in system with the names that steps can use.
 
 use std::time::Duration;
 

@@ -1,10 +1,5 @@
-//! Plays a few of the judge's schedules (lists of commands and faults) with real sockets and disks,
-//! instead of in the simulation. Whenever the lab is closed, each message that its last snapshot
-//! calls queued must be in the brokers' files.
-//!
-//! The judge is the randomized test in the parent module, and a `Lab` is one built-in system. The
-//! snapshot's claims are its journeys, with a hop for each receiver of a message. `Truth::held` has
-//! what the files really hold, as items: pairs of a client id and a payload.
+//! Plays a few schedules of the [judge](super) in the live world. Whenever the lab is closed, each
+//! message that its last snapshot calls queued must be in the brokers' files.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,10 +1,7 @@
-//! The judge is a randomized test. It plays schedules (lists of commands and faults) in a simulated
-//! world, and asks two questions. Is what the Lab, the main window, says true? Does the system work
-//! again after a repair?
+//! The judge is a randomized test. It plays a [`schedule`] in a simulated world, and asks two
+//! questions. Is what the Lab says true? Does the system work again after a repair?
 //!
-//! The Lab's statements come from the ledger, which reads the trace of packets and builds each
-//! message's journey: its hops from the publisher to the subscribers. The judge has its own
-//! sources:
+//! The Lab's statements come from the ledger. The judge has its own sources:
 //!
 //! ```text
 //! schedule ---> world --+--> trace ---> ledger ---> journeys, header, cards ---+
@@ -14,11 +11,10 @@
 //! the system's files ---> promises: who must get what -------------------------+
 //! ```
 //!
-//! `screen` compares the Lab's statements with each other. `repair` undoes the faults, and `account`
-//! checks the final verdict message by message.
+//! In this folder, a *pair* is a primary with its standby.
 //!
-//! `truth` and `promises` share no code with the ledger. `TWINBOARD_SCHEDULES=0..2000` chooses the seeds for each system.
-//! With a single seed, a failure also prints its trace.
+//! `TWINBOARD_SCHEDULES=0..2000` chooses the seeds for each system. With a single seed, a failure
+//! also prints its trace.
 
 mod account;
 mod cards;

@@ -1,5 +1,4 @@
-//! The schedules that the judge, a randomized test, plays: script steps, each with a pause after
-//! it.
+//! The schedules that the [judge](super) plays: script steps, each with a pause after it.
 //!
 //! A failure prints its schedule as text: a line `seed 7`, and then a line for each step, such as
 //! `kill the lab and start it; 0.5`. The files in `tests/schedules` have the same form. They keep

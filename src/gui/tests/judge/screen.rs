@@ -1,5 +1,5 @@
-//! A part of the judge, the randomized test of what the Lab says. It reads the header, the cards, the
-//! tiles and the callouts as a user does, and compares them with each other.
+//! The part of the [judge](super) that reads the header, the cards, the tiles and the callouts as a
+//! user does, and compares them with each other.
 
 use super::cards::says;
 use super::claims::{Falsehood, ensure};

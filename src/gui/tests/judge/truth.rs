@@ -1,9 +1,8 @@
 //! Records what is really the case in a system: the brokers' queues, and the packets that have
-//! reached their receivers. The judge, a randomized test, compares the Lab's statements with this.
+//! reached their receivers. The [judge](super) compares the Lab's statements with this.
 //!
 //! Those statements come from the trace, the ledger and the snapshots, so this file must use none
-//! of them. It also notes which losses the schedule (the test's commands and faults) may have
-//! caused. A broker with two machines is a primary with its standby.
+//! of them. It also notes which losses the schedule may have caused.
 //!
 //! The judge calls `note_command` before each step and `look` after it. A schedule may also end the
 //! whole system and start it again from its disks: "the start of the lab" is the latest such start.
@@ -58,7 +57,7 @@ pub(super) struct Publication {
     pub user: Option<String>,
 }
 
-/// All that the judge has seen directly in the brokers and on the cables (the connections).
+/// All that the judge has seen directly in the brokers and on the cables.
 #[derive(Default)]
 pub(super) struct Truth {
     system: Arc<System>,

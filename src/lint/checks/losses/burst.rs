@@ -1,7 +1,5 @@
 //! Finds bridges that lose some of the messages that were queued while they were disconnected.
-//!
-//! [`System::ways`] simulates such a cut of the connection. Each *way* in its result is the rules
-//! that have one direction and one QoS, with what became of their messages.
+//! [`System::ways`] simulates the cut.
 
 use crate::broker::event::DropReason;
 use crate::experiment::{Cause, QUEUED};

@@ -1,5 +1,4 @@
-//! Finds bridge rules that give no QoS, such as `topic a out`, and so forward everything with QoS
-//! 0.
+//! Finds rules without a QoS, such as `topic a out`, which forward everything with QoS 0.
 
 use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::system::Link;

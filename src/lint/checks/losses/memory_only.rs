@@ -1,6 +1,5 @@
 //! Finds brokers that lose the messages which are queued for a bridge, because they save them to
-//! disk never or rarely. A simulated kill of the broker shows that. A *way* is the rules of a
-//! bridge that have one direction and one QoS.
+//! disk never or rarely. A simulated kill of the broker shows that.
 
 use std::collections::BTreeSet;
 

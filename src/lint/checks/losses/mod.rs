@@ -1,6 +1,5 @@
-//! The checks of `check --losses`: what a correct system loses in a failure, or by its QoS.
-//!
-//! Most of them ask `experiment`, which simulates a restart of a broker or a cut of a bridge.
+//! The checks of `check --losses`. Most of them ask `experiment`, which simulates a restart of a
+//! broker or a cut of a bridge.
 
 pub(super) mod burst;
 pub(super) mod default_qos;

@@ -2,8 +2,7 @@
 //! disconnected.
 //!
 //! That is true of most bridges, so there is one note for all of them. If the system has programs,
-//! only the rules that forward their QoS 0 messages count. A *way* is the rules of a bridge that
-//! have one direction and one QoS, with the result of a simulated cut of the connection.
+//! only the rules that forward their QoS 0 messages count.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! Finds bridges whose session ends with the connection, or with their container.
 //!
-//! [`System::ways`] simulates a cut of the connection, and tells for each direction and QoS of the
-//! rules why messages are lost. The finding stands at the option that the best proposal changes.
+//! [`System::ways`] tells why messages are lost. The finding stands at the option that the best
+//! proposal changes.
 
 use crate::experiment::{Cause, Way};
 use crate::lint::fix::Change;

@@ -63,7 +63,7 @@ fn find_refused_lines(system: &System, found: &mut Findings) {
 
 /// Whether mosquitto can run with this file.
 fn may_be_mosquitto(conf: &Config) -> bool {
-    conf.origins.other_broker.is_none() && !conf.is_only_for_twinboard()
+    conf.origins.deployment.other_broker.is_none() && !conf.is_only_for_twinboard()
 }
 
 fn confs(system: &System) -> impl Iterator<Item = &Config> {
@@ -96,7 +96,7 @@ fn find_bugs(system: &System, found: &mut Findings) {
                 "install a newer mosquitto",
             );
         }
-        if let Some(line) = conf.origins.per_listener
+        if let Some(line) = conf.origins.access.per_listener
             && let Some(severity) = severity(&NO_OFFLINE_QUEUES, conf)
         {
             let what = format!("with `per_listener_settings true`, {NO_OFFLINE_QUEUES}");

@@ -1,7 +1,7 @@
 //! Finds rules with a lower QoS than the messages that reach them.
 //!
-//! It looks at each crossing (hop) of a bridge by a test message. A lowered QoS counts only if
-//! somebody has chosen the higher one: a program, or the rule of the previous hop.
+//! A lowered QoS counts only if somebody has chosen the higher one: a program, or the rule of the
+//! previous [`Hop`](crate::lint::routing::Hop).
 
 use std::collections::BTreeSet;
 

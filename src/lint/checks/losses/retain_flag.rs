@@ -1,5 +1,5 @@
 //! Finds bridges that do not forward the retain flag, so that the retained messages of their two
-//! brokers drift apart. [`System::ways`] simulates that for each direction and QoS of the rules.
+//! brokers drift apart. [`System::ways`] simulates that.
 
 use crate::conf::advice::correction::Correction;
 use crate::conf::site::Image;

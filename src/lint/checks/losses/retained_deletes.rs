@@ -1,5 +1,5 @@
 //! Finds rules that lose the deletion of a retained message while their bridge is disconnected.
-//! [`System::ways`] simulates that for each direction and QoS of the rules.
+//! [`System::ways`] simulates that.
 
 use std::collections::BTreeSet;
 

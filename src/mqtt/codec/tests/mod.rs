@@ -1,9 +1,6 @@
 //! Tests the MQTT encoder and decoder with valid and invalid packets, split streams, random bytes,
-//! and a comparison with another library. The valid examples are in `packets`.
-//!
-//! Invalid packets are written as bytes: the type and its flags, the remaining length, and the
-//! body. The types are 0x1_ CONNECT, 0x2_ CONNACK, 0x3_ PUBLISH, 0x4_ PUBACK, 0x6_ PUBREL, 0x8_
-//! SUBSCRIBE, 0x9_ SUBACK, 0xa_ UNSUBSCRIBE, 0xc_ PINGREQ, 0xe_ DISCONNECT and 0xf_ AUTH.
+//! and a comparison with another library. The valid examples are in `packets`. Invalid packets are
+//! written as bytes.
 
 use bytes::{Bytes, BytesMut};
 use mqtt_protocol_core::mqtt::packet::v3_1_1 as other;

@@ -1,14 +1,6 @@
-//! Words the scenes of a story that happen inside a broker: a message is retained, queued, dropped
-//! or not forwarded; a subscription gets nothing; a connection ends. A *scene* is one caption that
-//! the window shows on the map of the system.
-//!
-//! The facts about a message come from its *journey*, which has a *visit* for each broker that it
-//! has reached, and from there a *hop* towards each receiver. A *cable* is the link of a program or
-//! a bridge, and has its name.
-//!
-//! The [`Teller`] reads the trace, and collects scenes with `add`. Its `end` is the system's state
-//! after the run, and `focus.readers` are the programs that the story is about. A hop's `delay` is
-//! the state in which it was held up, if it was.
+//! Words the [scenes](crate::run::story::Scene) that happen inside a broker: a message is retained,
+//! queued, dropped or not forwarded; a subscription gets nothing; a connection ends. What has
+//! happened to a message comes from its [journey](crate::verdict::journey).
 
 use super::Teller;
 use crate::broker::Event as BrokerEvent;

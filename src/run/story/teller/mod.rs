@@ -1,11 +1,8 @@
-//! Turns the trace of a run, which has all packets and events, into *scenes* that the window can
-//! show one by one: steps of the script, messages on their way, and the places where they wait or
-//! end, with the reasons.
+//! Turns the trace of a run into [`Scene`]s.
 //!
-//! This file goes through the entries, and merges scenes that would read the same. So a *burst*,
-//! the numbered messages that a test publisher sends in one step, is told once. `packets.rs` and
-//! `brokers.rs` word the scenes. They take the reasons from each message's *journey*, which follows
-//! it to all its receivers.
+//! This file goes through the entries, and merges scenes that would read the same, so that a burst
+//! is told once. `packets.rs` and `brokers.rs` word the scenes, with the reasons from each
+//! message's journey.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -44,7 +41,7 @@ pub(crate) const HANDSHAKE: [PacketKind; 4] =
 pub(crate) struct Focus {
     /// The programs for which the story explains why they do not get a message.
     pub readers: BTreeSet<String>,
-    /// The cable (the link of a program or a bridge) whose acknowledgements are shown.
+    /// The cable whose acknowledgements are shown.
     pub handshakes: Option<String>,
     /// The cable whose new connections are not left out as routine.
     pub connection: Option<String>,

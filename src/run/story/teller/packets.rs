@@ -1,12 +1,8 @@
-//! Words the scenes of a story in which a packet passes a *cable*, the link of a program or a
-//! bridge to its broker. A *scene* is one caption that the window shows on the map of the system,
-//! such as `door "open", QoS 1, retained`.
+//! Words the [scenes](crate::run::story::Scene) in which a packet passes a cable, such as `door
+//! "open", QoS 1, retained`.
 //!
 //! PUBLISH, CONNACK and DISCONNECT get scenes. Another packet gets one only if a fault has hit it,
 //! or if it is an acknowledgement on the cable that the story is about.
-//!
-//! The [`Teller`] reads the trace, and collects scenes with `add`. Its `focus` says what the story
-//! is about. A scene with a [`Detail`] is routine, and may be left out later.
 
 use super::{HANDSHAKE, Teller};
 use crate::cable::{Direction, PacketOutcome};
@@ -83,7 +79,7 @@ impl<'a> Teller<'a> {
         self.memory.reconnected.remove(cable);
         let Some(journey) = self.journey(entry) else { return };
         let Some(topic) = event.topic() else { return };
-        // The numbered test messages of one step form a *burst*, which is told as one scene.
+        // A burst is told as one scene.
         if let Ok(number) = CountMessage::parse(&journey.payload) {
             let is_its_step = |step: &Step| {
                 let StepAction::Publish { program, .. } = &step.action else { return false };

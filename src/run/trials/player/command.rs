@@ -5,9 +5,7 @@
 //! it sends the command again and expects the same answers. If an answer is a retained state, the
 //! trial `restore` checks that a restart of the program does not overwrite it.
 //!
-//! A *series* is the client's messages on one topic, and is known by its index in the player's
-//! `log`. It is *regular*, and has a [`Rhythm`], if the client has published it periodically in the
-//! `calm` times, in which nothing failed. There, only an *extra* message can be an answer.
+//! On a topic with a [`Rhythm`], only an extra message can be an answer.
 
 use std::ops::Range;
 use std::time::Duration;

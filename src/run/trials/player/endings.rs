@@ -1,12 +1,8 @@
 //! The trials `kill` and `stop` of `twinboard test`: the program gets SIGKILL or SIGTERM, and must
 //! not seem to be online afterwards.
 //!
-//! A *status* is a message such as `online` on `lamp/status`. It is *stale* if neither a will nor a
-//! last message of the program has replaced it after the program's end.
-//!
-//! The [`Player`] runs the test. Its `profile` is the program's usual behaviour, learned in the
-//! `calm` times, in which nothing failed. Its `log` has what the broker retains, and for each topic
-//! the *series* of the program's messages, with the last payload.
+//! A [`status`](crate::run::trials::status) is *stale* if neither a will nor a last message of the
+//! program has replaced it after the program's end.
 
 use std::time::Duration;
 

@@ -1,12 +1,8 @@
-//! The first phase of `twinboard test`: starts the client, and watches it while nothing fails. What
-//! it does then becomes its *profile*, which it must fit again after each failure (a *trial*).
+//! The first phase of `twinboard test`: starts the client, and learns its
+//! [`profile`](crate::run::trials::profile).
 //!
 //! Watching cannot show everything, such as a topic with one message an hour. So this file also
 //! lists what the test has not checked, for the end of the report.
-//!
-//! The [`Player`] runs the test, and its `log` has a *series* of the client's messages for each
-//! topic. `plan.is_in_lab` means that the test was started from the Lab window, in a system that
-//! already runs. `plan.patience` is the option `--patience`, which lengthens the waits.
 
 use std::time::Duration;
 

@@ -1,6 +1,5 @@
 //! Runs the test of a client: learns what it usually does, plays the trials one after the other,
-//! and grades each. A *trial* causes one failure, such as a restart of the broker, and checks that
-//! the client recovers.
+//! and grades each.
 //!
 //! The [`Player`] does no I/O. The `Tester` polls it, gives it [`Look`]s at the running system, and
 //! gets [`Update`]s back. Each submodule adds the methods for one part of the test.

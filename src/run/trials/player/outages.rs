@@ -4,9 +4,6 @@
 //! Each of them causes the failure, keeps it up until the client has tried to connect, repairs it,
 //! waits for the client to come back, and compares its behaviour with that from before. A *reading*
 //! is a message that the client publishes regularly.
-//!
-//! The [`Player`] runs the test. Its `log` has what the client has done, and its `profile` what the
-//! client does while nothing fails, such as the period (*rhythm*) of each reading.
 
 use std::ops::Range;
 use std::time::Duration;

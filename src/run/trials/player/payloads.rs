@@ -4,10 +4,6 @@
 //! Some harm shows at once: the program ends, loses its connection or stops acknowledging. *Hidden*
 //! harm shows only in what the client no longer does, and is looked for after the last payload. In
 //! both cases, a new process gets payloads again to find the *culprit*, which the report names.
-//!
-//! The [`Player`] runs the test. Its `log` has what the client has done, its `profile` what the
-//! client usually does, and `answers` how it answers the message of `--send`. `is_broken` marks a
-//! client that needs a new process, which only a program can get, and not a device.
 
 use std::cmp::Reverse;
 use std::time::Duration;

@@ -4,10 +4,6 @@
 //! Not every difference is caused by the failure: a program may publish ten readings and then stop
 //! anyway. So before a silent topic or a clean exit is held against a program, a new process that
 //! is left undisturbed shows whether it does the same.
-//!
-//! A *trial* is one failure that the [`Player`] causes. The player's `log` has the client's
-//! messages on each topic (a *series*). Its `profile` has the usual behaviour, such as the period
-//! (*rhythm*) of a series, as learned in the `calm` times, in which nothing failed.
 
 use std::mem::discriminant;
 use std::ops::Range;

@@ -2,8 +2,7 @@
 //! system, have a step carried out, and wait for a condition. The time limits for the client under
 //! test are here, too.
 //!
-//! Nothing here sleeps. The player is suspended until the `Tester` sends it the next *look*, which
-//! has the new trace entries and the time.
+//! Nothing here sleeps. The player is suspended until it gets the next [`Look`](super::Look).
 
 use std::future::poll_fn;
 use std::task::Poll;

@@ -1,10 +1,7 @@
 //! Checks the trials of `twinboard test` by playing whole tests in simulated time.
 //!
-//! The client is a model of a lamp (`lamp.rs`). It reconnects like one of several real libraries,
-//! and has one *habit*: a mistake that the trials must find, or an oddity that they must accept.
-//!
-//! A *trial* is one failure that a test causes, such as `reset` or `restart`. Each test here gives
-//! `play` a plan, which chooses the trials, and a model. Most then look at the `first_finding`.
+//! Each test gives `play` a plan, which chooses the trials, and the model of a [`Lamp`] with one
+//! [`Habit`]. Most then look at the `first_finding`.
 
 mod advice;
 mod lamp;

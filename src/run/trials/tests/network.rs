@@ -1,9 +1,8 @@
 //! A stand-in for the live world in the tests of `twinboard test`: the real broker core in
-//! simulated time, behind one *cable*, which is a link that can be cut, be silent or refuse
-//! clients.
+//! simulated time, behind one cable.
 //!
 //! It carries out the tester's steps, offers connections to the model client in `lamp.rs`, and
-//! writes the trace of packets and events that a live world would.
+//! writes the trace that a live world would.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
-//! Looks up what the ledger knows about a PUBLISH of a broker, so that [`matching`](super::matching)
-//! can decide which delivery it is.
+//! Looks up what the ledger knows about a PUBLISH of a broker, so that
+//! [`matching`](super::matching) can decide which delivery it is.
 //!
-//! A native broker reports which message it sends, and then the match is *exact*. For other brokers,
-//! it is the oldest pending delivery with the same topic and payload.
+//! A native broker reports which message it sends, and then the match is *exact*. For other
+//! brokers, it is the oldest pending delivery with the same topic and payload.
 
 use super::PublishPacket;
 use super::matching::{ByContent, ByReport, KnownDelivery, PublishMatch, RetainFlag, SentBefore};

@@ -21,9 +21,11 @@ pub(super) enum PublishMatch {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RetainFlag {
     Unset,
-    /// It is set, and this session gets it only with the copy of a retained message. [MQTT-3.3.1-8, -9]
+    /// It is set, and this session gets it only with the copy of a retained message.
+    /// [MQTT-3.3.1-8, -9]
     OfCopy,
-    /// It is set, but a bridge or a subscription with Retain As Published gets it with live messages, too.
+    /// It is set, but a bridge or a subscription with Retain As Published gets it with live
+    /// messages, too.
     MayBeLive,
 }
 
@@ -104,7 +106,8 @@ impl KnownDelivery {
         if is_copy(cause, retain) {
             return PublishMatch::Retained;
         }
-        // The earlier packet was taken for this message because of its content, but was an equal one.
+        // The earlier packet was taken for this message because of its content, but was an equal
+        // one.
         if !self.is_exact {
             return PublishMatch::Unknown;
         }

@@ -107,7 +107,7 @@ impl Ledger {
             PublishMatch::Unknown => {
                 self.counts.unexplained += 1;
                 Recorder::of(self).follow_copy(to, sent, number);
-                self.journeys.count_if_will(entry);
+                self.sent_wills += u64::from(self.journeys.log().is_will(entry));
                 if publish.packet_id.is_some() {
                     self.session(to).queue.send_unknown();
                 }
@@ -194,10 +194,9 @@ impl Ledger {
     /// Records that a session got a message more than once.
     fn add_duplicate(&mut self, message: MessageKey, to: &SessionKey, entry: &Arc<Entry>) {
         // An unseen client may have published the same. Only the numbers of a counter are unique.
-        // A counter is the lab's test publisher.
         let is_number = |message: &Message| CountMessage::parse(&message.payload).is_ok();
-        let may_be_another = self.clients.lab.is_remote(&to.broker)
-            && !self.messages.get(message).is_some_and(is_number);
+        let may_be_another =
+            self.system.is_remote(&to.broker) && !self.messages.get(message).is_some_and(is_number);
         if self.saw_all_packets() && !may_be_another {
             self.anomalies.duplicates.add(message, to, entry);
         }

@@ -1,16 +1,9 @@
 //! Finds messages that a broker should not send, or not in this way: without a publisher or a
 //! subscription, with a wrong QoS, or with a wrong retain flag.
 //!
-//! It reports only what is certain. Messages from before the trace, wills, equal messages and
-//! packets that cross on two connections can explain much.
-//!
-//! The ledger calls [`Ledger::check_publish`] for each new PUBLISH of a broker. Some checks need
-//! the report of a *native* broker, Twinboard's own, which says why it sends which message. *Peers*
-//! are brokers that share all messages over bridges between each two of them.
-//!
-//! `found` says which expected message the ledger has matched the PUBLISH with. A *period* is the
-//! time from a SUBSCRIBE to its UNSUBACK, in numbers of trace entries. Each check returns `None` if
-//! nothing is certainly wrong.
+//! It reports only what is certain, and each check returns `None` otherwise. Messages from before
+//! the trace, wills, equal messages and packets that cross on two connections can explain much.
+//! Some checks need a native broker's report of why it sends a message.
 
 use super::{PublishMatch, PublishPacket};
 use crate::broker::MessageId;
@@ -56,7 +49,8 @@ pub(in crate::verdict::ledger) struct ReportedPublish {
 }
 
 impl Ledger {
-    /// Returns what is wrong with a PUBLISH that is sent for the first time.
+    /// Returns what is wrong with a PUBLISH that is sent for the first time. `found` is what the
+    /// ledger has matched it with.
     pub(super) fn check_publish(
         &self,
         to: &SessionKey,
@@ -227,7 +221,7 @@ impl Ledger {
         let looks_like_state = matches!(&payload[..], b"0" | b"1");
         let is_bridge_state = looks_like_state && self.bridges.locals.contains(&to.broker);
         // At a broker outside the system, clients may publish without using the cable.
-        let is_outside = to.broker.as_board().is_none() || self.clients.lab.is_remote(&to.broker);
+        let is_outside = to.broker.as_board().is_none() || self.system.is_remote(&to.broker);
         if !self.is_complete() || is_bridge_state || is_outside {
             return None;
         }

@@ -1,9 +1,5 @@
-//! Keeps the history of each *pair*: a broker that runs on two machines, a primary and a standby.
-//! It notes which machine is frozen or has an empty disk, and it describes two failures for the
-//! verdict:
-//!
-//! - In a *split brain*, both machines serve clients at the same time.
-//! - In an *old start*, one machine serves clients without the newest state of the other.
+//! Keeps the history of each [pair](super). It notes which machine is frozen or has an empty disk,
+//! and it describes two failures for the verdict: a split brain, and an [`OldStart`].
 //!
 //! When the machines meet again, one steps down, and the messages that only it had are *set aside*,
 //! which means lost. `pairs/mod.rs` finds those messages.

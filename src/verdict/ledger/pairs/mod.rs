@@ -4,10 +4,9 @@
 //! state. If both serve clients (a split brain), or one takes over with an old state, they have
 //! *diverged*. Then nothing is lost or violated for certain, because the other machine may have it.
 //! When one machine has replaced its state with that of the other, the ledger compares what it
-//! expects with the *inventory*, the broker's own list of its sessions and messages.
+//! expects with the broker's [`Inventory`].
 //!
-//! `broker` names the pair, and `board` one of its machines. A *delivery* is one message to one
-//! session, and a message is *promised* once its publisher has the acknowledgement.
+//! `broker` names the pair, and `board` one of its machines.
 
 pub(super) mod log;
 

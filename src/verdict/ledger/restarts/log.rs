@@ -2,8 +2,7 @@
 //! at its first start (its [`Opening`]), and which sessions or disks it has lost since. The verdict
 //! needs them to explain a loss, and to know what it can still expect of a broker.
 //!
-//! A broker with a standby has two *machines*; most brokers have one. This file knows no messages:
-//! `restarts/mod.rs` compares those with what a broker has restored.
+//! Only a [pair](crate::verdict::ledger::pairs) has two machines. This file knows no messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 

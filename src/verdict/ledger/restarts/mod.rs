@@ -1,15 +1,9 @@
 //! Records in the ledger that a broker ends, starts, or has its disk erased.
 //!
-//! At its start, a broker reports an *inventory*: the sessions, subscriptions and messages that it
-//! has restored. The ledger takes over the first inventory as it is. It compares each later one
-//! with what it expects, so a broker that forgets something is caught at once. For example, an
-//! acknowledged message for an offline subscriber is lost as soon as an inventory lacks it.
-//!
-//! A *board* is a machine. A broker with a standby has two, which have *diverged* if their states
-//! differ. A *delivery* is one message to one session; it is *promised* once the publisher has the
-//! acknowledgement. A message has a `number` if its broker has reported that it accepts it. A
-//! *cable* is the lab's proxy on a connection, which may still hold packets of a broker that has
-//! ended.
+//! At its start, a broker reports an [`Inventory`]. The ledger takes over the first one as it is.
+//! It compares each later one with what it expects, so a broker that forgets something is caught at
+//! once. For example, an acknowledged message for an offline subscriber is lost as soon as an
+//! inventory lacks it. But a cable may still hold packets of a broker that has ended.
 
 pub(super) mod log;
 pub(super) mod opening;
@@ -120,6 +114,7 @@ impl Ledger {
         let has_no_disk = self.has_quirk(&broker, Quirk::NoDisk);
         if has_no_disk {
             self.rumqttd.broker_ended(&broker);
+            self.displaced.clear_broker(&broker);
             self.clients.forget_retained(&broker);
             self.causes.add(Cause::NoDisk, &SessionKey::of_whole_broker(&broker), || {
                 format!(

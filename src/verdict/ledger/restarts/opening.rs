@@ -1,9 +1,8 @@
 //! The ledger's opening balance: what a broker had on its disk before the trace began. Without it,
 //! a message from an earlier run would look as if the broker had invented it.
 //!
-//! The source is the *inventory*, the list of restored sessions and messages that the broker
-//! reports at its first start. That list has only a digest of each payload, so a queued message
-//! gets its payload when the broker sends it.
+//! The source is the [`Inventory`] of the broker's first start. That has only a digest of each
+//! payload, so a queued message gets its payload when the broker sends it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

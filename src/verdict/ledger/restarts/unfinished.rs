@@ -37,8 +37,8 @@ impl Ledger {
         connection: &Connection,
         is_forgotten: bool,
     ) {
-        let needs_pubrel =
-            self.clients.follows(connection) && !console::is_client(connection.dialer.name());
+        let needs_pubrel = self.system.is_users_client(connection)
+            && !console::is_client(connection.dialer.name());
         let unread_since = match &connection.dialer {
             Endpoint::Program(program) => self.unread.take_unread_since(program),
             _ => None,
@@ -126,8 +126,8 @@ impl Ledger {
         }
     }
 
-    /// A packet of a delivery has arrived. If [`Self::reopen_unfinished`] has reopened that, its broker
-    /// has it after all.
+    /// A packet of a delivery has arrived. If [`Self::reopen_unfinished`] has reopened that, its
+    /// broker has it after all.
     pub(in crate::verdict::ledger) fn resume_unfinished(
         &mut self,
         to: &SessionKey,

@@ -1,12 +1,8 @@
 //! Explains what goes wrong when a board runs the broker rumqttd, which has known limits: it
 //! refuses some packets, drops a long backlog, and deviates from MQTT in a few ways.
 //!
-//! When a run meets such a limit, this module adds a [`Cause`], which becomes a note of the verdict
-//! with a fix. It changes no count, and excuses no broken promise.
-//!
-//! The *ledger*, which keeps account of all messages of a run, calls the `follow_rumqttd_*` methods
-//! for every broker; they do nothing at other brokers. A *backlog* is the estimated size of what
-//! rumqttd still has to send to a subscriber.
+//! When a run meets such a limit, this module adds a [`Cause`]. It changes no count, and excuses no
+//! broken promise.
 
 mod backlog;
 mod keep_alive;
@@ -19,14 +15,13 @@ use std::time::Duration;
 use self::backlog::Backlogs;
 use self::keep_alive::KeepAliveTimer;
 use super::outgoing::PublishPacket;
-use super::session::DeliveryKey;
 use super::{
     DeliveryProgress, Ledger, Message, MessageKey, Session, SessionKey, WrongDeliveryKind,
 };
 use crate::cable::Direction;
 use crate::conf::rumqttd::{self, MAX_INFLIGHT, Refusal, size_in_log};
 use crate::mqtt::packet::Connect;
-use crate::mqtt::{Filter, Packet, PacketId, QoS, Topic};
+use crate::mqtt::{Filter, Packet, QoS, Topic};
 use crate::trace::{Endpoint, Event, PacketEvent};
 use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
 use crate::verdict::protocol::ProtocolRule;
@@ -41,35 +36,25 @@ pub(super) struct RumqttdLog {
     /// The keep-alive timers of the connected clients that have a will.
     timers: BTreeMap<SessionKey, KeepAliveTimer>,
     retained: BTreeSet<(Endpoint, Topic)>,
-    /// The deliveries that lack only their PUBCOMP, and whose packet id rumqttd has already given
-    /// to another message.
-    pub(super) displaced: BTreeMap<SessionKey, BTreeMap<PacketId, DeliveryKey>>,
 }
 
 impl RumqttdLog {
     pub(super) fn connection_ended(&mut self, session: &SessionKey) {
         self.timers.remove(session);
-        self.displaced.remove(session);
     }
 
     pub(super) fn session_ended(&mut self, session: &SessionKey) {
         self.backlogs.clear(session);
-        self.displaced.remove(session);
     }
 
     pub(super) fn broker_ended(&mut self, broker: &Endpoint) {
         self.backlogs.clear_broker(broker);
         self.timers.retain(|session, _| session.broker != *broker);
-        self.displaced.retain(|session, _| session.broker != *broker);
         self.retained.retain(|(holder, _)| holder != broker);
     }
 }
 
 impl Ledger {
-    fn is_rumqttd(&self, broker: &Endpoint) -> bool {
-        self.clients.lab.is_rumqttd(broker)
-    }
-
     /// Follows a packet, if a client has sent it to a rumqttd. The rest of the ledger has not seen
     /// it yet.
     pub(super) fn follow_rumqttd_client(&mut self, event: &PacketEvent, packet: &Packet) {
@@ -78,7 +63,7 @@ impl Ledger {
         };
         let session = &*connection.session;
         let has_arrived = event.direction == Direction::Out && event.outcome.arrived();
-        if !has_arrived || !self.is_rumqttd(&session.broker) {
+        if !has_arrived || !self.system.is_rumqttd(&session.broker) {
             return;
         }
         let SessionKey { broker, client } = session;
@@ -129,7 +114,7 @@ impl Ledger {
     /// Follows a new message, if its broker is a rumqttd.
     pub(super) fn follow_rumqttd_message(&mut self, key: MessageKey) {
         let Some(message) = self.messages.get(key) else { return };
-        if self.is_rumqttd(&message.broker) {
+        if self.system.is_rumqttd(&message.broker) {
             self.follow_rumqttd_retained(key);
             self.follow_rumqttd_subscribers(key);
         }
@@ -199,7 +184,7 @@ impl Ledger {
 
     /// Follows a PUBLISH to a session, if a rumqttd has sent it.
     pub(super) fn follow_rumqttd_delivery(&mut self, to: &SessionKey, sent: &PublishPacket<'_>) {
-        if self.is_rumqttd(&to.broker)
+        if self.system.is_rumqttd(&to.broker)
             && let Some(session) = self.brokers.find_session(to)
         {
             let size = size_in_log(sent.topic, &sent.publish.payload);
@@ -210,7 +195,7 @@ impl Ledger {
     /// Adds the limits behind the violations of MQTT that a rumqttd has committed.
     pub(super) fn add_rumqttd_violations(&self, causes: &mut Causes) {
         let mut add = |broker: &Endpoint, limit, what: &str| {
-            if self.is_rumqttd(broker) {
+            if self.system.is_rumqttd(broker) {
                 let session = SessionKey::of_whole_broker(broker);
                 causes.add(Cause::Rumqttd(limit), &session, || format!("`{broker}` {what}"));
             }

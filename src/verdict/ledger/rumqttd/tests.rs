@@ -11,7 +11,7 @@ use crate::verdict::tests::{ConnectionNumber, TestTrace, id, message, qos2_publi
 
 fn rumqttd_trace() -> TestTrace {
     let mut trace = TestTrace::new();
-    Arc::make_mut(&mut trace.ledger.clients.lab).rumqttd.insert(HostName::new("one"));
+    Arc::make_mut(&mut trace.ledger.system).rumqttd.insert(HostName::new("one"));
     trace
 }
 

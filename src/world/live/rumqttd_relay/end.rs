@@ -1,7 +1,5 @@
-//! One end of a relay. The broker rumqttd cannot run or accept mosquitto's bridges, so the lab
-//! replaces such a bridge by a relay: two MQTT clients, one at the local and one at the remote
-//! broker. An [`End`] makes the CONNECT and the SUBSCRIBE of one client from the bridge's settings,
-//! and remembers across connections what its broker has answered.
+//! One end of a [relay](super). An [`End`] makes the CONNECT and the SUBSCRIBE of one client from
+//! the bridge's settings, and remembers across connections what its broker has answered.
 
 use std::net::SocketAddr;
 

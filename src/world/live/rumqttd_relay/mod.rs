@@ -1,5 +1,5 @@
-//! Runs the bridges (`connection` sections) that rumqttd can neither run nor accept. A pair of
-//! ordinary clients, called a relay, takes the place of each.
+//! A *relay* is a pair of ordinary clients, one at each broker, that takes the place of a bridge.
+//! It is needed because rumqttd can neither run nor accept the bridges of a config file.
 //!
 //! ```text
 //! local broker <--- client ---[ splice ]--- client ---> the bridge's cable ---> remote broker
@@ -57,8 +57,8 @@ pub(super) struct LocalBroker<'a> {
 }
 
 impl Relays {
-    /// Starts a relay for each bridge of the broker that needs one. `cables` has the cable (the
-    /// proxy to the remote broker) of every bridge, also of those that need none.
+    /// Starts a relay for each bridge of the broker that needs one. `cables` has the cable of every
+    /// bridge, also of those that need none.
     pub(super) async fn start(
         local: LocalBroker<'_>,
         cables: &[DialledCable],

@@ -1,6 +1,6 @@
-//! Finds out whether a SUBSCRIBE has brought all retained messages of a rumqttd broker. A relay,
-//! the pair of clients that replaces a bridge at rumqttd, must pass them all on, but rumqttd may
-//! send only some. This is a state machine without I/O, which `task.rs` drives.
+//! Finds out whether a SUBSCRIBE has brought all retained messages of a rumqttd broker. A
+//! [relay](super) must pass them all on, but rumqttd may send only some. This is a state machine
+//! without I/O, which `task.rs` drives.
 //!
 //! rumqttd sends no retained messages for a subscription that the session already has. A new
 //! subscription gets those that fit into one burst, which ends before the answer to a PINGREQ that

@@ -1,6 +1,5 @@
-//! Decides which packets pass between the two connections of a *relay*. The broker rumqttd can
-//! neither run nor accept a mosquitto bridge, so a relay takes its place: two ordinary clients, one
-//! at each broker. This file has no socket and no clock; `task.rs` drives it.
+//! Decides which packets pass between the two connections of a [relay](super). This file has no
+//! socket and no clock; `task.rs` drives it.
 //!
 //! As in a bridge's rules, the direction `Out` is from the local broker to the remote one, and `In`
 //! is back. In a method with a `direction`, "this broker" is the one that sends in that direction.

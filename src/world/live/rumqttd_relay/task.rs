@@ -1,6 +1,5 @@
-//! The task that runs a relay: the two MQTT clients that replace a bridge from or to a rumqttd
-//! broker. It connects to both brokers, passes their packets on, obeys the commands to the bridge,
-//! and reconnects with a growing pause after a failure.
+//! The task that runs a [relay](super). It connects to both brokers, passes their packets on, obeys
+//! the commands to the bridge, and reconnects with a growing pause after a failure.
 //!
 //! [`End`] knows how to connect and subscribe at one broker, [`Splice`] decides what each packet
 //! becomes, and [`RetainedSync`] whether retained messages must be fetched separately.

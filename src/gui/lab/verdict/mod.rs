@@ -1,0 +1,585 @@
+//! Chooses what the badge in the Lab's header says. It answers one question: do the displays show
+//! the true states of the sensors? A system without displays is judged by its messages, among which
+//! fences are not counted.
+//!
+//! `snapshot.verdict` is not this file's [`Verdict`], but its main input.
+
+mod badge;
+
+use std::collections::BTreeSet;
+
+use super::{lost_state, missing};
+use crate::conf::scenario::BreachKind;
+use crate::gui::context::view::ViewContext;
+use crate::gui::parts::remote;
+use crate::gui::parts::standby::Replication;
+use crate::gui::style::text;
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::names;
+use crate::program::SensorState;
+use crate::run::story::{Fate, Subject, Tone};
+use crate::system::CableName;
+use crate::system::NodeName;
+use crate::system::Target;
+use crate::text::{counted, shortened, visible};
+use crate::verdict::Breach;
+use crate::verdict::{Cause, Counts};
+use crate::world::reading::lost_states::LostState;
+use crate::world::reading::pending;
+use crate::world::reading::truth::Tile;
+use crate::world::snapshot::{CableState, RunState};
+use crate::world::{Snapshot, is_at_rest};
+
+/// The most characters of a client id.
+const MAX_NAME: usize = 30;
+
+/// What the badge says, in up to three lengths.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Verdict {
+    pub text: String,
+    /// The text without its reason, for a header that has no room for both.
+    without_reason: Option<String>,
+    /// For a narrow header.
+    short: String,
+    pub level: Level,
+    evidence: Evidence,
+    /// Whether it says that no message is lost.
+    denies_loss: bool,
+}
+
+/// What a click on the verdict shows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Evidence {
+    /// The callout on the map that says why a tile is wrong, or where a message has ended.
+    Callout,
+    Node(NodeName),
+    /// The description of a breach, and its first trace entry.
+    Breach(String, Option<u64>),
+    /// The last message that MQTT allowed to be lost or duplicated.
+    Missing,
+    /// The last message that is queued or in flight.
+    Pending,
+    Timeline,
+}
+
+impl Default for Verdict {
+    fn default() -> Self {
+        Self::new(Level::Normal, "No messages yet", "No messages")
+    }
+}
+
+impl Verdict {
+    fn new(level: Level, text: impl Into<String>, short: impl Into<String>) -> Self {
+        Self {
+            text: text.into(),
+            without_reason: None,
+            short: short.into(),
+            level,
+            evidence: Evidence::Timeline,
+            denies_loss: false,
+        }
+    }
+
+    fn leading_to(self, evidence: Evidence) -> Self {
+        Self { evidence, ..self }
+    }
+
+    fn without_loss(text: impl Into<String>) -> Self {
+        Self { denies_loss: true, ..Self::new(Level::Good, text, "None lost") }
+    }
+
+    /// The verdict above the callouts of these fates. A callout also reports a loss that no count
+    /// has: that of a message to a client without a session.
+    pub(crate) fn beside(self, fates: &[Fate]) -> Self {
+        if !self.denies_loss || fates.iter().all(|fate| fate.caption.tone != Tone::Lost) {
+            return self;
+        }
+        if self.level != Level::Good
+            && let Some(text) = self.without_reason.clone()
+        {
+            return Self { text, denies_loss: false, ..self };
+        }
+        let text = "A subscriber has missed the last message, as MQTT allows";
+        Self::new(Level::Warn, text, "Message missed").leading_to(Evidence::Callout)
+    }
+
+    /// Judges a snapshot: the worst thing that it shows decides.
+    ///
+    /// `wrong` are the tiles that are marked, and `losses` the lost states that the user has not dismissed.
+    /// `lasts` says whether a condition with this name has been true for long enough to count.
+    pub(crate) fn of(
+        cx: &ViewContext,
+        wrong: &[Tile<'_>],
+        losses: &[&LostState],
+        lasts: impl Fn(&str, bool) -> bool,
+    ) -> Self {
+        let tiles = cx.tiles();
+        // A wrong tile is final when no message is under way, and none is held back in a cable.
+        let is_held = cx.cables.iter().any(|cable| !cable.held.is_empty());
+        let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(cx) && !is_held);
+        let has_lasting_breach = lasts("found", !cx.lab.breaches.is_empty());
+        let mut breach = cx.verdict.breaches.first();
+        if breach.is_none() && has_lasting_breach {
+            breach = cx.lab.breaches.first();
+        }
+        if let Some(crash) = Self::of_crash(cx) {
+            return crash;
+        }
+        if let Some(split) = Self::of_split_brain(cx) {
+            return split;
+        }
+        if let Some(takeovers) = Self::of_takeovers(cx) {
+            return takeovers;
+        }
+        // The loop protection has cut the bridges, so the loop is the cause of all else.
+        if let Some(found) = cx.verdict.breaches.iter().find(|found| found.kind == BreachKind::Loop)
+            && cx.cables.iter().any(|cable| cable.state != CableState::Whole)
+        {
+            return Self::of_breach(cx, found);
+        }
+        // A sensor that has lost its state, and has none now, explains its wrong tiles. It is
+        // reported below as a lost state, so only other wrong tiles count here.
+        let is_of_lost_state = |tile: &Tile<'_>| {
+            let subject = Subject::of(tile);
+            let mut unsent = losses.iter().filter(|loss| loss.is.is_none());
+            unsent.any(|loss| subject == Subject::Sensor(loss.program.clone(), loss.sensor.clone()))
+        };
+        if !wrong.iter().all(is_of_lost_state) {
+            // An earlier breach says nothing about a message that can still arrive.
+            let may_arrive = is_held
+                || unfinished(&counts_for_displays(cx)).is_some()
+                || cx
+                    .brokers()
+                    .any(|(_, broker)| broker.bridges.iter().any(|bridge| bridge.queued > 0));
+            return Self::of_wrong_tiles(
+                cx,
+                wrong,
+                stays_wrong || (breach.is_some() && !may_arrive),
+            );
+        }
+        if let Some(breach) = breach {
+            return Self::of_breach(cx, breach);
+        }
+        let missed = cx.verdict.counts.missed;
+        if missed > 0 {
+            let text = format!("Incomplete: {} not seen", counted(missed, "packet"));
+            return Self::new(Level::Warn, text, "Incomplete");
+        }
+        Self::of_lost_states(losses)
+            .or_else(|| Self::of_dropped_lines(cx))
+            .or_else(|| Self::of_remote(cx, tiles))
+            .or_else(|| Self::of_unknown_tiles(cx, tiles))
+            .unwrap_or_else(|| Self::of_messages(cx, !tiles.is_empty()).unless_down(cx))
+    }
+
+    /// Whether this verdict must not replace `before` yet. A wrong tile is marked only after a moment, and a warning
+    /// must not turn green for that moment.
+    fn is_premature_after(&self, before: &Self, cx: &ViewContext) -> bool {
+        self.level == Level::Good
+            && matches!(before.level, Level::Warn | Level::Bad)
+            && cx.tiles().iter().any(Tile::is_wrong)
+    }
+
+    /// The verdict if a broker has ended by itself, and was not started again.
+    fn of_crash(snapshot: &Snapshot) -> Option<Self> {
+        let (_, broker) = snapshot.brokers().find(|(host, broker)| {
+            matches!(broker.run, RunState::Failed(_))
+                && snapshot.lab.totals.crashes.contains_key(&host.name)
+        })?;
+        let name = names::part(&snapshot.system, broker.name.as_str());
+        let verdict = Self::new(Level::Bad, format!("{name} has crashed"), "Broker crashed");
+        Some(verdict.leading_to(Evidence::Node(broker.name.clone())))
+    }
+
+    /// The verdict if a primary and its standby both serve clients.
+    fn of_split_brain(snapshot: &Snapshot) -> Option<Self> {
+        let mut links =
+            snapshot.system.brokers().filter_map(|(.., broker)| broker.settings.standby.as_ref());
+        links.find(|link| {
+            Replication::of(snapshot, &CableName::new(&link.cable)) == Some(Replication::Split)
+        })?;
+        let verdict =
+            Self::new(Level::Bad, "Split brain: both machines serve clients", "Split brain");
+        Some(verdict.explained_by(snapshot, Cause::SplitBrain))
+    }
+
+    /// The verdict if another client at an external broker has the id of one of the lab's
+    /// programs.
+    fn of_takeovers(snapshot: &Snapshot) -> Option<Self> {
+        let cause = remote::programs(snapshot).find_map(|program| snapshot.takeovers(program))?;
+        let id = visible(shortened(cause.session.client.as_str(), MAX_NAME));
+        let verdict =
+            Self::new(Level::Warn, format!("The client id {id} is in use elsewhere"), "Id in use");
+        Some(verdict.leading_to(Evidence::Breach(cause.to_string(), None)))
+    }
+
+    /// The verdict if an external broker is not reached, its bridge is down, or heartbeats
+    /// are missing. If the lab only listens there, it cannot know what is lost.
+    fn of_remote(snapshot: &Snapshot, tiles: &[Tile<'_>]) -> Option<Self> {
+        let programs: Vec<_> = remote::programs(snapshot).collect();
+        let first = programs.first()?;
+        if let Some(offline) = programs.iter().find(|program| !program.is_online()) {
+            let name = names::part(&snapshot.system, offline.name.as_str());
+            let verdict =
+                Self::new(Level::Warn, format!("{name} is not connected"), "Not connected");
+            return Some(verdict.leading_to(Evidence::Node(offline.name.clone())));
+        }
+        if programs.iter().any(|program| matches!(program.state.bridge, Some((false, _)))) {
+            return Some(Self::new(Level::Warn, "The bridge is not connected", "Bridge is down"));
+        }
+        let list = |test: fn(&SensorState) -> bool| {
+            programs.iter().find_map(|program| program.state.list_remote(test))
+        };
+        if let Some(gone) = list(SensorState::is_source_gone) {
+            return Some(Self::new(Level::Warn, format!("No heartbeat for {gone}"), "Out of date"));
+        }
+        if let Some(sensors) = list(SensorState::is_not_confirmed) {
+            return Some(Self::new(
+                Level::Normal,
+                format!("Not confirmed: {sensors}"),
+                "Not confirmed",
+            ));
+        }
+        let only_listens =
+            snapshot.programs().all(|(_, program)| program.setup.facts.publishes.is_empty());
+        if !only_listens || !tiles.is_empty() {
+            return None;
+        }
+        let board = names::board(&snapshot.system, snapshot.broker_of(first)?.as_str());
+        Some(Self::new(Level::Good, format!("Connected to {board}"), "Connected"))
+    }
+
+    /// The verdict if sensors have lost their states in a restart.
+    fn of_lost_states(losses: &[&LostState]) -> Option<Self> {
+        let program = losses.first()?.program.clone();
+        let verdict = Self::new(Level::Warn, lost_state::title(losses), "State lost");
+        Some(verdict.leading_to(Evidence::Node(program)))
+    }
+
+    /// The verdict if a standby broker has dropped text lines.
+    fn of_dropped_lines(snapshot: &Snapshot) -> Option<Self> {
+        let count =
+            snapshot.lab.totals.dropped_lines.values().copied().reduce(u64::saturating_add)?;
+        let text = format!("The standby has dropped {}", counted(count, "text line"));
+        Some(
+            Self::new(Level::Warn, text, format!("{count} dropped"))
+                .explained_by(snapshot, Cause::LinesDropped),
+        )
+    }
+
+    /// Lets a click show the diagnosis with this cause and its fix, if the snapshot has one.
+    fn explained_by(self, snapshot: &Snapshot, cause: Cause) -> Self {
+        match snapshot.lab.causes.iter().find(|diagnosis| diagnosis.cause == cause) {
+            Some(diagnosis) => self.leading_to(Evidence::Breach(diagnosis.to_string(), None)),
+            None => self,
+        }
+    }
+
+    /// Turns a good verdict into a warning while a broker is down, even if nothing is lost. A spare
+    /// board may stay switched off.
+    fn unless_down(self, snapshot: &Snapshot) -> Self {
+        let down = snapshot.brokers().filter(|(host, broker)| {
+            broker.run != RunState::Running
+                && (host.power || !snapshot.system.is_spare(&broker.name))
+        });
+        let down: Vec<_> = down.map(|(_, broker)| &broker.name).collect();
+        let what = match down[..] {
+            [] => return self,
+            _ if matches!(self.level, Level::Warn | Level::Bad) => return self,
+            [one] => why_down(snapshot, one, "is down"),
+            _ => format!("{} brokers are down", down.len()),
+        };
+        let counts = &snapshot.verdict.counts;
+        let has_no_disk = down.iter().any(|name| has_lost_all(snapshot, name));
+        let denies_loss = !has_no_disk && counts.lost_on_the_way + counts.dropped == 0;
+        let rest = if has_no_disk {
+            ": rumqttd has no disk"
+        } else if denies_loss {
+            "; nothing is lost so far"
+        } else {
+            ""
+        };
+        let verdict = Self::new(Level::Warn, format!("{what}{rest}"), "A broker is down");
+        Self { without_reason: Some(what), denies_loss, ..verdict }
+            .leading_to(Evidence::Node(down[0].clone()))
+    }
+
+    /// The verdict about wrong tiles. `is_final` says that no message is going to correct them.
+    fn of_wrong_tiles(snapshot: &Snapshot, wrong: &[Tile<'_>], is_final: bool) -> Self {
+        let viewers: BTreeSet<_> = wrong.iter().map(|tile| &tile.viewer.name).collect();
+        let (who, is, shows) = match viewers.len() {
+            1 => (names::part(&snapshot.system, wrong[0].viewer.name.as_str()), "is", "shows"),
+            _ => ("The displays".to_owned(), "are", "show"),
+        };
+        let verdict = if is_final {
+            let is_one = wrong.iter().all(|tile| Subject::of(tile) == Subject::of(&wrong[0]));
+            let what = if is_one { "a wrong state" } else { "wrong states" };
+            Self::new(Level::Bad, format!("{who} {shows} {what}"), "Wrong state")
+        } else {
+            // Queued messages cannot explain a state that no broker has received.
+            let why = if wrong.iter().all(|tile| tile.truth.unsent) {
+                ": a change is not acknowledged".to_owned()
+            } else {
+                unfinished(&counts_for_displays(snapshot))
+                    .map(|words| format!(": {words}"))
+                    .unwrap_or_default()
+            };
+            let behind = format!("{who} {is} behind");
+            let verdict = Self::new(Level::Warn, format!("{behind}{why}"), "Display is behind");
+            Self { without_reason: Some(behind), ..verdict }
+        };
+        verdict.leading_to(Evidence::Callout)
+    }
+
+    /// The verdict about a broken promise. Its evidence adds the causes that lie in a broker, and
+    /// their fixes.
+    fn of_breach(snapshot: &Snapshot, breach: &Breach) -> Self {
+        let counts = &snapshot.verdict.counts;
+        let messages = |count: u64, what| {
+            (
+                format!("{} {what}", counted(count.max(1), "message")),
+                format!("{} {what}", count.max(1)),
+            )
+        };
+        let words = |text: &str, short: &str| (text.to_owned(), short.to_owned());
+        let (text, short) = match breach.kind {
+            BreachKind::Lost => messages(counts.lost, "lost"),
+            BreachKind::Doubled => messages(counts.doubled, "duplicated"),
+            BreachKind::Reordered => messages(counts.reordered, "out of order"),
+            BreachKind::Forgot => words("A broker has lost a session", "Session lost"),
+            BreachKind::Loop => words("Messages have circulated in a loop", "Loop"),
+            BreachKind::Disagree => {
+                words("The brokers retain different messages", "Brokers differ")
+            }
+            BreachKind::Shows => words("A program shows a wrong state", "Wrong state"),
+            BreachKind::Claims => words("A program claims an acknowledgement", "False claim"),
+            BreachKind::Conduct => words("The MQTT standard is violated", "Violation"),
+        };
+        let causes =
+            || snapshot.lab.causes.iter().filter(|diagnosis| diagnosis.cause.is_of_broker());
+        let mut more = String::new();
+        for diagnosis in causes() {
+            more += &format!(". {}", text::capitalized(&diagnosis.what));
+        }
+        let fixes: BTreeSet<_> = causes().filter_map(|diagnosis| diagnosis.fix).collect();
+        for fix in fixes {
+            more += &format!(". Fix: {fix}");
+        }
+        let evidence = Evidence::Breach(
+            breach.description.clone() + &more,
+            breach.entries.first().map(|entry| entry.number),
+        );
+        let is_loss = matches!(breach.kind, BreachKind::Lost | BreachKind::Forgot);
+        let why = match causes().map(|diagnosis| diagnosis.cause).collect::<Vec<_>>()[..] {
+            [Cause::NoDisk] if is_loss => ": rumqttd has no disk",
+            [Cause::NoDisk, ..] if breach.kind == BreachKind::Forgot => ": rumqttd has no disk",
+            [Cause::CutHandshake] => ": a handshake of rumqttd was cut",
+            _ => "",
+        };
+        let verdict = Self::new(Level::Bad, format!("{text}{why}"), short);
+        Self { without_reason: Some(text), ..verdict }.leading_to(evidence)
+    }
+
+    /// The verdict if no tile is wrong, but one cannot be seen or compared.
+    fn of_unknown_tiles(snapshot: &Snapshot, tiles: &[Tile<'_>]) -> Option<Self> {
+        let mut programs =
+            tiles.iter().flat_map(|tile| tile.owner.program().into_iter().chain([tile.viewer]));
+        if let Some(down) = programs.find(|program| {
+            program.run != RunState::Running && !snapshot.system.is_spare(&program.name)
+        }) {
+            let text = why_down(snapshot, &down.name, "does not run");
+            return Some(
+                Self::new(Level::Warn, text, "A program is down")
+                    .leading_to(Evidence::Node(down.name.clone())),
+            );
+        }
+        if let Some(device) = tiles.iter().find_map(|tile| tile.offline_device(snapshot)) {
+            let name = names::client(&snapshot.system, device.session.client.as_str());
+            let text = format!("The device {} is offline", visible(shortened(&name, MAX_NAME)));
+            return Some(Self::new(Level::Warn, text, "Device offline"));
+        }
+        let tile = tiles.iter().find(|tile| {
+            tile.truth.state.is_none()
+                && tile.owner.program().is_none_or(|owner| owner.run.is_alive())
+        })?;
+        let name = text::capitalized(&tile.truth.name.title());
+        let (text, place) = match tile.owner.program() {
+            Some(owner) => (format!("{name} has no state yet"), owner),
+            None => (format!("{name} waits for its device to publish"), tile.viewer),
+        };
+        Some(
+            Self::new(Level::Warn, text, "State unknown")
+                .leading_to(Evidence::Node(place.name.clone())),
+        )
+    }
+
+    /// The verdict about the messages, if no promise is broken. `has_tiles` says that there are displays, which all show
+    /// the truth.
+    fn of_messages(snapshot: &Snapshot, has_tiles: bool) -> Self {
+        let counts = &snapshot.verdict.counts;
+        let tallies = snapshot.programs().filter_map(|(_, program)| {
+            Some((
+                missing::missing_numbers(snapshot, program),
+                program.state.shown.number("doubled")?,
+            ))
+        });
+        let tallies: Vec<_> = tallies.collect();
+        if has_tiles && tallies.is_empty() {
+            return Self::new(Level::Good, "The displays show the truth", "Displays are right");
+        } else if let Some(words) = unfinished(counts) {
+            return Self::new(
+                Level::Warn,
+                words,
+                format!("{} pending", counts.under_way + counts.waiting + counts.stalled),
+            )
+            .leading_to(Evidence::Pending);
+        }
+        let mut bridges = snapshot.brokers().flat_map(|(_, broker)| &broker.bridges);
+        if let Some(cut) =
+            bridges.find(|bridge| bridge.cable != CableState::Whole && bridge.queued > 0)
+        {
+            let text = format!("{} is cut: {} queued", cut.name, counted(cut.queued, "message"));
+            return Self::new(Level::Warn, text, format!("{} queued", cut.queued))
+                .leading_to(Evidence::Pending);
+        }
+        let missing: u64 = tallies.iter().map(|(missing, _)| missing).sum();
+        let doubled: u64 = tallies.iter().map(|(_, doubled)| doubled).sum();
+        // The tallies and the trace may show the same messages, so they are not added.
+        let faults = [
+            (missing.max(counts.lost_on_the_way).max(counts.dropped), "missing"),
+            (doubled.max(counts.repeats), "duplicated"),
+        ];
+        let faults = faults.iter().filter(|(count, _)| *count > 0);
+        let faults: Vec<_> = faults.map(|(count, what)| format!("{count} {what}")).collect();
+        let published = counts.published.saturating_sub(snapshot.lab.history.fences);
+        if let Some(first) = faults.first() {
+            let text =
+                format!("{}; {}, as MQTT allows", counted(published, "message"), faults.join(", "));
+            Self::new(Level::Warn, text, first).leading_to(Evidence::Missing)
+        } else if published > 0 {
+            let text = format!("{}, none lost or duplicated", counted(published, "message"));
+            match missing::late_start(snapshot) {
+                Some(late) => Self {
+                    without_reason: Some(text.clone()),
+                    ..Self::without_loss(format!("{text}; {late}"))
+                },
+                None => Self::without_loss(text),
+            }
+        } else if snapshot.lab.history.has_messages {
+            Self::without_loss("None lost or duplicated")
+        } else {
+            Self::default()
+        }
+    }
+}
+
+/// Says that a node is frozen or that its board has no power, or else `usual`.
+fn why_down(snapshot: &Snapshot, node: &NodeName, usual: &str) -> String {
+    let name = names::part(&snapshot.system, node.as_str());
+    match snapshot.node(node) {
+        Some((host, _)) if !host.power => format!("{} has no power", host.title),
+        Some((_, view)) if *view.run() == RunState::Frozen => format!("{name} is frozen"),
+        _ => format!("{name} {usual}"),
+    }
+}
+
+/// Whether a broker has ended and is rumqttd, which keeps nothing on a disk.
+fn has_lost_all(snapshot: &Snapshot, broker: &NodeName) -> bool {
+    snapshot.system.is_rumqttd(&Target::Node(broker.clone()))
+        && snapshot.node(broker).is_some_and(|(_, node)| !node.run().is_alive())
+}
+
+/// The counts without the messages for clients from outside and from the console, which keep no
+/// display waiting.
+fn counts_for_displays(snapshot: &Snapshot) -> Counts {
+    let is_guest = |id: &str| {
+        let mut programs = snapshot.programs().map(|(_, program)| &program.setup);
+        snapshot.bridge_of(&CableName::new(id)).is_none()
+            && !programs
+                .any(|setup| setup.line().is_none() && setup.facts.session.client_id.as_str() == id)
+    };
+    let mut counts = snapshot.verdict.counts;
+    let sessions = snapshot.brokers().flat_map(|(_, broker)| pending::sessions(broker));
+    let (guests, own): (Vec<_>, Vec<_>) = sessions.partition(|session| is_guest(session.client));
+    if !guests.is_empty() {
+        let total = |is_connected| {
+            let sessions = own.iter().filter(|session| session.is_connected == is_connected);
+            sessions.map(|session| session.total as u64).sum()
+        };
+        counts.waiting = counts.waiting.min(total(false));
+        counts.under_way = counts.under_way.min(total(true));
+    }
+    counts
+}
+
+/// "1 message is queued"; none if all deliveries are finished.
+fn unfinished(counts: &Counts) -> Option<String> {
+    let all =
+        [(counts.stalled, "stalled"), (counts.waiting, "queued"), (counts.under_way, "in flight")];
+    let (count, what) = all.into_iter().find(|(count, _)| *count > 0)?;
+    Some(format!("{} {} {what}", counted(count, "message"), if count == 1 { "is" } else { "are" }))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::gui::fixtures;
+    use crate::verdict::{self, Counts};
+    use crate::world::snapshot::NodeView;
+
+    #[test]
+    fn a_warning_stays_while_a_tile_is_wrong_but_not_marked_yet() {
+        let mut lab = fixtures::SimLab::builtin("dual-board");
+        let warning = Verdict::new(Level::Warn, "Card 1 monitor does not run", "");
+        let stays = |snapshot| {
+            let cx = fixtures::context(&snapshot);
+            Verdict::of(&cx, &[], &[], |_, holds| holds).is_premature_after(&warning, &cx)
+        };
+        assert!(stays(lab.cut("bridge_to_broker1").click("card1_monitor", 1).snapshot()));
+        assert!(!stays(lab.mend("bridge_to_broker1").snapshot()));
+    }
+
+    #[test]
+    fn a_crash_is_named_until_the_broker_runs_again() {
+        let mut snapshot = fixtures::SimLab::builtin("dual-board").snapshot();
+        let text = |snapshot: &Snapshot| {
+            Verdict::of(&fixtures::context(snapshot), &[], &[], |_, holds| holds).text
+        };
+        let crashes = &mut Arc::make_mut(&mut snapshot.lab.totals).crashes;
+        crashes.insert(snapshot.hosts[0].name.clone(), "a panic".to_owned());
+        assert_eq!(text(&snapshot), "The displays show the truth");
+        for node in &mut snapshot.hosts[0].nodes {
+            if let NodeView::Broker(broker) = node {
+                broker.run = RunState::Failed("a panic".to_owned());
+            }
+        }
+        assert_eq!(text(&snapshot), "Board 1's broker has crashed");
+    }
+
+    #[test]
+    fn without_displays_the_verdict_says_what_became_of_the_messages() {
+        use crate::world::fixtures::set_count;
+        let mut snapshot = fixtures::counting();
+        snapshot.lab.history = crate::world::history::History::default();
+        // `missing` is how many numbers the tally has not received.
+        let mut check = |counts: Counts, missing, expected: &str| {
+            set_count(&mut snapshot, "tally", "missing", missing);
+            snapshot.verdict = Arc::new(verdict::Verdict { counts, ..verdict::Verdict::default() });
+            assert_eq!(
+                Verdict::of(&fixtures::context(&snapshot), &[], &[], |_, holds| holds).text,
+                expected
+            );
+        };
+        let counts = Counts { published: 12, delivered: 30, ..Counts::default() };
+        check(Counts::default(), 0, "No messages yet");
+        check(counts, 0, "12 messages, none lost or duplicated");
+        check(counts, 3, "12 messages; 3 missing, as MQTT allows");
+        let repeated = Counts { lost_on_the_way: 5, repeats: 1, ..counts };
+        check(repeated, 3, "12 messages; 5 missing, 1 duplicated, as MQTT allows");
+        check(Counts { under_way: 2, ..counts }, 0, "2 messages are in flight");
+        check(Counts { waiting: 1, ..counts }, 0, "1 message is queued");
+        check(Counts { missed: 300, ..counts }, 0, "Incomplete: 300 packets not seen");
+    }
+}

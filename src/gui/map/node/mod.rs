@@ -1,0 +1,401 @@
+//! Reads from a snapshot what the card of a node says. `paint.rs` decides how much of that has
+//! room.
+
+mod paint;
+
+use std::time::Duration;
+
+use lucide_icons::Icon;
+
+use super::Selection;
+use super::board::Sources;
+use super::line::{self, Line};
+use crate::gui::context::truth::Accuracy;
+use crate::gui::parts::queue::Queue;
+use crate::gui::parts::{self, balancer, cluster, http, remote, standby};
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::{clients, names};
+use crate::gui::widgets::controls;
+use crate::mqtt::Filter;
+use crate::program::fence::is_internal;
+use crate::program::state::Shown;
+use crate::program::{self, SensorState};
+use crate::system::{Action, CableName, NodeName};
+use crate::text::{capitalized, counted, joined, shortened, visible};
+use crate::world::Snapshot;
+use crate::world::reading::pending::Pending;
+use crate::world::request::LiveRequest;
+use crate::world::snapshot::{BrokerCounts, BrokerView, HostView, NodeView, ProgramView, RunState};
+
+/// A broker with more retained messages than this shows only their number.
+const MAX_RETAINED: usize = 4;
+
+/// What the map shows of one node in this frame.
+#[derive(Debug)]
+pub(super) struct NodeCard {
+    pub id: NodeName,
+    pub part: Selection,
+    pub icon: Icon,
+    /// Its title on the card, and its name everywhere else. They differ for a broker, whose board is around it.
+    title: String,
+    pub name: String,
+    /// Beside the title, while all is well: the longest of these that fits.
+    pub remarks: Vec<String>,
+    pub state: (String, Level),
+    /// Whether the node works. Otherwise its card is grey.
+    pub runs: bool,
+    /// What the card's button does. `None` if it has no button.
+    pub action: Option<CardAction>,
+    /// Whether it has a second button, *Stop*, while it runs.
+    can_stop: bool,
+    /// How many messages are queued for a program that is not running.
+    pub queued: usize,
+    /// What a broker retains and has queued.
+    pub holdings: Option<Holdings>,
+    /// Whether a broker cannot save. Its state then takes the place of the remarks.
+    has_disk_trouble: bool,
+    /// What a program shows of sensors, its own first.
+    pub sensors: Vec<ShownSensor>,
+    /// Whether a crowded map may reduce them to a remark.
+    folds_sensors: bool,
+    /// The lines below them.
+    pub lines: Vec<Line>,
+}
+
+/// The state of a sensor as one program has it, and how far that can be trusted.
+#[derive(Debug)]
+pub(super) struct ShownSensor {
+    pub state: SensorState,
+    /// Since when it may be out of date.
+    old_since: Option<Duration>,
+    pub accuracy: Accuracy,
+}
+
+/// What the button of a card does.
+#[derive(Debug)]
+pub(super) enum CardAction {
+    Node(Action),
+    /// Lets a counter go on that has finished.
+    KeepCounting,
+    /// Cuts or mends the cable of a client from outside.
+    Client(LiveRequest),
+}
+
+/// The retained and the queued messages of a broker.
+#[derive(Debug)]
+pub(super) struct Holdings {
+    /// The first topics with a retained message, and the number of all.
+    topics: Vec<String>,
+    pub retained: usize,
+    pub pending: Pending,
+    /// What the card says in place of these if the broker has ended, in ever fewer words. Its disk is not read.
+    pub after_end: Option<Vec<String>>,
+}
+
+impl NodeCard {
+    pub(super) fn new(sources: &Sources<'_>, host: &HostView, node: &NodeView) -> Self {
+        let id = node.name().clone();
+        let mut card = Self::plain(Selection::Node(id.clone()), &id, names::in_words(id.as_str()));
+        match node {
+            NodeView::Broker(broker) => card.describe_broker(sources, host, broker),
+            NodeView::Program(program) => card.describe_program(sources, host, program),
+            NodeView::Balancer(balancer) => {
+                let clients = balancer.targets.iter().map(|target| target.clients).sum::<usize>();
+                let port = format!("port {}", balancer.port);
+                card.icon = Icon::Split;
+                card.state.0 = format!("{} forwarded", counted(clients, "connection"));
+                card.remarks = vec![port];
+                let places = balancer::summary(&balancer::brokers(sources.cx, balancer));
+                card.lines.push(Line::State(places, Level::Normal));
+            }
+        }
+        if let Some((words, level)) = controls::run_state(host.power, node.run()) {
+            card.state = (words.to_owned(), level);
+            card.runs = false;
+        }
+        let is_remote =
+            matches!(node, NodeView::Broker(broker) if remote::is_remote(sources.cx, broker));
+        if host.power && !is_remote {
+            card.action = Some(CardAction::Node(match node.run() {
+                RunState::Running => Action::Restart,
+                RunState::Frozen => Action::Thaw,
+                _ => Action::Start,
+            }));
+        }
+        if card.state.1 == Level::Good
+            && matches!(node, NodeView::Program(program) if program.state.is_at_limit())
+        {
+            card.state = ("Finished".to_owned(), Level::Normal);
+            card.action = Some(CardAction::KeepCounting);
+        }
+        card
+    }
+
+    /// The card of a board's HTTP listener, if it has one.
+    pub(super) fn of_http(snapshot: &Snapshot, host: &HostView) -> Option<Self> {
+        let listener = http::Listener::of(snapshot, &host.name)?;
+        let broker = host.broker()?;
+        let id = NodeName::new(&format!("{}/http", host.name));
+        let mut card = Self::plain(
+            Selection::Http(host.name.clone()),
+            &id,
+            format!("{}'s HTTP port", host.title),
+        );
+        card.icon = Icon::Globe;
+        card.title = String::from("HTTP");
+        let port = format!("port {}", listener.port);
+        if listener.needs_login {
+            card.remarks.push(format!("{port}, with login"));
+        }
+        card.remarks.push(port);
+        card.lines.push(match http::requests(snapshot, &host.name).next() {
+            Some(last) => {
+                let (words, level) = http::status(last.status);
+                let code = last.status.map(|code| code.to_string());
+                let line = shortened(&http::line(last), 20);
+                Line::Badges(line, vec![([words.clone(), code.unwrap_or(words)], level)])
+            }
+            None => Line::Badges("No request yet".to_owned(), Vec::new()),
+        });
+        if !broker.run.is_alive() {
+            card.state = ("Closed".to_owned(), Level::Normal);
+            card.runs = false;
+        } else if broker.run == RunState::Frozen {
+            card.state = ("Frozen".to_owned(), Level::Warn);
+        }
+        Some(card)
+    }
+
+    /// A card with only a name and the state "Running", for the caller to fill in.
+    pub(super) fn plain(part: Selection, id: &NodeName, name: String) -> Self {
+        Self {
+            id: id.clone(),
+            part,
+            icon: Icon::Cpu,
+            title: name.clone(),
+            name,
+            remarks: Vec::new(),
+            state: ("Running".to_owned(), Level::Good),
+            runs: true,
+            action: None,
+            can_stop: false,
+            queued: 0,
+            holdings: None,
+            has_disk_trouble: false,
+            sensors: Vec::new(),
+            folds_sensors: false,
+            lines: Vec::new(),
+        }
+    }
+
+    fn describe_broker(&mut self, sources: &Sources<'_>, host: &HostView, broker: &BrokerView) {
+        self.icon = Icon::Database;
+        self.title = String::from("Broker");
+        self.name = format!("{}'s broker", host.title);
+        self.remarks = vec![format!("port {}", broker.port)];
+        if !broker.reports_status {
+            let name = broker.engine.split(' ').next().unwrap_or_default();
+            self.remarks.insert(0, format!("{name}, port {}", broker.port));
+        }
+        let snapshot = sources.cx;
+        if let Some(address) = snapshot.system.remote_address(host.name.as_str()) {
+            self.remarks = vec![visible(address), "remote".to_owned()];
+        }
+        if let Some((words, level)) = remote::unreached(snapshot, broker) {
+            self.state = (words.to_owned(), level);
+        }
+        if let Some((texts, level)) = standby::role(snapshot, host) {
+            self.state = (texts[0].clone(), level);
+            self.lines.push(Line::State(texts, level));
+        }
+        if let Some(trouble) = host.disk_trouble() {
+            self.state = (capitalized(trouble), Level::Bad);
+            self.has_disk_trouble = true;
+        }
+        if !sources.are_tiles
+            && broker.reports_status
+            && cluster::is_node(&snapshot.system, &host.name)
+        {
+            self.lines.push(members_line(snapshot, host));
+        }
+        if broker.reports_status {
+            self.holdings = Some(Holdings::of(broker));
+        }
+    }
+
+    fn describe_program(&mut self, sources: &Sources<'_>, host: &HostView, program: &ProgramView) {
+        let state = &program.state;
+        let facts = &program.setup.facts;
+        self.name = names::fill_in(&facts.window.heading, &host.title, program.name.as_str());
+        self.title.clone_from(&self.name);
+        let sensors = state.own_sensors.iter().chain(&state.remote_sensors).map(|sensor| {
+            let shown =
+                sources.traffic.earlier_state(&program.name, &sensor.name).unwrap_or(sensor);
+            let old_since =
+                if sources.are_tiles { None } else { sources.cx.old_since(program, sensor) };
+            let accuracy = sources
+                .accuracies
+                .map(|all| all.get(&program.name, &sensor.name))
+                .unwrap_or_default();
+            ShownSensor { state: shown.clone(), old_since, accuracy }
+        });
+        self.sensors = sensors.collect();
+        self.folds_sensors = sources.folds_sensors;
+        self.can_stop = true;
+        if !program.run.is_alive()
+            && let Some(Queue::Messages(count)) = Queue::of(sources.cx, program)
+        {
+            self.queued = count;
+        }
+        if state.own_sensors.is_empty() && facts.publishes.is_empty() {
+            self.icon = Icon::Monitor;
+        }
+        // The cable of a program has its id.
+        self.state = if sources.cut.contains(program.name.as_str()) {
+            ("Cable cut".to_owned(), Level::Bad)
+        } else {
+            let (words, level) = parts::connection(&sources.cx.system, program);
+            (words.to_owned(), level)
+        };
+        if let Some(numbers) = numbers_line(sources.cx, program) {
+            self.lines.push(numbers);
+        }
+        let system = &sources.cx.system;
+        if !sources.are_tiles && parts::can_move(system, &program.name) {
+            let place = parts::place_of(sources.cx, program);
+            self.remarks = match place {
+                Some(board) => vec![format!("at {}", names::board(system, board.as_str()))],
+                None => Vec::new(),
+            };
+            if state.shown.number("missing").is_some() {
+                self.lines.push(Line::Strip(line::strip(sources.cx, &program.name)));
+            }
+        }
+        if self
+            .sensors
+            .iter()
+            .all(|sensor| sensor.state.origin.is_none() && sensor.state.of.is_some())
+            && let Some(topic) = self.sensors.first().and_then(|sensor| sensor.state.topic.as_ref())
+        {
+            let topic = visible(topic);
+            self.remarks.splice(
+                ..0,
+                [format!("waits for states on {topic}"), format!("waits for {topic}")],
+            );
+        }
+        let is_own_topic = |filter: &Filter| {
+            facts.publishes.iter().any(|(topic, _)| Filter::from(topic) == *filter)
+        };
+        // A subscriber shows its last message, unless sensors or a strip of numbers show what has
+        // arrived. The last number could be ahead of a count that follows the work on it.
+        let has_strip = self.lines.iter().any(|line| matches!(line, Line::Strip(_)));
+        if self.sensors.is_empty()
+            && !has_strip
+            && facts.subscribes.iter().any(|(filter, _)| !is_own_topic(filter))
+        {
+            let received = sources.traffic.received(&CableName::new(program.name.as_str()));
+            self.lines.push(Line::Received(received.cloned()));
+        }
+        self.lines.push(Line::Session(session_texts(sources.cx, program)));
+        if !program.setup.is_built_in() {
+            self.describe_own(sources.cx, program);
+        }
+    }
+}
+
+/// The line with a badge for each other node that a node of a cluster knows.
+fn members_line(snapshot: &Snapshot, host: &HostView) -> Line {
+    let badges = cluster::members(snapshot, host).into_iter().map(|member| {
+        let (state, level) = member.state();
+        let short = member.title.rsplit(' ').next().unwrap_or_default();
+        let text = |name: &str| {
+            if member.is_up { name.to_owned() } else { format!("{name} {state}") }
+        };
+        ([text(&member.title), text(short)], level)
+    });
+    let badges: Vec<_> = badges.collect();
+    let lead = if badges.is_empty() { "Knows no other node" } else { "Knows" };
+    Line::Badges(lead.to_owned(), badges)
+}
+
+/// The line with what a program has counted, if it counts anything.
+fn numbers_line(snapshot: &Snapshot, program: &ProgramView) -> Option<Line> {
+    let state = &program.state;
+    let (numbers, level) =
+        Shown { counts: state.captioned_counts(), ..Shown::default() }.summary()?;
+    let level = if level == program::Level::Bad { Level::Bad } else { Level::Normal };
+    // A tally counts only numbers, and only since its start.
+    let numbers = match (state.ignored_count, state.shown.number("received")) {
+        (0, _) => numbers,
+        (others, Some(received)) if state.is_tally() => {
+            format!("{} received, {numbers}", received + others)
+        }
+        (others, _) => format!("{numbers} · {others} ignored"),
+    };
+    let mut texts = Vec::new();
+    let was_restarted = line::last_start(snapshot, &program.name).is_some();
+    if was_restarted && state.shown.number("received").is_some() {
+        texts.push(format!("{numbers} since its restart"));
+        texts.push(format!("{numbers}, restarted"));
+    }
+    // What is wrong comes last, and is the last to be left out.
+    let parts: Vec<_> = numbers.split(" · ").collect();
+    texts.extend((0..parts.len()).map(|first| parts[first..].join(" · ")));
+    Some(Line::Numbers(texts, level))
+}
+
+/// The session and the subscriptions of a program, in ever fewer words.
+fn session_texts(snapshot: &Snapshot, program: &ProgramView) -> Vec<String> {
+    if parts::is_http_client(&snapshot.system, &program.name) {
+        return [http::CLIENT, "HTTP client"].map(str::to_owned).to_vec();
+    }
+    let facts = &program.setup.facts;
+    let filters = facts.subscribes.iter().map(|(filter, _)| filter);
+    let mut session = clients::session_texts(!facts.session.clean_session, filters.clone());
+    // The subscriptions of a clean session end with its connection.
+    if facts.session.clean_session && !program.is_online() && !facts.subscribes.is_empty() {
+        session[0] =
+            format!("Clean session, will subscribe to {}", joined(filters.map(visible), "and"));
+    }
+    if !shares_client_id(snapshot, program) {
+        return session;
+    }
+    let id = format!("Client id \"{}\"", visible(&facts.session.client_id));
+    session.iter().map(|text| format!("{id}. {text}")).chain([id.clone()]).collect()
+}
+
+/// Whether another program uses the same client id at the same broker.
+fn shares_client_id(snapshot: &Snapshot, program: &ProgramView) -> bool {
+    let id = &program.setup.facts.session.client_id;
+    let has_same_id = |other: &ProgramView| {
+        other.setup.facts.session.client_id == *id
+            && other.name != program.name
+            && snapshot.broker_of(other) == snapshot.broker_of(program)
+    };
+    !id.as_str().is_empty() && snapshot.programs().any(|(_, other)| has_same_id(other))
+}
+
+/// What the card of a broker that has ended says about its messages, in ever fewer words.
+fn texts_after_end(broker: &BrokerView) -> Vec<String> {
+    let BrokerCounts { retained, queued, .. } = broker.counts;
+    if !broker.persistent {
+        vec!["No persistence, so nothing is stored".to_owned(), "Nothing stored".to_owned()]
+    } else if retained + queued > 0 {
+        vec![format!("Last seen: {retained} retained, {queued} queued")]
+    } else {
+        Vec::new()
+    }
+}
+
+impl Holdings {
+    fn of(broker: &BrokerView) -> Self {
+        let topics = broker.retained.iter().map(|message| &message.topic);
+        let topics = topics.filter(|topic| !is_internal(topic));
+        Self {
+            topics: topics.take(MAX_RETAINED).map(ToString::to_string).collect(),
+            retained: broker.counts.retained,
+            pending: Pending::of_broker(broker),
+            after_end: if broker.run.is_alive() { None } else { Some(texts_after_end(broker)) },
+        }
+    }
+}

@@ -1,0 +1,395 @@
+//! Measures and paints the card of a node, and carries out the clicks on it. The size depends on the
+//! system's files and not on its state, so nothing moves while the system runs.
+//!
+//! From the top down, a card has its head (title, state, buttons), a broker's chips (small labels
+//! for retained and queued messages), a program's sensors, and lines of text. On a crowded map,
+//! sensors and counts are folded: a remark beside the title stands for them.
+
+use egui::{Rect, Sense, pos2, vec2};
+use lucide_icons::Icon;
+
+use super::{CardAction, Holdings, NodeCard, ShownSensor};
+use crate::conf::scenario::PrivateStep;
+use crate::gui::boards::sensor::SensorFace;
+use crate::gui::context::outbox::AppRequest;
+use crate::gui::context::truth::Accuracy;
+use crate::gui::map::canvas::{Canvas, take_top};
+use crate::gui::map::line::Line;
+use crate::gui::map::look::{Detail, Look};
+use crate::gui::style::text;
+use crate::gui::style::text::{how_many, times};
+use crate::gui::style::tokens::space;
+use crate::gui::texts::event_text::{self, Level};
+use crate::gui::widgets::button::Button;
+use crate::system::{Action, Command};
+use crate::world::request::LiveRequest;
+use crate::world::request::Request;
+
+impl NodeCard {
+    fn are_sensors_folded(&self, look: Look) -> bool {
+        self.folds_sensors && look.detail == Detail::Least
+    }
+
+    /// The lines that this look shows. With the least detail, a count stands for the messages.
+    fn shown_lines(&self, look: Look) -> impl Iterator<Item = &Line> {
+        let has_count = look.detail == Detail::Least && self.numbers().is_some();
+        let is_replaced = move |line: &Line| has_count && matches!(line, Line::Received(_));
+        self.lines.iter().filter(move |line| line.height(look) > 0.0 && !is_replaced(line))
+    }
+
+    fn numbers(&self) -> Option<(&[String], Level)> {
+        self.lines.iter().find_map(|line| match line {
+            Line::Numbers(texts, level) => Some((&texts[..], *level)),
+            _ => None,
+        })
+    }
+
+    /// What the title has beside it in place of the lines and sensors that this look leaves out.
+    fn folded_remark(&self, look: Look) -> Option<(Vec<String>, Level)> {
+        if look.detail == Detail::Least
+            && let Some((texts, level)) = self.numbers()
+        {
+            let with_place = self.remarks.iter().map(|remark| format!("{}, {remark}", texts[0]));
+            return Some((with_place.chain(texts.iter().cloned()).collect(), level));
+        }
+        if self.sensors.is_empty() || !self.are_sensors_folded(look) {
+            return None;
+        }
+        if self.sensors.iter().any(|sensor| matches!(sensor.accuracy, Accuracy::Wrong(_))) {
+            return Some((
+                ["shows a wrong state", "wrong"].map(str::to_owned).to_vec(),
+                Level::Warn,
+            ));
+        } else if self.sensors.iter().any(|sensor| sensor.old_since.is_some()) {
+            return Some((
+                ["may be out of date", "stale"].map(str::to_owned).to_vec(),
+                Level::Warn,
+            ));
+        }
+        if self.sensors.iter().any(|sensor| sensor.state.is_not_confirmed()) {
+            return Some((["not confirmed", "unsure"].map(str::to_owned).to_vec(), Level::Normal));
+        }
+        let with_state =
+            |state| self.sensors.iter().filter(move |sensor| sensor.state.state == state);
+        let failed: Vec<_> =
+            with_state(Some(false)).map(|sensor| sensor.state.name.title()).collect();
+        Some(match (&failed[..], with_state(Some(true)).count()) {
+            ([], 0) => (vec!["no states yet".to_owned()], Level::Normal),
+            ([], ok) => (vec![format!("{ok} OK")], Level::Normal),
+            (_, _) => (
+                vec![format!("{} KO", failed.join(", ")), format!("{} KO", failed.len())],
+                Level::Bad,
+            ),
+        })
+    }
+
+    /// On a small touch screen, the title has no button, and so needs less room.
+    fn has_button(look: Look) -> bool {
+        !look.sizes.is_touch() || look.detail >= Detail::Brief
+    }
+
+    fn head_height(look: Look) -> f32 {
+        if Self::has_button(look) { look.head() } else { look.sizes.line() + space::S }
+    }
+
+    fn shows_chips(&self, look: Look) -> bool {
+        self.holdings.is_some() && look.detail >= Detail::Brief
+    }
+
+    pub(in crate::gui::map) fn height(&self, look: Look, width: f32) -> f32 {
+        let chips = if self.shows_chips(look) { look.sizes.line() } else { 0.0 };
+        let room = Rect::from_min_size(egui::Pos2::ZERO, vec2(width - 2.0 * look.padding(), 0.0));
+        let sensors = self.sensor_places(room, look).last().map_or(0.0, Rect::bottom);
+        let lines: f32 = self.shown_lines(look).map(|line| line.height(look)).sum();
+        let below = if lines > 0.0 {
+            space::XS + space::XS.min(sensors)
+        } else {
+            look.padding().min(space::S)
+        };
+        let content = chips + sensors + lines;
+        (Self::head_height(look) + content + if content > 0.0 { below } else { 0.0 })
+            .max(look.sizes.target)
+    }
+
+    /// The places of the sensors, from the top of `room` down: first the rows of the program's own
+    /// sensors, and then those of the received ones.
+    fn sensor_places(&self, mut room: Rect, look: Look) -> Vec<Rect> {
+        if self.are_sensors_folded(look) {
+            return Vec::new();
+        }
+        let (own, others) =
+            self.sensors.split_at(self.sensors.partition_point(|sensor| sensor.state.of.is_none()));
+        // The lines of text in each sensor: name and state share one, or have two, and the origin
+        // is a third.
+        let (own_lines, other_lines) = match look.detail {
+            Detail::Full if others.is_empty() => (3, 2),
+            Detail::Full => (2, 2),
+            Detail::Brief => (2, 1),
+            _ => (1, 1),
+        };
+        // The program's own sensors are buttons, and so at least as high as a target.
+        let own_height = (SensorFace::height(look.sizes, own_lines) + 2.0).max(look.sizes.target);
+        let other_height = SensorFace::height(look.sizes, other_lines);
+        let mut places = Vec::new();
+        for (group, lines, height) in
+            [(own, own_lines, own_height), (others, other_lines, other_height)]
+        {
+            let widths =
+                group.iter().map(|sensor| SensorFace::width(&sensor.state, look.sizes, lines));
+            let max_per_row =
+                how_many(room.width() + space::XS, widths.fold(0.0, f32::max) + space::XS);
+            // As few rows as possible, filled evenly.
+            let rows = group.len().div_ceil(max_per_row).max(1);
+            let columns = group.len().div_ceil(rows).max(1);
+            let step = (room.width() + space::XS) / times(columns);
+            for row in group.chunks(columns) {
+                let top = take_top(&mut room, height + space::XS).top();
+                places.extend((0..row.len()).map(|index| {
+                    let corner = pos2(room.left() + step * times(index), top);
+                    Rect::from_min_size(corner, vec2(step - space::XS, height))
+                }));
+            }
+        }
+        places
+    }
+
+    pub(in crate::gui::map) fn show(&self, canvas: &mut Canvas<'_>, rect: Rect) {
+        let Canvas { look, palette, .. } = *canvas;
+        let numbers = match self.numbers() {
+            Some((texts, _)) if self.state.1 == Level::Good => Some(&texts[0]),
+            _ => None,
+        };
+        let queued = self.queued_texts();
+        let state = queued.first().or(numbers).unwrap_or(&self.state.0);
+        let response = canvas.select(&self.part, rect, Sense::click(), &self.name, state);
+        let fill = if self.runs { palette.card } else { palette.board };
+        canvas.card(&self.part, rect, fill, response.hovered());
+        let mut room = rect.shrink2(vec2(look.padding(), 0.0));
+        let head = if rect.height() <= look.sizes.target {
+            room
+        } else {
+            take_top(&mut room, Self::head_height(look))
+        };
+        self.show_head(canvas, head);
+        if self.shows_chips(look)
+            && let Some(holdings) = &self.holdings
+        {
+            let place = take_top(&mut room, look.sizes.line());
+            holdings.show(canvas, place, self.runs);
+        }
+        let places = self.sensor_places(room, look);
+        room.min.y = places.last().map_or(room.top(), |last| last.bottom() + space::XS);
+        for (sensor, place) in self.sensors.iter().zip(places) {
+            self.show_sensor(canvas, sensor, place);
+        }
+        for line in self.shown_lines(look) {
+            self.show_line(canvas, line, take_top(&mut room, line.height(look)));
+        }
+    }
+
+    /// The icon and the title, and at the right edge the state and a button.
+    fn show_head(&self, canvas: &Canvas<'_>, mut room: Rect) {
+        let Canvas { look, palette, .. } = *canvas;
+        let (state, level) = &self.state;
+        if canvas.has_buttons && Self::has_button(look) {
+            let (square, rest) = canvas.square_at_right(room.with_max_x(room.right() + space::XS));
+            room = rest;
+            if self.can_stop && !look.sizes.is_touch() {
+                let (square, rest) = canvas.square_at_right(room);
+                if self.runs {
+                    self.show_button(canvas, &CardAction::Node(Action::Stop), square);
+                    room = rest;
+                }
+            }
+            if let Some(action) = &self.action {
+                self.show_button(canvas, action, square);
+            }
+        }
+        canvas.dot(room.right_center() - vec2(space::S, 0.0), *level);
+        room.max.x -= space::L + 2.0;
+        let colour = if self.runs { palette.text } else { palette.weak };
+        let font = look.sizes.bold_font();
+        // If room is short, the title has priority, then the state, and then the icon.
+        let title_width =
+            text::line(canvas.ui.painter(), &self.title, font.clone(), f32::INFINITY).size().x;
+        let state_width =
+            text::line(canvas.ui.painter(), state, look.sizes.small_font(), f32::INFINITY).size().x;
+        let is_working_broker = self.holdings.is_some() && self.runs && !self.has_disk_trouble;
+        let shows_state = *level != Level::Good && !is_working_broker;
+        let spare = room.width() - title_width - look.sizes.icon_font().size - space::L;
+        let needed = if shows_state { state_width } else { -space::S };
+        if spare >= needed {
+            room = canvas.icon(room, self.icon, palette.weak);
+        }
+        let rest = canvas.text(room, &[&self.title], font, colour);
+        if shows_state {
+            self.show_state(canvas, rest);
+        } else {
+            self.show_remarks(canvas, rest);
+        }
+    }
+
+    /// Shows the state beside the title, for a node with which not all is well.
+    fn show_state(&self, canvas: &Canvas<'_>, room: Rect) {
+        let (state, level) = &self.state;
+        let with_folded = match self.folded_remark(canvas.look) {
+            Some((texts, _)) if self.runs => Some(format!("{state}, {}", texts[0])),
+            _ => None,
+        };
+        let queued = self.queued_texts();
+        let texts = with_folded.iter().chain(&queued).chain([state]);
+        let mut texts: Vec<_> = texts.map(String::as_str).collect();
+        if self.has_disk_trouble && self.runs {
+            texts.push("Cannot save");
+        }
+        canvas.remark(room, &texts, event_text::state_colour(canvas.palette, *level));
+    }
+
+    /// Shows beside the title what this look has no line for, or else the node's remarks.
+    fn show_remarks(&self, canvas: &Canvas<'_>, rest: Rect) {
+        let Canvas { look, palette, .. } = *canvas;
+        let holdings_without_chips =
+            if self.shows_chips(look) { None } else { self.holdings.as_ref() };
+        match holdings_without_chips {
+            None if let Some((texts, level)) = self.folded_remark(look) => {
+                let colour = if level == Level::Normal {
+                    palette.text
+                } else {
+                    event_text::colour(palette, level)
+                };
+                canvas.remark(rest, &texts, colour);
+            }
+            Some(holdings) if holdings.pending.total > 0 => {
+                let queued = holdings.pending.short();
+                canvas.remark(
+                    rest,
+                    &[format!("{} retained, {queued}", holdings.retained), queued],
+                    palette.warn,
+                );
+            }
+            Some(holdings) => {
+                let retained = format!("{} retained", holdings.retained);
+                canvas.remark(
+                    rest,
+                    &[format!("{}, {retained}", self.remarks[0]), self.remarks[0].clone()],
+                    palette.weak,
+                );
+            }
+            None => canvas.remark(rest, &self.remarks, palette.weak),
+        }
+    }
+
+    /// The state with the length of the queue, in ever fewer words; empty without a queue.
+    fn queued_texts(&self) -> Vec<String> {
+        if self.queued == 0 {
+            return Vec::new();
+        }
+        let queued = format!("{} queued", self.queued);
+        vec![format!("{}, {queued}", self.state.0), queued]
+    }
+
+    fn show_button(&self, canvas: &Canvas<'_>, action: &CardAction, rect: Rect) {
+        let (button, verb, icon): (fn(_) -> _, _, _) = match action {
+            CardAction::Node(Action::Restart) => (Button::quiet, "Restart", Icon::RotateCcw),
+            CardAction::Node(Action::Stop) => (Button::quiet, "Stop", Icon::CircleStop),
+            CardAction::KeepCounting => (Button::primary, "Continue", Icon::Play),
+            CardAction::Node(Action::Thaw) => (Button::primary, "Thaw", Icon::Play),
+            CardAction::Node(_) => (Button::primary, "Start", Icon::Play),
+            CardAction::Client(LiveRequest::CutClient { is_cut: true, .. }) => {
+                (Button::quiet, "Cut", Icon::Scissors)
+            }
+            CardAction::Client(_) => (Button::primary, "Mend", Icon::Plug),
+        };
+        let button: Button<'_> = button(verb);
+        let button = button
+            .icon(icon)
+            .with_text(false)
+            .named(format!("{verb} {} on the map", self.name))
+            .hint(self.name.as_str())
+            .sized(canvas.look.button_sizes());
+        let is_stop = matches!(action, CardAction::Node(Action::Stop));
+        let id = canvas.id(&self.part).with(if is_stop { "stop" } else { "button" });
+        let response = button.show_at(canvas.ui, id, rect);
+        if !response.clicked() || response.double_clicked() {
+            return;
+        }
+        match action {
+            CardAction::Node(action) => {
+                canvas.outbox.send(Command::Node { node: self.id.clone(), action: *action });
+                if !is_stop {
+                    canvas.outbox.request(AppRequest::Reopen(self.id.clone()));
+                }
+            }
+            CardAction::KeepCounting => {
+                canvas.outbox.send(Request::Step(PrivateStep::KeepCounting(self.id.to_string())));
+            }
+            CardAction::Client(request) => canvas.outbox.send(request.clone()),
+        }
+    }
+
+    /// A click is the same as in the program's own window. If the program does not run, it selects the program.
+    fn show_sensor(&self, canvas: &mut Canvas<'_>, shown: &ShownSensor, rect: Rect) {
+        let ShownSensor { state: sensor, old_since, accuracy } = shown;
+        let title = sensor.name.title();
+        let now = if self.runs { sensor.words() } else { "nothing" };
+        let label = match (&sensor.of, old_since) {
+            (None, _) => format!("Click {title} of {}, now {now}", self.name),
+            (Some(_), None) if sensor.is_not_confirmed() => {
+                format!("{} shows {title} as {now}; this is not confirmed", self.name)
+            }
+            (Some(_), None) => format!("{} shows {title} as {now}", self.name),
+            (Some(_), Some(_)) => {
+                format!("{} shows {title} as {now}; this may be out of date", self.name)
+            }
+        } + &accuracy.remark();
+        let face = SensorFace {
+            sensor,
+            clock: canvas.cx.clock,
+            old_since: *old_since,
+            accuracy,
+            runs: self.runs,
+            sizes: canvas.look.sizes,
+        };
+        if !face.show(canvas.ui, canvas.id(&self.part).with(&sensor.name), rect, &label).clicked() {
+            return;
+        }
+        if self.runs {
+            canvas
+                .outbox
+                .send(Command::Toggle { program: self.id.clone(), sensor: sensor.name.clone() });
+        } else {
+            canvas.clicked = Some(self.part.clone());
+        }
+    }
+}
+
+impl Holdings {
+    /// Shows the retained topics, or their number if they do not fit, and the number of queued messages.
+    fn show(&self, canvas: &Canvas<'_>, mut room: Rect, runs: bool) {
+        let palette = canvas.palette;
+        if let Some(texts) = &self.after_end {
+            return canvas.remark(room, texts, palette.weak);
+        }
+        let pale = event_text::tint(palette, Level::Normal);
+        let queued = (self.pending.total > 0).then(|| self.pending.short());
+        let widths =
+            self.topics.iter().chain(&queued).map(|words| canvas.chip_width(words) + space::XS);
+        let count = [format!("{} retained", self.retained)];
+        let are_named = self.topics.len() == self.retained && widths.sum::<f32>() <= room.width();
+        if self.retained == 0 && queued.is_none() {
+            canvas.remark(room, &["Nothing retained or queued", "Nothing stored"], palette.weak);
+        }
+        for words in if are_named || self.retained == 0 { &self.topics[..] } else { &count[..] } {
+            let tint = if runs { (palette.accent_fill, palette.accent) } else { pale };
+            room = canvas.chip(room, Icon::Pin, words, tint);
+        }
+        if let Some(queued) = queued {
+            canvas.chip(
+                room,
+                Icon::Mail,
+                &queued,
+                if runs { event_text::tint(palette, Level::Warn) } else { pale },
+            );
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! Puts packets, events and payloads into words for the tab *Packets*.
+
+use super::fence::without_fence;
+use crate::gui::texts::event_text::EventText;
+use crate::gui::texts::names;
+use crate::run::story::payload_text;
+use crate::system::System;
+use crate::text::visible;
+use crate::trace::{Event, PacketEvent, remark};
+
+/// The number of bytes of a payload that are shown in the details.
+const MAX_PAYLOAD: usize = 2_000;
+
+/// A packet with what its message says: `PUBLISH 3 sensors/all QoS 2 retained "sensor 2 KO"`.
+pub(super) fn packet_text(packet: &PacketEvent) -> String {
+    packet.describe_briefly(|payload| {
+        let summary = payload_text(payload);
+        // JSON has quotes of its own, and "(empty)" is a description.
+        if summary.starts_with(['{', '(']) { summary } else { format!("\"{summary}\"") }
+    })
+}
+
+/// An event in one line: "Board 1 -> Board 2: PUBLISH 1 a QoS 2, dropped (drop)".
+pub(super) fn row_text(system: &System, event: &Event) -> String {
+    let name = |end| names::endpoint(system, end);
+    let text = match (event, event.action_text()) {
+        (Event::Packet(packet), _) => format!(
+            "{} -> {}: {}",
+            name(packet.sender()),
+            name(packet.receiver()),
+            packet_text(packet)
+        ),
+        (_, Some(action)) => format!("{}: {}", names::place(system, action.subject), action.short),
+        (Event::Note(_) | Event::Fresh | Event::Missed { .. }, _) => event.describe(),
+        _ => {
+            let EventText { subject, text, .. } = EventText::in_system(system, event);
+            format!("{subject}: {text}")
+        }
+    };
+    let text = without_fence(event, visible(text));
+    match event {
+        Event::Packet(packet) if !remark(packet).is_empty() => {
+            format!("{text}, {}", remark(packet))
+        }
+        _ => text,
+    }
+}
+
+/// The payload as text, or as hexadecimal numbers.
+pub(crate) fn payload(bytes: &[u8]) -> String {
+    let shown = &bytes[..bytes.len().min(MAX_PAYLOAD)];
+    let text = match std::str::from_utf8(shown) {
+        Ok(text) => text.to_owned(),
+        // The last character may be cut.
+        Err(error) if error.error_len().is_none() => {
+            String::from_utf8_lossy(&shown[..error.valid_up_to()]).into_owned()
+        }
+        Err(_) => {
+            let bytes: Vec<String> = shown.iter().map(|byte| format!("{byte:02x}")).collect();
+            bytes.join(" ")
+        }
+    };
+    if shown.len() < bytes.len() { format!("{text}…") } else { text }
+}

@@ -1,0 +1,230 @@
+//! Records the events of native brokers. They say exactly which message a packet contains and why a
+//! message was dropped, which the ledger has to infer at other brokers.
+
+use std::sync::Arc;
+
+use super::journey_log::Recorder;
+use super::message::{DeliveryProgress, Message, RECENT};
+use super::session::ExpectedPublish;
+use super::{Ledger, SessionKey, is_brokers_own};
+use crate::broker::event::DropReason;
+use crate::broker::reasons::Ending;
+use crate::broker::{Event as BrokerEvent, MessageId};
+use crate::mqtt::{ClientId, Reason, Topic};
+use crate::trace::{Endpoint, Entry, Event};
+use crate::verdict::causes::Cause;
+
+impl Ledger {
+    pub(super) fn record_broker_event(
+        &mut self,
+        board: &Endpoint,
+        event: &BrokerEvent,
+        entry: &Arc<Entry>,
+    ) {
+        let broker = self.brokers.get_or_add(board);
+        broker.reports_refusals = true;
+        let key_of =
+            |client: &ClientId| SessionKey { broker: board.clone(), client: client.clone() };
+        match event {
+            BrokerEvent::StoreFails { reason } => {
+                self.causes.store_fails(board, reason);
+                self.update_all_queues();
+            }
+            BrokerEvent::StoreWorks => self.update_all_queues(),
+            BrokerEvent::Refused { client: Some(client), reason }
+                if self
+                    .protocol
+                    .tracker
+                    .connections()
+                    .any(|connection| connection.ends.client.as_ref() == Some(client)) =>
+            {
+                self.causes.refused(&key_of(client), reason);
+            }
+            BrokerEvent::TakenOut { message, becomes, .. } => {
+                self.messages.add_number(board, *message, *becomes);
+            }
+            BrokerEvent::Sent {
+                message: Some(message), client, packet_id, topic, cause, ..
+            } => {
+                let expected = ExpectedPublish {
+                    number: *message,
+                    packet_id: *packet_id,
+                    topic: topic.clone(),
+                    cause: *cause,
+                };
+                broker.sessions.entry(client.clone()).or_default().expected.push_back(expected);
+            }
+            BrokerEvent::Queued {
+                message,
+                client,
+                cause: crate::broker::event::Cause::Live,
+                ..
+            } => {
+                if let Some(key) = self.messages.key_by_number(board, *message) {
+                    self.add_unforeseen_delivery(key, &key_of(client));
+                }
+            }
+            BrokerEvent::Subscribed { client, filter, .. } => {
+                self.unread.remove_subscription(&key_of(client), filter);
+            }
+            BrokerEvent::Unsubscribed { client, filter } => {
+                self.unsubscribed(&key_of(client), filter);
+            }
+            BrokerEvent::Disconnected { client, reason }
+                if Ending::parse(reason) != Some(Ending::Disconnect) =>
+            {
+                self.brokers.make_wills_due(&key_of(client));
+            }
+            BrokerEvent::Connected { client, .. } => {
+                self.unread.awaiting_connack.insert(key_of(client));
+                // The last PUBLISH of the connection before may not have been sent.
+                if let Some(session) = broker.sessions.get_mut(client) {
+                    session.expected.clear();
+                }
+            }
+            BrokerEvent::Published { message, packet, client, topic, qos, retain, .. } => {
+                broker.first_number.get_or_insert(*message);
+                // A message of a client that has come without a packet is its will.
+                if let (None, Some(client)) = (packet, client) {
+                    let owner = key_of(client);
+                    let mut deliveries = self.deliveries_for(&owner, topic, *qos, *retain);
+                    if let Event::Broker { board, .. } = &entry.event {
+                        deliveries
+                            .retain(|delivery| !self.is_at_other_machine(&delivery.to, board));
+                    }
+                    Recorder::of(self).follow_will(&owner, event, deliveries, entry);
+                }
+                if let Some(key) =
+                    self.record_number(board, *message, topic, packet.as_deref(), client.as_ref())
+                {
+                    Recorder::of(self).tag_with_message(entry, key);
+                }
+            }
+            BrokerEvent::Dropped { .. } => self.record_drop(board, event, entry),
+            BrokerEvent::Outdated { client, topic, newest } => {
+                self.record_outdated(board, client, topic, *newest);
+            }
+            BrokerEvent::SessionExpired { client } => self.session_expired(board, client, entry),
+            _ => {}
+        }
+    }
+
+    /// Records that a native broker has not accepted a message (then the event has no message
+    /// number), or does not give it to one session.
+    fn record_drop(&mut self, board: &Endpoint, event: &BrokerEvent, entry: &Arc<Entry>) {
+        let BrokerEvent::Dropped { message, client, topic, reason, .. } = event else { return };
+        let session = SessionKey { broker: board.clone(), client: client.clone() };
+        if message.is_none() && !is_brokers_own(topic) {
+            self.causes.dropped(&session, topic, *reason);
+        }
+        match (message, reason) {
+            (_, DropReason::Away) => {
+                if self.is_wanted(&session, topic) {
+                    self.count_lost_on_the_way(topic);
+                }
+            }
+            // MQTT allows it: the settings of the broker do not let this client publish this.
+            (None, DropReason::NotAllowed | DropReason::ReservedTopic | DropReason::Service) => {
+                self.reject_published(board, client, topic, Some(Reason::NotAuthorized));
+            }
+            _ => {
+                if message.is_some() && *reason == DropReason::TooLarge {
+                    self.causes.add(Cause::TooLarge, &session, || {
+                        format!(
+                            "`{client}` did not get a message on {topic}: it is too large for its \
+                             Maximum Packet Size"
+                        )
+                    });
+                }
+                self.refuse_delivery(board, *message, client, topic, *reason, entry);
+                if message.is_none()
+                    && let Some(key) = self.messages.next_unreported(board, client, topic)
+                {
+                    self.count_no_forward(key);
+                }
+            }
+        }
+    }
+
+    /// Whether a client misses a message that this session does not get. A peer is sent all
+    /// messages, also those to which none of its clients subscribes.
+    fn is_wanted(&self, session: &SessionKey, topic: &Topic) -> bool {
+        let is_peer = self.find_session(session).is_some_and(|session| session.peer);
+        match self.behind_bridge(session) {
+            Some((peer, _)) if is_peer && self.restarts.knows_all_subscriptions(peer) => {
+                let mut sessions =
+                    self.brokers.get(peer).into_iter().flat_map(|state| state.sessions.values());
+                sessions.any(|client| !client.peer && client.count_matching(topic) > 0)
+            }
+            _ => true,
+        }
+    }
+
+    /// Records that a native broker got a retained message from a peer that is not newer than its
+    /// own: it ignores the message, or sends the newest one again after it.
+    fn record_outdated(
+        &mut self,
+        broker: &Endpoint,
+        client: &ClientId,
+        topic: &Topic,
+        newest: Option<MessageId>,
+    ) {
+        if let Some(number) = newest {
+            if let Some(key) = self.messages.key_by_number(broker, number) {
+                self.count_forward(key);
+            }
+            return;
+        }
+        self.reject_published(broker, client, topic, None);
+    }
+
+    /// Records that a native broker gives a message of this client to nobody.
+    fn reject_published(
+        &mut self,
+        broker: &Endpoint,
+        client: &ClientId,
+        topic: &Topic,
+        reason: Option<Reason>,
+    ) {
+        if let Some(key) = self.messages.next_unreported(broker, client, topic) {
+            self.reject_message(key, reason);
+        }
+    }
+
+    /// Records that a native broker refused a message for one session.
+    fn refuse_delivery(
+        &mut self,
+        broker: &Endpoint,
+        number: Option<MessageId>,
+        client: &ClientId,
+        topic: &Topic,
+        reason: DropReason,
+        entry: &Arc<Entry>,
+    ) {
+        let key = SessionKey { broker: broker.clone(), client: client.clone() };
+        self.session(&key).may_resend_retained = true;
+        let numbered = number.and_then(|number| self.messages.key_by_number(broker, number));
+        let open_delivery = |message: &Message| {
+            message.deliveries.iter().position(|delivery| {
+                delivery.to.client == *client
+                    && delivery.topic == *topic
+                    && delivery.progress.is_open()
+            })
+        };
+        // Without a number, it is the newest message that matches.
+        let newest = || {
+            let recent = self.messages.iter().rev().take(RECENT);
+            let mut at_broker = recent.filter(|message| message.broker == *broker);
+            at_broker.find_map(|message| Some((message.key, open_delivery(message)?)))
+        };
+        let found = numbered
+            .and_then(|key| Some((key, open_delivery(self.messages.get(key)?)?)))
+            .or_else(newest);
+        let Some((message, index)) = found else { return };
+        if let Some(message) = self.messages.get_mut(message) {
+            message.deliveries[index].progress = DeliveryProgress::Refused(reason);
+            message.deliveries[index].packets.push(Arc::clone(entry));
+        }
+        self.close_delivery(&key, (message, index));
+    }
+}

@@ -1,0 +1,316 @@
+//! Records what [`journeys`](super::journeys) needs besides the ledger's messages: which journey
+//! each PUBLISH belongs to, why a delivery had to wait, and what no broker owes, such as will
+//! messages and the copies of retained messages. Nothing here decides whether a promise was kept.
+
+mod recorder;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+pub(super) use self::recorder::Recorder;
+
+use super::SessionKey;
+use super::bridges::Bridges;
+use super::message::{Delivery, MessageKey};
+use super::outgoing::PublishPacket;
+use crate::broker::MessageId;
+use crate::broker::inventory::PayloadDigest;
+use crate::cable::Direction;
+use crate::mqtt::{ClientId, PacketId, QoS, Topic};
+use crate::trace::{Connection, Endpoint, Entry, Event};
+use crate::verdict::journey::{HopState, JourneyKey, Loss, Origin, Refusal};
+use crate::verdict::shared_map::SharedMap;
+
+/// The limit for each table of things that may never be looked up.
+const MAX_WAITING: usize = 1_000;
+
+/// The recorded data of all journeys. Each snapshot has a cheap copy of it.
+#[derive(Debug, Clone, Default)]
+pub(super) struct JourneyLog {
+    /// The record of each journey, by its key.
+    pub records: SharedMap<Arc<JourneyRecord>>,
+    /// The journey of each PUBLISH, and of each event in which a native broker publishes or drops a
+    /// message; by the number of the entry.
+    pub tags: SharedMap<Tag>,
+    /// The journey of each message of the ledger, by the key of the message.
+    pub of_message: SharedMap<JourneyKey>,
+    /// The topics on which a will message has been published.
+    pub will_topics: Arc<BTreeSet<Topic>>,
+    /// By the number of the entry: each PUBLISH that has reached a balancer, but not its client.
+    pub at_balancer: SharedMap<()>,
+}
+
+/// What later entries may have to be matched with. Snapshots do not need it.
+#[derive(Debug, Clone, Default)]
+struct Pending {
+    /// The numbers of will messages at native brokers.
+    wills: BTreeMap<(MessageId, Endpoint), JourneyKey>,
+    /// When each native broker has finished its last commit. It is noted only while there are
+    /// wills.
+    last_commits: BTreeMap<Endpoint, Duration>,
+    /// The messages with QoS 1 or 2 that have not reached their first broker.
+    unsent: BTreeMap<(SessionKey, PacketId), JourneyKey>,
+    /// The journeys that began without a message, oldest first. They are forgotten with their
+    /// entries.
+    loose: VecDeque<JourneyKey>,
+    /// The newest packets of [`JourneyLog::at_balancer`].
+    to_forward: VecDeque<AwaitedForward>,
+}
+
+/// A PUBLISH that a balancer has still to forward to its client.
+#[derive(Debug, Clone)]
+struct AwaitedForward {
+    entry: u64,
+    connection: Arc<Connection>,
+    payload: PayloadDigest,
+}
+
+/// Links a trace entry to its journey.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Tag {
+    pub journey: JourneyKey,
+    /// The entry with which the message came to the broker that sends or reports it; 0 if that is
+    /// not known.
+    pub came: u64,
+}
+
+/// What is recorded of one journey. It holds no payload of a packet, so the limits of the messages
+/// and of the entries bound its memory, too.
+#[derive(Debug, Clone)]
+pub(super) struct JourneyRecord {
+    pub origin: Origin,
+    pub at: Duration,
+    pub topic: Topic,
+    /// The bridges as they were when the journey began.
+    pub bridges: Arc<Bridges>,
+    /// The ledger's message at each broker that the journey has reached.
+    pub messages: Vec<MessageKey>,
+    pub will: Option<Box<ReportedWill>>,
+    /// The entries of the publisher's PUBLISH packets that were lost.
+    pub lost_attempts: Vec<u64>,
+    /// Whether the publisher will repeat its lost PUBLISH.
+    pub is_resent: bool,
+    pub copies: Vec<SentCopy>,
+    /// The sessions that could not get it at once. Of two notes for one session, the later one
+    /// counts.
+    pub delays: Vec<Delay>,
+    pub refusals: Vec<(MessageKey, Refusal)>,
+    /// The brokers at which it may have had subscribers that the ledger does not know.
+    pub uncertain: Vec<Endpoint>,
+    pub is_complete: bool,
+}
+
+/// A note that a session could not get a message at once, and what happened instead.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Delay {
+    /// `None` for a will message, for which the ledger has no message.
+    pub message: Option<MessageKey>,
+    pub client: ClientId,
+    pub state: HopState,
+}
+
+impl JourneyRecord {
+    /// The state in the last [`Delay`] of this message and client.
+    pub(super) fn last_delay(
+        &self,
+        message: Option<MessageKey>,
+        client: &ClientId,
+    ) -> Option<&HopState> {
+        let last =
+            self.delays.iter().rfind(|delay| delay.message == message && delay.client == *client);
+        last.map(|delay| &delay.state)
+    }
+
+    /// Why a will message has not been sent to a session; `None` if it has been.
+    fn unsent_will(&self, session: &SessionKey) -> Option<&HopState> {
+        let is_sent = self.copies.iter().any(|copy| copy.to == *session);
+        if is_sent { None } else { self.last_delay(None, &session.client) }
+    }
+}
+
+/// A will message that a native broker has reported.
+#[derive(Debug, Clone)]
+pub(super) struct ReportedWill {
+    pub broker: Endpoint,
+    pub payload: Bytes,
+    pub qos: QoS,
+    pub retain: bool,
+    /// The sessions that should get it, each with its connection at that time. Their packets are
+    /// among the copies.
+    pub deliveries: Vec<(Delivery, Option<u64>)>,
+}
+
+/// A PUBLISH of a broker that belongs to no delivery.
+#[derive(Debug, Clone)]
+pub(super) struct SentCopy {
+    pub entry: u64,
+    /// The message at that broker, if it has one.
+    pub message: Option<MessageKey>,
+    pub to: SessionKey,
+    /// Whether the broker has reported which message this is. Otherwise its content has decided.
+    pub is_exact: bool,
+}
+
+impl JourneyLog {
+    pub(super) fn key_of(&self, entry: &Entry) -> Option<JourneyKey> {
+        Some(self.tags.get(entry.number)?.journey)
+    }
+
+    /// Whether an entry is about a will message.
+    pub(super) fn is_will(&self, entry: &Entry) -> bool {
+        let record = self.key_of(entry).and_then(|key| self.records.get(key.0));
+        record.is_some_and(|record| matches!(record.origin, Origin::Will(_)))
+    }
+
+    fn has_record(&self, key: JourneyKey) -> bool {
+        self.records.get(key.0).is_some()
+    }
+
+    fn record_mut(&mut self, key: JourneyKey) -> Option<&mut JourneyRecord> {
+        self.records.get_mut(key.0).map(Arc::make_mut)
+    }
+
+    fn note_will(&mut self, key: JourneyKey, session: &SessionKey, state: HopState) {
+        if let Some(record) = self.record_mut(key) {
+            record.delays.push(Delay { message: None, client: session.client.clone(), state });
+        }
+    }
+
+    fn tag(&mut self, entry: &Entry, journey: JourneyKey, came: u64) {
+        self.tags.insert(entry.number, Tag { journey, came });
+    }
+}
+
+/// The part of the ledger that follows journeys.
+#[derive(Debug, Clone, Default)]
+pub(super) struct RecordedJourneys {
+    log: JourneyLog,
+    pending: Pending,
+    /// Whether the trace says what balancers forward. That of an older version has no facts.
+    are_forwards_reported: bool,
+}
+
+impl RecordedJourneys {
+    pub(super) fn log(&self) -> &JourneyLog {
+        &self.log
+    }
+
+    /// Notes that the trace has facts, which say what balancers forward.
+    pub(super) fn expect_forwards(&mut self) {
+        self.are_forwards_reported = true;
+    }
+
+    /// Removes a message that the ledger has forgotten, and its journey if that has no other
+    /// message.
+    pub(super) fn forget_message(&mut self, message: MessageKey) {
+        let Some(key) = self.log.of_message.remove(message.0) else { return };
+        let Some(record) = self.log.record_mut(key) else { return };
+        record.messages.retain(|other| *other != message);
+        record.is_complete = false;
+        if record.messages.is_empty() {
+            self.log.records.remove(key.0);
+        }
+    }
+
+    /// Forgets what belongs to the entries before this one.
+    pub(super) fn forget_before(&mut self, first: u64) {
+        self.log.tags.forget_before(first);
+        self.log.at_balancer.forget_before(first);
+        while let Some(key) = self.pending.loose.pop_front_if(|key| key.0 < first) {
+            if self.log.records.get(key.0).is_some_and(|record| record.messages.is_empty()) {
+                self.log.records.remove(key.0);
+            }
+        }
+    }
+
+    /// The will messages that were queued for a session are lost, except those for which `is_kept`
+    /// is true.
+    pub(super) fn lose_wills(
+        &mut self,
+        session: &SessionKey,
+        loss: Loss,
+        is_kept: impl Fn(MessageId) -> bool,
+    ) {
+        let wills =
+            || self.pending.wills.iter().filter(|((_, broker), _)| *broker == session.broker);
+        let kept: BTreeSet<_> = wills()
+            .filter(|((number, _), _)| is_kept(*number))
+            .map(|(_, journey)| *journey)
+            .collect();
+        for (_, journey) in wills() {
+            let Some(record) = self.log.records.get(journey.0) else { continue };
+            let state = match (record.unsent_will(session), kept.contains(journey)) {
+                (Some(HopState::Queued | HopState::Interrupted), false) => HopState::Lost(loss),
+                (Some(HopState::Interrupted), true) => HopState::Queued,
+                _ => continue,
+            };
+            self.log.note_will(*journey, session, state);
+        }
+    }
+
+    /// A broker has ended. It may not have saved the will messages that it has queued since its
+    /// last commit began. A slow disk adds `disk_delay` to each commit.
+    pub(super) fn doubt_unsaved_wills(&mut self, broker: &Endpoint, disk_delay: Duration) {
+        let last_commit = self.pending.last_commits.get(broker).copied().unwrap_or_default();
+        for (_, journey) in self.pending.wills.iter().filter(|((_, at), _)| at == broker) {
+            let Some(record) = self.log.records.get(journey.0).cloned() else { continue };
+            if record.at.saturating_add(disk_delay) < last_commit {
+                continue;
+            }
+            for (delivery, _) in record.will.iter().flat_map(|will| &will.deliveries) {
+                if record.unsent_will(&delivery.to) == Some(&HopState::Queued) {
+                    self.log.note_will(*journey, &delivery.to, HopState::Interrupted);
+                }
+            }
+        }
+    }
+
+    /// Notes why a message does not reach a session.
+    pub(super) fn note_hop(&mut self, key: MessageKey, client: &ClientId, state: HopState) {
+        let journey = self.log.of_message.get(key.0).copied();
+        if let Some(record) = journey.and_then(|journey| self.log.record_mut(journey)) {
+            record.delays.push(Delay { message: Some(key), client: client.clone(), state });
+        }
+    }
+
+    /// A broker's PUBLISH has passed its cable. If that leads to a balancer, the client does not
+    /// have it yet.
+    pub(super) fn await_forward(&mut self, sent: &PublishPacket<'_>) {
+        if let Event::Packet(event) = &sent.entry.event
+            && event.connection.balancer.is_some()
+            && event.direction == Direction::In
+            && self.are_forwards_reported
+        {
+            let waiting = &mut self.pending.to_forward;
+            // With so many on their way, the oldest is taken to have arrived.
+            if waiting.len() == MAX_WAITING
+                && let Some(oldest) = waiting.pop_front()
+            {
+                self.log.at_balancer.remove(oldest.entry);
+            }
+            waiting.push_back(AwaitedForward {
+                entry: sent.entry.number,
+                connection: Arc::clone(&event.connection),
+                payload: PayloadDigest::of(&sent.publish.payload),
+            });
+            self.log.at_balancer.insert(sent.entry.number, ());
+        }
+    }
+
+    /// A balancer's client has got a PUBLISH: the oldest one with this payload on its newest
+    /// connection.
+    pub(super) fn follow_forward(&mut self, client: Option<&ClientId>, payload: PayloadDigest) {
+        let waiting = self.pending.to_forward.iter().enumerate().rev();
+        let fitting = waiting.filter(|(_, awaited)| {
+            awaited.payload == payload && awaited.connection.client.as_ref() == client
+        });
+        if let Some((index, awaited)) = fitting.max_by_key(|(_, awaited)| awaited.connection.number)
+        {
+            self.log.at_balancer.remove(awaited.entry);
+            self.pending.to_forward.remove(index);
+        }
+    }
+}

@@ -1,0 +1,263 @@
+//! Answers the questions of windows and commands about journeys. [`Journeys`] is a cheap copy of
+//! the parts of the ledger that this needs, so each snapshot has one. A journey is built only when
+//! somebody calls [`Journeys::get`].
+
+mod builder;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::doubts::Doubts;
+use super::journey_log::{JourneyLog, JourneyRecord};
+use super::{Ledger, Message, MessageKey, Session, SessionKey};
+use crate::mqtt::{ClientId, Topic};
+use crate::program::fence::is_internal;
+use crate::system::name::{CableName, HostName};
+use crate::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
+use crate::verdict::journey::{JourneyKey, Origin};
+use crate::verdict::shared_map::SharedMap;
+
+/// The data of all journeys at one moment. It shares nearly all its memory with the ledger.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Journeys {
+    messages: SharedMap<Arc<Message>>,
+    log: JourneyLog,
+    entries: EntryLog,
+    /// The sessions with open deliveries, as far as the status of these depends on them.
+    sessions: Arc<BTreeMap<SessionKey, Session>>,
+    /// How many messages each of these sessions has not been sent yet.
+    queue_lengths: Arc<BTreeMap<SessionKey, usize>>,
+    /// The open connections on which a packet was dropped.
+    stalled: BTreeMap<u64, CableName>,
+    doubts: Doubts,
+    /// The brokers that report each message that they accept.
+    reporting: BTreeSet<Endpoint>,
+    /// The brokers whose packets may wait for a standby that does not answer.
+    awaiting_standby: BTreeSet<Endpoint>,
+    open_connections: BTreeSet<u64>,
+    /// The sessions whose CONNECT has no answer yet, each with its cable.
+    connecting: BTreeMap<Arc<SessionKey>, CableName>,
+    /// Those of them that their brokers have accepted.
+    awaiting_connack: BTreeSet<Arc<SessionKey>>,
+    /// For each broker with a standby, the machine that serves its clients.
+    active_machines: BTreeMap<Endpoint, Endpoint>,
+    now: Duration,
+}
+
+/// The start of a journey.
+pub(crate) struct Publication<'a> {
+    pub journey: JourneyKey,
+    pub broker: &'a Endpoint,
+    /// None if the client has no id, and for a will message.
+    pub client: Option<&'a ClientId>,
+    pub topic: &'a Topic,
+    pub payload: &'a [u8],
+    pub retain: bool,
+    pub is_will: bool,
+    /// Whether it is a will that was seen only on its way to a subscriber, perhaps long after newer
+    /// messages.
+    pub may_be_old: bool,
+}
+
+impl JourneyLog {
+    pub(super) fn published_with(&self, entry: &Entry) -> Option<u64> {
+        let JourneyKey(first) = self.key_of(entry)?;
+        match self.records.get(first)?.origin {
+            Origin::Broker | Origin::Restored => None,
+            Origin::Client(_) | Origin::Will(_) => Some(first),
+        }
+    }
+
+    /// See [`Ledger::publication`].
+    pub(super) fn publication<'a>(&'a self, entry: &'a Entry) -> Option<Publication<'a>> {
+        let record = self.records.get(entry.number)?;
+        // The PUBLISH in this entry, and its payload.
+        let carried = || {
+            let packet = packet(entry)?;
+            Some((packet, &packet.publish()?.payload))
+        };
+        let (broker, client, payload, retain) = match (&record.origin, &record.will) {
+            (Origin::Broker | Origin::Restored, _) => return None,
+            (Origin::Will(_), Some(will)) => (&will.broker, None, &will.payload, will.retain),
+            (Origin::Will(_), None) => {
+                let (packet, payload) = carried()?;
+                (packet.sender(), None, payload, false)
+            }
+            (Origin::Client(_), _) => {
+                let (packet, payload) = carried()?;
+                (
+                    packet.receiver(),
+                    packet.connection.client.as_ref(),
+                    payload,
+                    packet.publish()?.retain,
+                )
+            }
+        };
+        Some(Publication {
+            journey: JourneyKey(entry.number),
+            broker,
+            client,
+            topic: &record.topic,
+            payload,
+            retain,
+            is_will: matches!(record.origin, Origin::Will(_)),
+            may_be_old: record.origin == Origin::Will(None),
+        })
+    }
+}
+
+impl Journeys {
+    pub(super) fn of(ledger: &Ledger) -> Self {
+        let mut sessions = BTreeMap::new();
+        let mut queue_lengths = BTreeMap::new();
+        for (broker, state) in ledger.brokers.iter() {
+            for (client, session) in &state.sessions {
+                if !session.pending.is_empty() || !session.outgoing.is_empty() {
+                    let key = SessionKey { broker: broker.clone(), client: client.clone() };
+                    queue_lengths.insert(key.clone(), session.pending.len());
+                    sessions.insert(key, session.outline());
+                }
+            }
+        }
+        Self {
+            messages: ledger.messages.shared(),
+            log: ledger.journeys.log().clone(),
+            entries: ledger.entries.clone(),
+            sessions: Arc::new(sessions),
+            queue_lengths: Arc::new(queue_lengths),
+            stalled: ledger.stalled().map(|(number, cable)| (number, cable.clone())).collect(),
+            doubts: ledger.doubts.clone(),
+            reporting: ledger
+                .brokers
+                .iter()
+                .map(|(broker, _)| broker)
+                .filter(|broker| ledger.brokers.reports(broker))
+                .cloned()
+                .collect(),
+            open_connections: ledger.tracker().connections().map(|open| open.ends.number).collect(),
+            connecting: ledger
+                .tracker()
+                .unanswered()
+                .map(|open| (Arc::clone(&open.session), open.ends.cable.clone()))
+                .collect(),
+            awaiting_connack: ledger
+                .tracker()
+                .connecting()
+                .filter(|key| ledger.unread.awaiting_connack.contains(&***key))
+                .cloned()
+                .collect(),
+            awaiting_standby: ledger
+                .pairs
+                .iter()
+                .map(|(broker, _)| broker)
+                .filter(|broker| ledger.awaits_standby(broker))
+                .cloned()
+                .collect(),
+            active_machines: ledger.active_machines(),
+            now: ledger.now,
+        }
+    }
+
+    /// The cable through which a client waits for its CONNACK.
+    pub(crate) fn cable_of_connecting(&self, client: &ClientId) -> Option<&CableName> {
+        self.connecting
+            .iter()
+            .find(|(session, _)| session.client == *client)
+            .map(|(_, cable)| cable)
+    }
+
+    /// How many messages a board's broker still has to send to a client, as far as the packets show
+    /// it.
+    pub(crate) fn queued_for(&self, board: &str, client: &ClientId) -> usize {
+        let broker = Endpoint::Board(HostName::new(board));
+        let key = SessionKey { broker, client: client.clone() };
+        self.queue_lengths.get(&key).copied().unwrap_or_default()
+    }
+
+    /// The journey of a PUBLISH, or of a native broker's report that it has published or dropped a
+    /// message.
+    pub(crate) fn key_of(&self, entry: &Entry) -> Option<JourneyKey> {
+        self.log.key_of(entry)
+    }
+
+    /// For an entry in which a broker sends or reports a message: the number of the entry with
+    /// which that broker got the message; 0 if it is not known.
+    pub(crate) fn came_with(&self, entry: &Entry) -> Option<u64> {
+        Some(self.log.tags.get(entry.number)?.came)
+    }
+
+    pub(crate) fn key_of_message(&self, message: MessageKey) -> Option<JourneyKey> {
+        self.log.of_message.get(message.0).copied()
+    }
+
+    pub(crate) fn origin(&self, key: JourneyKey) -> Option<&Origin> {
+        Some(&self.log.records.get(key.0)?.origin)
+    }
+
+    /// Whether an entry is about a will message.
+    pub(crate) fn is_will(&self, entry: &Entry) -> bool {
+        self.log.is_will(entry)
+    }
+
+    /// The journeys that began with this entry or later, oldest first.
+    pub(crate) fn since(&self, number: u64) -> impl DoubleEndedIterator<Item = Beginning<'_>> {
+        self.log.records.since(number).map(|(key, record)| Beginning {
+            key: JourneyKey(key),
+            origin: &record.origin,
+            at: record.at,
+            topic: &record.topic,
+        })
+    }
+
+    /// The last message that has come to a broker on this topic.
+    pub(crate) fn last_on(&self, broker: &Endpoint, topic: &Topic) -> Option<JourneyKey> {
+        let mut newest = self.messages.values().rev();
+        let message = newest.find(|message| {
+            message.topic == *topic && message.broker == *broker && message.refused.is_none()
+        });
+        let since = message.map_or(0, |message| message.first_entry());
+        let is_will = |(_, record): &(u64, &Arc<JourneyRecord>)| {
+            record.topic == *topic
+                && record.will.as_ref().is_some_and(|will| will.broker == *broker)
+        };
+        if self.log.will_topics.contains(topic)
+            && let Some((key, _)) = self.log.records.since(since).rfind(is_will)
+        {
+            return Some(JourneyKey(key));
+        }
+        self.key_of_message(message?.key)
+    }
+
+    /// Whether the last message that has come to a broker on this topic is a will message.
+    pub(crate) fn ends_with_will(&self, broker: &Endpoint, topic: &Topic) -> bool {
+        self.log.will_topics.contains(topic)
+            && matches!(
+                self.last_on(broker, topic).and_then(|key| self.origin(key)),
+                Some(Origin::Will(_))
+            )
+    }
+}
+
+/// How a journey began.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Beginning<'a> {
+    pub key: JourneyKey,
+    pub origin: &'a Origin,
+    pub at: Duration,
+    pub topic: &'a Topic,
+}
+
+impl Beginning<'_> {
+    /// False for the topics that brokers and programs use only for themselves.
+    pub(crate) fn is_message(&self) -> bool {
+        !is_internal(self.topic)
+    }
+}
+
+fn packet(entry: &Entry) -> Option<&PacketEvent> {
+    match &entry.event {
+        Event::Packet(packet) => Some(packet),
+        _ => None,
+    }
+}

@@ -1,0 +1,157 @@
+//! Records SUBSCRIBE, UNSUBSCRIBE and their answers. Messages are owed from the SUBACK to the
+//! UNSUBSCRIBE. While a request waits for its answer, a broker may deliver them, but need not.
+
+use super::message::{DeliveryProgress, Message};
+use super::session::{DeliveryKey, Subscription};
+use super::{Ledger, SessionKey};
+use crate::mqtt::packet::{FilterAck, Subscribe, SubscribeOptions, Unsubscribe};
+use crate::mqtt::{Filter, QoS};
+use crate::verdict::journey::Loss;
+
+impl Ledger {
+    /// The filters of a SUBSCRIBE on this connection, with the options that they have there.
+    fn filters_of(&self, number: u64, subscribe: &Subscribe) -> Vec<(Filter, SubscribeOptions)> {
+        let bridge =
+            self.tracker().connection(number).is_some_and(|connection| connection.connect.bridge);
+        // The bridge bit of CONNECT implies these options. [mosquitto.conf manual, `try_private`]
+        let options = |options: SubscribeOptions| SubscribeOptions {
+            no_local: options.no_local || bridge,
+            retain_as_published: options.retain_as_published || bridge,
+            ..options
+        };
+        let filters = subscribe.filters.iter();
+        filters.map(|(filter, requested)| (filter.clone(), options(*requested))).collect()
+    }
+
+    pub(super) fn subscribe(
+        &mut self,
+        key: &SessionKey,
+        number: u64,
+        subscribe: &Subscribe,
+        entry_number: u64,
+    ) {
+        // The broker reads nothing on a connection that it has given up.
+        if self
+            .find_session(key)
+            .is_some_and(|session| session.connection == Some(number) && !session.is_online())
+        {
+            return;
+        }
+        for (filter, options) in self.filters_of(number, subscribe) {
+            let session = self.session(key);
+            session.add_subscription(&filter, options, entry_number);
+            let existing = session.subscriptions.get(&filter).copied();
+            // A new subscription counts as unread only where that is certain: the broker reports
+            // each SUBSCRIBE that it reads, and the ledger has missed no earlier one. It must also
+            // have come after CONNACK. `connack` replays the earlier ones before it sets the
+            // connection, and the broker may have read those already.
+            if existing.is_none()
+                && session.connection == Some(number)
+                && self.restarts.knows_all_subscriptions(&key.broker)
+                && self.brokers.reports(&key.broker)
+                && self.saw_all_packets()
+            {
+                self.unread.add_subscription(key, &filter);
+            }
+            self.brokers.set_subscription(
+                key,
+                &filter,
+                existing.unwrap_or(Subscription { options, since: None }),
+            );
+        }
+    }
+
+    /// Records a SUBACK. For each granted filter, messages are owed from this trace entry on
+    /// (`since`).
+    pub(super) fn suback(
+        &mut self,
+        key: &SessionKey,
+        number: u64,
+        request: &Subscribe,
+        answers: &FilterAck,
+        entry_number: u64,
+    ) {
+        self.unread.clear_subscriptions(key);
+        let filters = self.filters_of(number, request);
+        let is_diverged = self.is_diverged(&key.broker);
+        for ((filter, options), reason) in filters.into_iter().zip(&answers.reasons) {
+            if reason.is_error() {
+                self.causes.subscription_refused(key, &filter, *reason);
+            }
+            let session = self.session(key);
+            let subscriptions = &mut session.subscriptions;
+            match QoS::from_level(reason.code()) {
+                Some(qos) => {
+                    let options = SubscribeOptions { qos, ..options };
+                    let since = subscriptions
+                        .get(&filter)
+                        .and_then(|subscription| subscription.since)
+                        .or(Some(entry_number));
+                    session.grant(&filter, qos);
+                    self.brokers.set_subscription(key, &filter, Subscription { options, since });
+                }
+                // The other machine still has what it has granted.
+                None if is_diverged
+                    && subscriptions.get(&filter).is_some_and(|old| old.since.is_some()) => {}
+                // MQTT does not say whether the earlier subscription stays.
+                None => {
+                    let Some(refused) = subscriptions.get_mut(&filter) else { continue };
+                    let was_granted = refused.since.take().is_some();
+                    if !was_granted {
+                        subscriptions.remove(&filter);
+                        self.withdraw_deliveries(key, |_| true);
+                    }
+                }
+            }
+        }
+    }
+
+    /// A native broker has read an UNSUBSCRIBE. Its UNSUBACK may still wait for a commit, while the
+    /// broker already reads further messages, also those that a cable has shown earlier.
+    pub(super) fn unsubscribed(&mut self, key: &SessionKey, filter: &Filter) {
+        if let Some(session) = self.brokers.find_session_mut(key) {
+            session.subscriptions.remove(filter);
+            self.withdraw_deliveries(key, |message| message.number.is_none());
+        }
+    }
+
+    /// Ends the pending deliveries that were expected for a subscription which the broker does not
+    /// have. `is_affected` selects their messages.
+    fn withdraw_deliveries(&mut self, key: &SessionKey, is_affected: impl Fn(&Message) -> bool) {
+        let Some(session) = self.find_session(key) else { return };
+        let is_void = |(message, index): &&DeliveryKey| {
+            self.messages.get(*message).is_some_and(|message| {
+                is_affected(message)
+                    && !message.deliveries[*index].owed
+                    && session.count_matching(&message.topic) == 0
+            })
+        };
+        for delivery in session.pending.iter().filter(is_void).copied().collect::<Vec<_>>() {
+            self.end_delivery(
+                key,
+                delivery,
+                DeliveryProgress::SessionEnded,
+                Loss::NoSession { is_clean: false },
+            );
+        }
+    }
+
+    /// Records an UNSUBSCRIBE. Until UNSUBACK, messages may still come, but are not owed.
+    pub(super) fn unsubscribe(&mut self, key: &SessionKey, unsubscribe: &Unsubscribe) {
+        for filter in &unsubscribe.filters {
+            if let Some(subscribed) = self.session(key).subscriptions.get_mut(filter) {
+                subscribed.since = None;
+            }
+        }
+    }
+
+    pub(super) fn unsuback(&mut self, key: &SessionKey, request: &Unsubscribe, entry_number: u64) {
+        let session = self.session(key);
+        for filter in &request.filters {
+            session.subscriptions.remove(filter);
+            for period in session.history.iter_mut().filter(|period| period.filter == *filter) {
+                period.until.get_or_insert(entry_number);
+            }
+        }
+    }
+}
