@@ -117,6 +117,9 @@ fn reason(system: &System, losses: &[&LostState]) -> String {
         LossReason::NothingRestored => {
             format!("{program} restored no state after its start, so it uses its default.")
         }
+        LossReason::ReplacedByMosquitto => format!(
+            "Mosquitto's bridge sends old retained messages again when it connects, and {program} has restored from one."
+        ),
         LossReason::OtherMessage => {
             format!("{program} has restored from a message that had another state.")
         }

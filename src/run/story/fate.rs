@@ -14,10 +14,10 @@ use crate::program::{Origin, SensorName, SensorState};
 use crate::system::NodeName;
 use crate::text::capitalized;
 use crate::trace::{Endpoint, Event, names};
-use crate::verdict::journey::{self, HopState, Journey, JourneyKey};
+use crate::verdict::journey::{self, HopState, JourneyKey};
 use crate::world::Snapshot;
 use crate::world::history::{Change, ChangeKind};
-use crate::world::reading::advice::is_mosquitto;
+use crate::world::reading::advice::is_resent_by_mosquitto;
 use crate::world::reading::follower::Follower;
 use crate::world::reading::lost_states::{REORDERED_ENTRIES, REORDERED_TIME};
 use crate::world::reading::truth::{Owner, Tile};
@@ -227,22 +227,14 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<Positi
             "A message with {shown} was published earlier, but reached {name} later. Only a new \
              message corrects the state."
         );
-        if last.is_some_and(|journey| is_resent_by_mosquitto(snapshot, &journey)) {
+        let mut hops = last.iter().flat_map(|journey| &journey.hops);
+        if hops.any(|hop| is_resent_by_mosquitto(snapshot, hop)) {
             why += " Mosquitto's bridge sends old retained messages again when it connects, also \
                     those that came over it.";
         }
         Caption::at(id, Tone::Lost, ": overwritten by an older message").because(why)
     };
     Some(Position { caption, since: at, state: None })
-}
-
-/// Whether a bridge of mosquitto has brought a message as a retained one.
-fn is_resent_by_mosquitto(snapshot: &Snapshot, journey: &Journey) -> bool {
-    let brokers = snapshot.system.brokers().filter(|(.., broker)| is_mosquitto(broker));
-    let bridges: Vec<_> = brokers.flat_map(|(.., broker)| &broker.bridges).collect();
-    let mut cables =
-        journey.hops.iter().filter(|hop| hop.is_retained).filter_map(|hop| hop.to.cable());
-    cables.any(|cable| bridges.iter().any(|bridge| bridge.name.as_str() == cable))
 }
 
 /// Explains a message that has reached the viewer with a payload that it could not use.

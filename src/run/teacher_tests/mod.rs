@@ -1,8 +1,9 @@
 //! Plays random classroom demos on Twinboard's broker and on mosquitto, and compares how they end.
 //!
 //! A demo clicks sensors of the dual board, edits its bridge and stops its nodes. Both engines must
-//! end with the same displays and retained messages, unless the *label* that explains a wrong tile
-//! says that mosquitto differs. `TWINBOARD_DEMOS=0..200` chooses the seeds.
+//! end with the same displays and retained messages, unless the Lab says that mosquitto differs: in
+//! the *label* that explains a wrong tile, or in its note about a lost state.
+//! `TWINBOARD_DEMOS=0..200` chooses the seeds.
 //!
 //! At the start, the bridge's rule 0 is `sensors/card1 in 2`, and rule 1 is `sensors/all out 2`.
 //! `Click(2)` turns sensor 2 from OK to KO, which must cross by rule 0 to reach `global_display`.
@@ -25,6 +26,7 @@ use crate::system::command::to_command;
 use crate::system::{Command, NodeName};
 use crate::trace::Event;
 use crate::world::Snapshot;
+use crate::world::reading::lost_states::{LossReason, lost_states};
 use crate::world::reading::truth;
 use crate::world::sim::World;
 use crate::world::snapshot::{BridgeState, RunState};
@@ -41,6 +43,9 @@ struct End {
     retained: BTreeMap<String, String>,
     /// The labels of the tiles that do not show the true state.
     wrong_tiles: Vec<String>,
+    /// The sensors of which the Lab says that mosquitto's bridge has replaced their state. Their
+    /// owners have restored the old state, so no tile is wrong.
+    replaced_sensors: Vec<String>,
 }
 
 /// Whether all programs that can connect have done so, and the bridge is connected exactly if it
@@ -133,7 +138,10 @@ fn play(target: &mut impl ScriptTarget<Error = Infallible>, mut files: Files, ac
             retained.insert(format!("{board} {}", message.topic), message.payload.clone());
         }
     }
-    End { displays, retained, wrong_tiles: labels_of_wrong_tiles(&end) }
+    let mut losses = lost_states(&end);
+    losses.retain(|loss| loss.reason == LossReason::ReplacedByMosquitto);
+    let replaced_sensors = losses.iter().map(|loss| loss.sensor.to_string()).collect();
+    End { displays, retained, wrong_tiles: labels_of_wrong_tiles(&end), replaced_sensors }
 }
 
 fn labels_of_wrong_tiles(snapshot: &Snapshot) -> Vec<String> {
@@ -151,15 +159,27 @@ fn simulate(engine: Engine, acts: &[Act]) -> End {
     play(&mut world, files, acts)
 }
 
-/// What differs without a label that says why.
+/// Whether two payloads agree, except in these sensors. A client shortens long payloads, so a field
+/// at the end that has lost its value does not count.
+fn agree_except(sensors: &[String], ours: &str, theirs: &str) -> bool {
+    let counts = |field: &&str| {
+        field.contains(':')
+            && !sensors.iter().any(|sensor| field.contains(&format!("sensor_{sensor}")))
+    };
+    ours.split(',').filter(counts).eq(theirs.split(',').filter(counts))
+}
+
+/// What differs although the Lab does not say why.
 fn unexplained_difference(ours: &End, mosquitto: &End) -> Option<String> {
     let mut labels = ours.wrong_tiles.iter().chain(&mosquitto.wrong_tiles);
     if labels.any(|label| label.to_lowercase().contains("mosquitto")) {
         return None;
     }
     let mut lines = Vec::new();
+    let replaced = &mosquitto.replaced_sensors;
     for (tile, state) in &ours.displays {
-        if *state != mosquitto.displays[tile] {
+        let is_explained = replaced.iter().any(|sensor| tile.ends_with(&format!(" {sensor}")));
+        if *state != mosquitto.displays[tile] && !is_explained {
             lines.push(format!("{tile}: {state}, mosquitto: {}", mosquitto.displays[tile]));
         }
     }
@@ -170,6 +190,12 @@ fn unexplained_difference(ours: &End, mosquitto: &End) -> Option<String> {
         for key in ["board1", "board2"].map(|board| format!("{board} {topic}")) {
             let our_payload = ours.retained.get(&key);
             let their_payload = mosquitto.retained.get(&key);
+            if !replaced.is_empty()
+                && let (Some(ours), Some(theirs)) = (our_payload, their_payload)
+                && agree_except(replaced, ours, theirs)
+            {
+                continue;
+            }
             // At the receiving broker, a difference is accepted if ours has the newest payload.
             if our_payload != their_payload && (our_payload != newest || key.starts_with(publisher))
             {
@@ -248,6 +274,28 @@ fn the_label_says_that_mosquitto_keeps_a_removed_rule_only_where_it_does() {
         assert_eq!(mosquitto.displays["global_display 2"] == "KO", is_kept, "{acts:?}");
         let label = &simulate(Engine::Native, acts).wrong_tiles[0];
         assert_eq!(label.contains("Mosquitto would still forward it"), is_kept, "{label}");
+    }
+}
+
+#[test]
+fn the_lab_says_that_mosquittos_bridge_has_replaced_the_state_of_a_stopped_program() {
+    // Board 2 misses the click, and its bridge then sends the old `sensors/card1` back.
+    let missed_click = vec![
+        Act::SetDirection(0, "both"),
+        Act::SetQos(0, 0),
+        Act::Stop("board2"),
+        Act::Click(1),
+        Act::Stop("card1_monitor"),
+    ];
+    // In the random demo, a prefix keeps the click from board 2's `sensors/card1`.
+    for acts in [missed_click, sequence(198)] {
+        let ours = simulate(Engine::Native, &acts);
+        assert_eq!(ours.displays["card1_monitor 1"], "KO", "{acts:?}");
+        assert_eq!(ours.replaced_sensors, [""; 0], "{acts:?}");
+        let mosquitto = simulate(Engine::Mosquitto, &acts);
+        assert_eq!(mosquitto.displays["card1_monitor 1"], "OK", "{acts:?}");
+        assert_eq!(mosquitto.replaced_sensors, ["1"], "{acts:?}");
+        assert_eq!(unexplained_difference(&ours, &mosquitto), None, "{acts:?}");
     }
 }
 

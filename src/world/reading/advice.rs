@@ -67,6 +67,13 @@ pub(crate) fn is_mosquitto(broker: &Broker) -> bool {
     broker.engine == Engine::Mosquitto || broker.settings.limits.has(Difference::OldSubscriptions)
 }
 
+/// Whether this hop is a retained message that has crossed a bridge of mosquitto.
+pub(crate) fn is_resent_by_mosquitto(snapshot: &Snapshot, hop: &Hop) -> bool {
+    let brokers = snapshot.system.brokers().filter(|(.., broker)| is_mosquitto(broker));
+    let mut bridges = brokers.flat_map(|(.., broker)| &broker.bridges);
+    hop.is_retained && bridges.any(|bridge| hop.to.cable() == Some(bridge.name.as_str()))
+}
+
 /// Why the message of a hop would arrive if mosquitto ran the bridge; `None` if that would make no
 /// difference.
 fn in_mosquitto(

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::advice::is_resent_by_mosquitto;
 use crate::program::{Origin, SensorName, SensorState};
 use crate::system::{Action, HostName, NodeName};
 use crate::trace::{Endpoint, Event};
@@ -53,6 +54,10 @@ pub(crate) enum LossReason {
     DiskFull,
     /// The program has started with its default.
     NothingRestored,
+    /// A bridge of mosquitto has replaced the retained message by the other broker's copy. It sends
+    /// all that its outgoing rules match at each connection, even those that came in over it.
+    /// [mosquitto 2.1.2, `src/bridge.c`]
+    ReplacedByMosquitto,
     /// The message from which it has restored had another state.
     OtherMessage,
 }
@@ -138,7 +143,10 @@ impl Sensor<'_> {
         let is = self.state.words().to_owned();
         let (was, since, reason) = match self.changes().find(|change| change.at < restored_at) {
             Some(change) if words(change) == is => return None,
-            Some(change) => (words(change), Some(change.at), self.fate_of(change)),
+            Some(change) => {
+                let reason = self.fate_of(change).or_else(|| self.replacement(change, restored_at));
+                (words(change), Some(change.at), reason)
+            }
             None => {
                 // The sensor has no earlier change in this start of the lab, so the previous one
                 // counts.
@@ -199,6 +207,28 @@ impl Sensor<'_> {
             return Some(LossReason::NoPersistence(board.clone()));
         }
         visit.is_some_and(|visit| !visit.retain).then_some(LossReason::NotRetained)
+    }
+
+    /// The reason, if the program has restored from a retained message that a bridge of mosquitto
+    /// brought after the change.
+    fn replacement(&self, change: &Change, restored_at: Duration) -> Option<LossReason> {
+        let receiver = Endpoint::Program(self.program.name.clone());
+        let entries = self.snapshot.entries.since(change.number);
+        let entries = entries.take_while(|entry| entry.at <= restored_at + REORDERED_TIME);
+        let retained = entries.filter(|entry| {
+            let Event::Packet(packet) = &entry.event else { return false };
+            *packet.receiver() == receiver
+                && packet.publish().is_some_and(|publish| publish.retain)
+                && packet.topic() == self.state.topic.as_ref()
+        });
+        let restored_from = retained.last()?;
+        let journey = self.snapshot.follower().journey_with(restored_from)?;
+        let way = journey.way_to(journey.hop_with(restored_from.number)?);
+        let is_replaced = way.iter().any(|hop| {
+            is_resent_by_mosquitto(self.snapshot, hop)
+                && hop.arrived_at().is_some_and(|at| at > change.at)
+        });
+        is_replaced.then_some(LossReason::ReplacedByMosquitto)
     }
 
     /// The first message that the same process has published after a change.
