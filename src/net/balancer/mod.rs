@@ -184,7 +184,9 @@ impl BalancerState {
                 continue;
             }
             let target = if ends_tls { broker.target() } else { connector.target.borrow().clone() };
-            let Ok(dialled) = dial_target(&target, &client.client()).await else { continue };
+            let Ok(dialled) = dial_target(&connector.cable, &target, &client.client()).await else {
+                continue;
+            };
             let connection = ProxiedConnection {
                 number: connector.observer.next_connection(),
                 status,
@@ -256,7 +258,10 @@ async fn check(broker: &Broker, limit: Duration) -> Check {
     if connector.cable.watch().borrow().state != CableState::Whole {
         return Check::Unreachable("the cable is cut".to_owned());
     }
-    let stream = match timeout(limit, dial_target(&broker.target(), &ClientInfo::default())).await {
+    let target = broker.target();
+    let client = ClientInfo::default();
+    let dialled = dial_target(&connector.cable, &target, &client);
+    let stream = match timeout(limit, dialled).await {
         Ok(Ok(stream)) => stream,
         Ok(Err(why)) => return Check::Unreachable(why),
         Err(_) => return Check::Unreachable("no answer".to_owned()),

@@ -25,14 +25,13 @@ use tokio::time::timeout;
 use super::event::{CableEventKind, Observer};
 use super::forwarder::{ConnectionError, Forwarder, READ_BYTES};
 use super::listener::{CableConnector, Target};
-use super::shared_cable::{CableStatus, Contact};
+use super::shared_cable::{CableStatus, Contact, SharedCable};
 use super::switchboard::{Routing, Switchboard};
 use crate::cable::{CLOSED_BY_BOTH, CableState, ConnectionTracker, Direction};
 use crate::net::handshakes::{Translator, dial_tls};
 use crate::net::transport::dial::{self, DIAL_LIMIT};
 use crate::net::transport::pipe::ClientInfo;
 use crate::net::transport::stream::{ResettableStream, Stream};
-use crate::net::transport::tls::Side;
 
 /// How long the receiver of the last packet before a cut has to read it.
 const LINGER_LIMIT: Duration = Duration::from_secs(10);
@@ -187,7 +186,7 @@ impl ProxiedConnection {
         let dialled = match self.dialled.take() {
             Some(dialled) => Ok(dialled),
             None if self.connector.cable.refuses() => Ok(super::refusal::unavailable_broker()),
-            None => dial_target(&target, &near.client()).await,
+            None => dial_target(&self.connector.cable, &target, &near.client()).await,
         };
         let reason = match dialled {
             Ok(stream) => return Ok(stream),
@@ -260,8 +259,9 @@ pub(in crate::net) fn reset(stream: Stream) {
     drop(stream);
 }
 
-/// Connects a client to a target, within [`DIAL_LIMIT`]. The error says why that failed.
+/// Connects a client to a target of `cable`, within [`DIAL_LIMIT`]. The error says why that failed.
 pub(in crate::net) async fn dial_target(
+    cable: &SharedCable,
     target: &Target,
     client: &ClientInfo,
 ) -> Result<Stream, String> {
@@ -274,7 +274,7 @@ pub(in crate::net) async fn dial_target(
             Target::Tls(address, tls) => {
                 let stream = dial::dial(address, None).await?;
                 let dialled =
-                    Box::pin(dial_tls(stream, &address.host, Arc::clone(tls), Side::Client));
+                    Box::pin(dial_tls(stream, &address.host, Arc::clone(tls), cable.tls_side(tls)));
                 let (pipe, translation) = dialled.await?;
                 // The task ends soon after the pipe.
                 tokio::spawn(translation.run());

@@ -13,7 +13,9 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use crate::broker::transport::BridgeTls;
 use crate::cable::{Cable, CableCommand, CableState, Direction};
+use crate::net::transport::tls::Side;
 
 /// A shared cable. Clones are the same cable.
 #[derive(Debug, Clone)]
@@ -32,6 +34,7 @@ struct Inner {
     /// The number of the newest connection, and how far it has come.
     contact: Mutex<(u64, Contact)>,
     failed_dials: AtomicU64,
+    bridge_tls: Mutex<Option<Arc<BridgeTls>>>,
 }
 
 /// How far a connection has come with the target of its cable.
@@ -115,6 +118,7 @@ impl Default for SharedCable {
             refuses: AtomicBool::default(),
             contact: Mutex::default(),
             failed_dials: AtomicU64::default(),
+            bridge_tls: Mutex::default(),
         }))
     }
 }
@@ -146,6 +150,20 @@ impl SharedCable {
         let mut newest = self.0.contact.lock();
         if connection >= newest.0 {
             *newest = (connection, contact);
+        }
+    }
+
+    /// Notes the TLS settings of the bridge that dials through this cable.
+    pub(crate) fn set_bridge_tls(&self, tls: Option<Arc<BridgeTls>>) {
+        *self.0.bridge_tls.lock() = tls;
+    }
+
+    /// Whose options can mend a failed handshake with `tls`. A bridge's cable may also lead to a
+    /// board with a `cafile` of its own, on which the bridge's options have no effect.
+    pub(super) fn tls_side(&self, tls: &Arc<BridgeTls>) -> Side {
+        match &*self.0.bridge_tls.lock() {
+            Some(of_bridge) if Arc::ptr_eq(of_bridge, tls) => Side::Bridge,
+            _ => Side::Client,
         }
     }
 

@@ -46,7 +46,7 @@ use crate::net::transport::tls::{client_config, server_config, user_name};
 use crate::net::transport::tls_websocket::Translation;
 use crate::net::{
     BalancedBroker, Balancer, BalancerOptions, BrokerHandle, CableConnector, CableListener, Clock,
-    Observer, SharedCable, StartOptions, Target, Translator,
+    Contact, Observer, SharedCable, StartOptions, Target, Translator,
 };
 
 const PING: [u8; 2] = [0xc0, 0x00];
@@ -497,6 +497,33 @@ async fn tls_ends_outside_of_cables() {
     assert!(forwarded.starts_with(&connect_bytes()), "{forwarded:?}");
     drop(client);
     listener.stop().await;
+}
+
+#[tokio::test]
+async fn the_cable_of_a_bridge_names_the_options_of_a_bridge() {
+    let authority = Authority::new();
+    let other = Authority::new();
+    let (broker, _refusals) = start(&[mqtt_over_tls(authority.listener_tls())]);
+    let remote = Address { host: "localhost".to_owned(), port: broker.addresses()[0].port() };
+    let of_target = Arc::new(other.client_tls());
+    for (of_bridge, advice) in [
+        (Some(Arc::clone(&of_target)), "in `bridge_cafile` or `bridge_capath`"),
+        // The cable belongs to a program.
+        (None, "in the `cafile`"),
+        // The target's settings come from its board, and not from the bridge.
+        (Some(Arc::new(other.client_tls())), "in the `cafile`"),
+    ] {
+        let cable = SharedCable::default();
+        cable.set_bridge_tls(of_bridge);
+        let target = Target::Tls(remote.clone(), Arc::clone(&of_target));
+        let listener = CableListener::start(cable.clone(), target, Observer::disabled());
+        let listener = listener.expect("a port");
+        let mut dialer = TcpStream::connect(listener.address()).await.expect("a listener");
+        soon(dialer.read_u8()).await.expect_err("the cable ends the connection");
+        let Contact::Failed(reason) = cable.contact() else { panic!("the handshake must fail") };
+        assert!(reason.contains(advice), "{reason}");
+        listener.stop().await;
+    }
 }
 
 /// TLS ends at the balancer, and begins again behind it. Without a certificate, the balancer passes

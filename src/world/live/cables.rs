@@ -1,5 +1,4 @@
-//! The cables of the live world. A cable is a TCP proxy that reports each packet to the trace, and
-//! on which the user can set faults, such as a cut or a delay.
+//! Opens the cables of the live world, and points them at their targets.
 //!
 //! Each program and each bridge connects to ("dials") a port of its own [`DialledCable`] instead of
 //! its broker. Clients from outside come through the [`FrontCable`] at the public ports of a broker
@@ -166,8 +165,12 @@ impl DialledCable {
         let inside = targets.iter().find(|target| matches!(target, Target::Node(_)));
         let target = inside.or(targets.first()).map(|target| Endpoint::of_target(system, target));
         let target = target.unwrap_or_else(|| Endpoint::Outside(String::new()));
+        let is_from_broker = matches!(dialer, Endpoint::Board(_));
         let named = NamedCable::new(name, Some(dialer), target, observers);
         let tls = tls.map(Arc::new);
+        if is_from_broker {
+            named.cable.set_bridge_tls(tls.clone());
+        }
         let ends = targets.iter().map(|target| Endpoint::of_target(system, target)).collect();
         let listeners = targets.into_iter().map(|target| {
             let address = match &target {
