@@ -428,6 +428,27 @@ mod tests {
     }
 
     #[test]
+    fn a_store_with_the_default_name_gets_a_backup_and_a_way_back() {
+        for (line, store) in [
+            ("", "/var/lib/mosquitto/mosquitto.db"),
+            ("persistence_file mosquitto.db", "/var/lib/mosquitto/mosquitto.db"),
+            ("persistence_location /data/", "/data/mosquitto.db"),
+        ] {
+            let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
+            folder.set_machine("board1", "one.local").expect("a board");
+            let conf = folder.files.get_mut("board1.conf").expect("a file");
+            *conf = conf.replace("persistence_file board1.db", line);
+            let readme = &folder.machine_files()[README];
+            let backup = format!(
+                "sudo systemctl stop mosquitto &&\n\
+                 if sudo test -e {store}; then sudo cp -pf --backup=numbered {store} {store}; fi"
+            );
+            assert!(readme.contains(&backup), "{line}: {readme}");
+            assert!(readme.contains(&format!(" {store}; do\n")), "{line}: {readme}");
+        }
+    }
+
+    #[test]
     fn the_service_finds_its_files_in_another_config_folder() {
         let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
         let mut security = Security::default();

@@ -41,10 +41,33 @@ pub(super) struct Installation {
     pub folder: String,
     /// Whether the machine has another broker, so that the one service cannot run them all.
     pub is_shared: bool,
-    /// The path of the store that an earlier release's files have used, and today's.
-    pub renamed_store: Option<[String; 2]>,
+    /// None if its config file keeps a `persistence_file` with another name.
+    pub store: Option<DefaultStore>,
     /// The lines for an ACL that is not among the files.
     pub missing_rights: String,
+}
+
+/// The `mosquitto.db` of a machine. It may hold the state of the broker that runs there now, so it
+/// gets a backup.
+#[derive(Debug)]
+pub(super) struct DefaultStore {
+    pub path: String,
+    /// The store that an earlier release's files have used, if that had another name.
+    pub earlier_path: Option<String>,
+}
+
+impl DefaultStore {
+    fn backup_command(&self) -> String {
+        let new = quoted(&self.path);
+        let copy = format!("sudo cp -pf --backup=numbered {new} {new}");
+        match self.earlier_path.as_deref().map(quoted) {
+            Some(old) => format!(
+                "if sudo test -e {old}; then sudo mv --backup=numbered {old} {new}\n\
+                 elif sudo test -e {new}; then {copy}; fi"
+            ),
+            None => format!("if sudo test -e {new}; then {copy}; fi"),
+        }
+    }
 }
 
 /// Whether this page, and so the other files for the machines, are from an earlier release.
@@ -76,14 +99,10 @@ impl Installation {
             commands.push(format!("sudo cp --backup=numbered {} {path}", quoted(name)));
         }
         commands.push(format!("sudo chown mosquitto: {}", paths.join(" ")));
-        if let Some(stores) = &self.renamed_store {
-            let [old, new] = stores.each_ref().map(|path| quoted(path));
+        if let Some(store) = &self.store {
             // Mosquitto writes its store when it stops.
             commands.push("sudo systemctl stop mosquitto".to_owned());
-            commands.push(format!(
-                "if sudo test -e {old}; then sudo mv --backup=numbered {old} {new}\n\
-                 elif sudo test -e {new}; then sudo cp -pf --backup=numbered {new} {new}; fi"
-            ));
+            commands.push(store.backup_command());
         }
         if self.is_shared {
             writeln!(f, "{}", include_str!("../../../../assets/machines/shared.md"))?;
@@ -112,15 +131,16 @@ impl Installation {
     fn write_way_back(&self, f: &mut fmt::Formatter<'_>, files: &[String]) -> fmt::Result {
         let mut paths: Vec<_> = files.iter().map(|name| self.path(name)).collect();
         let mut stop = "sudo systemctl stop mosquitto".to_owned();
-        if let Some(stores) = &self.renamed_store {
-            let [old, new] = stores.each_ref().map(|path| quoted(path));
-            let line = quoted(&format!("persistence_file {}", name(stores[0].as_ref())));
+        if let Some(DefaultStore { path, earlier_path: Some(earlier_path) }) = &self.store {
+            let old = quoted(earlier_path);
+            let new = quoted(path);
+            let line = quoted(&format!("persistence_file {}", name(earlier_path.as_ref())));
             let backup = self.path("mosquitto.conf") + ".~1~";
             // An earlier release's config file looks for the states under the old name.
             stop +=
                 &format!("\nif sudo grep -qsF {line} {backup}; then sudo cp -an {new} {old}; fi");
-            paths.push(new);
         }
+        paths.extend(self.store.iter().map(|store| quoted(&store.path)));
         let page = include_str!("../../../../assets/machines/way-back.md");
         write!(f, "\n{}", page.replace("FILES", &paths.join(" ")).replacen("STOP", &stop, 1))
     }

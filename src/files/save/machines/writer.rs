@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::readme::Installation;
+use super::readme::{DefaultStore, Installation};
 use super::{Files, Machine, heartbeats};
 use crate::broker::{Address, is_loopback};
 use crate::conf::advice::bugs::{STALLED_BRIDGE, WIDE_WINDOW};
@@ -92,7 +92,7 @@ impl<'a> Writer<'a> {
         Some(Installation {
             folder: self.security.path(board, ""),
             is_shared: self.is_shared(machine),
-            renamed_store: self.renamed_store(machine),
+            store: self.default_store(machine),
             missing_rights: if has_other_acl {
                 self.heartbeats.acl(board, "")
             } else {
@@ -106,14 +106,24 @@ impl<'a> Writer<'a> {
         self.machines.iter().filter(|other| other.address.host == machine.address.host).count() > 1
     }
 
-    /// If a broker loses its `persistence_file`: the paths of its store with that line, and without.
-    fn renamed_store(&self, machine: &Machine<'_>) -> Option<[String; 2]> {
+    /// Whether a broker loses its `persistence_file`, and uses the default one.
+    fn renames_store(&self, machine: &Machine<'_>) -> bool {
+        let file = &machine.config.persistence_file;
+        file != STORE_FILE && !file.contains('/') && !self.is_shared(machine)
+    }
+
+    /// The store of a broker, if it has the default name on the machine.
+    fn default_store(&self, machine: &Machine<'_>) -> Option<DefaultStore> {
         let Config { persistence_file: file, persistence_location, .. } = &machine.config;
-        if file == STORE_FILE || file.contains('/') || self.is_shared(machine) {
-            return None;
-        }
         let folder = persistence_location.as_deref().unwrap_or(Path::new(PACKAGE_LOCATION));
-        Some([file.as_str(), STORE_FILE].map(|name| crate::text::with_slashes(folder.join(name))))
+        let path_of = |name: &str| crate::text::with_slashes(folder.join(name));
+        if file == STORE_FILE {
+            Some(DefaultStore { path: path_of(STORE_FILE), earlier_path: None })
+        } else if self.renames_store(machine) {
+            Some(DefaultStore { path: path_of(STORE_FILE), earlier_path: Some(path_of(file)) })
+        } else {
+            None
+        }
     }
 
     /// The password file and the new certificates of a machine. Each machine gets the certificate
@@ -268,7 +278,7 @@ impl<'a> Writer<'a> {
             option if is_own_option(option) => {
                 Some(vec![format!("# Only in Twinboard: {}", entry.line.text)])
             }
-            "persistence_file" if self.renamed_store(machine).is_some() => Some(vec![format!(
+            "persistence_file" if self.renames_store(machine) => Some(vec![format!(
                 "# On a machine of its own, it uses the default file, {STORE_FILE}."
             )]),
             // A service does not start in the folder of its config file.
