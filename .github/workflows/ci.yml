@@ -1,5 +1,5 @@
-# Tests and packages with the project's own scripts. A tag such as v0.1.6 also makes a release, and publishes the web
-# version: see assets/manual/install.md.
+# Tests and packages with the project's own scripts. A tag such as v0.1.7 also makes a release, and publishes the web
+# version: see assets/manual/contributing.md.
 name: CI
 
 on:
@@ -25,7 +25,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-latest, windows-latest, macos-latest]
+        os: [ubuntu-24.04, windows-latest, macos-latest]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 90
     steps:
@@ -35,7 +35,7 @@ jobs:
 
   check-all:
     # The tests with mosquitto, a browser and a Wayland compositor need Debian's packages.
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     container:
       image: rust:1.95-bookworm
       # Some tests make user namespaces and mount small disks in them.
@@ -58,7 +58,7 @@ jobs:
         os: [windows-latest, macos-latest]
         include:
           # A program runs only with a C library that is at least as new as the one it was built with.
-          - os: ubuntu-latest
+          - os: ubuntu-24.04
             image: rust:1.95-bookworm
           - os: ubuntu-24.04-arm
             image: rust:1.95-bookworm
@@ -80,9 +80,9 @@ jobs:
             target/package/*.deb
             target/package/*.tar.gz
             target/package/*.zip
-      - if: matrix.os == 'ubuntu-latest' && github.ref_type == 'tag'
+      - if: matrix.os == 'ubuntu-24.04' && github.ref_type == 'tag'
         run: target/package/twinboard/twinboard web --output target/site
-      - if: matrix.os == 'ubuntu-latest' && github.ref_type == 'tag'
+      - if: matrix.os == 'ubuntu-24.04' && github.ref_type == 'tag'
         uses: actions/upload-pages-artifact@v5
         with:
           path: target/site
@@ -92,7 +92,7 @@ jobs:
     # A package that cannot be built holds it back on any system.
     if: github.ref_type == 'tag'
     needs: [check-all, package]
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     permissions:
       contents: write
     steps:
@@ -112,7 +112,7 @@ jobs:
   pages:
     if: github.ref_type == 'tag'
     needs: [check-all, package]
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     permissions:
       pages: write
       id-token: write
