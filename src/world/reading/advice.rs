@@ -69,9 +69,13 @@ pub(crate) fn is_mosquitto(broker: &Broker) -> bool {
 
 /// Whether this hop is a retained message that has crossed a bridge of mosquitto.
 pub(crate) fn is_resent_by_mosquitto(snapshot: &Snapshot, hop: &Hop) -> bool {
+    hop.is_retained && hop.to.cable().is_some_and(|cable| is_bridge_of_mosquitto(snapshot, cable))
+}
+
+pub(super) fn is_bridge_of_mosquitto(snapshot: &Snapshot, cable: &str) -> bool {
     let brokers = snapshot.system.brokers().filter(|(.., broker)| is_mosquitto(broker));
     let mut bridges = brokers.flat_map(|(.., broker)| &broker.bridges);
-    hop.is_retained && bridges.any(|bridge| hop.to.cable() == Some(bridge.name.as_str()))
+    bridges.any(|bridge| bridge.name.as_str() == cable)
 }
 
 /// Why the message of a hop would arrive if mosquitto ran the bridge; `None` if that would make no

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::advice::is_resent_by_mosquitto;
+use super::advice::is_bridge_of_mosquitto;
 use crate::program::{Origin, SensorName, SensorState};
 use crate::system::{Action, HostName, NodeName};
 use crate::trace::{Endpoint, Event};
@@ -209,26 +209,34 @@ impl Sensor<'_> {
         visit.is_some_and(|visit| !visit.retain).then_some(LossReason::NotRetained)
     }
 
-    /// The reason, if the program has restored from a retained message that a bridge of mosquitto
-    /// brought after the change.
+    /// The reason, if the program has restored from a message that is older than the change, and
+    /// that a bridge of mosquitto has brought back since. This compares packets, because the journey
+    /// of a retained message may begin only at the broker that holds it.
     fn replacement(&self, change: &Change, restored_at: Duration) -> Option<LossReason> {
-        let receiver = Endpoint::Program(self.program.name.clone());
-        let entries = self.snapshot.entries.since(change.number);
+        let entries = self.snapshot.entries.iter();
         let entries = entries.take_while(|entry| entry.at <= restored_at + REORDERED_TIME);
-        let retained = entries.filter(|entry| {
-            let Event::Packet(packet) = &entry.event else { return false };
-            *packet.receiver() == receiver
-                && packet.publish().is_some_and(|publish| publish.retain)
+        let mut retained = Vec::new();
+        for entry in entries {
+            if let Event::Packet(packet) = &entry.event
+                && let Some(publish) = packet.publish()
+                && publish.retain
+                && packet.outcome.arrived()
                 && packet.topic() == self.state.topic.as_ref()
+            {
+                retained.push((entry.at, packet, &publish.payload));
+            }
+        }
+        let program = Endpoint::Program(self.program.name.clone());
+        let &(_, restored, payload) =
+            retained.iter().rfind(|(_, packet, _)| *packet.receiver() == program)?;
+        retained.retain(|(.., other)| *other == payload);
+        let is_old = retained.iter().any(|(at, ..)| *at < change.at);
+        let has_come_back = retained.iter().any(|(at, packet, _)| {
+            *at > change.at
+                && packet.receiver() == restored.sender()
+                && is_bridge_of_mosquitto(self.snapshot, packet.connection.cable.as_str())
         });
-        let restored_from = retained.last()?;
-        let journey = self.snapshot.follower().journey_with(restored_from)?;
-        let way = journey.way_to(journey.hop_with(restored_from.number)?);
-        let is_replaced = way.iter().any(|hop| {
-            is_resent_by_mosquitto(self.snapshot, hop)
-                && hop.arrived_at().is_some_and(|at| at > change.at)
-        });
-        is_replaced.then_some(LossReason::ReplacedByMosquitto)
+        (is_old && has_come_back).then_some(LossReason::ReplacedByMosquitto)
     }
 
     /// The first message that the same process has published after a change.
