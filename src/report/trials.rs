@@ -16,13 +16,18 @@ use crate::text::{brief, counted, visible};
 pub(crate) fn lines(results: &Results) -> Vec<String> {
     let width = Trial::ALL.iter().map(|trial| trial.to_string().len()).max().unwrap_or_default();
     let mut lines: Vec<_> = results.introduction.iter().map(brief).collect();
-    for outcome in &results.outcomes {
+    for (index, outcome) in results.outcomes.iter().enumerate() {
         let grade = outcome.grade.to_string();
         let trial = outcome.trial.to_string();
         lines.push(format!("  {grade:4}  {trial:width$}  {}", brief(&outcome.text)));
         if !outcome.is_listed() {
             lines.extend(outcome.fixes.iter().map(|fix| format!("        fix: {fix}")));
-            lines.extend(outcome.error().map(|error| format!("        it printed: {error}")));
+            let mut earlier_errors = results.outcomes[..index].iter().filter_map(Outcome::error);
+            if let Some(error) = outcome.error()
+                && !earlier_errors.any(|earlier| earlier.is_like(error))
+            {
+                lines.push(format!("        it printed: {error}"));
+            }
         }
     }
     if let Some(why) = &results.failure {

@@ -38,7 +38,8 @@ pub(super) fn fix(problem: &Problem, circumstances: &Circumstances<'_>) -> Optio
     let (what, how) = if gives_up_elsewhere {
         let what = "after each lost connection and each failed attempt, also the first one, pause \
                     and connect again";
-        (what.to_owned(), library.and_then(always_retrying))
+        let first = if problem.is_ending() { "catch each of these errors; " } else { "" };
+        (format!("{first}{what}"), library.and_then(always_retrying))
     } else {
         (in_mqtt(problem)?, library.and_then(|library| in_library(problem, library)))
     };

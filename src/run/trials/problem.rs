@@ -241,6 +241,10 @@ impl Problem {
     pub(super) fn is_same_as(&self, other: &Self) -> bool {
         let are_both = |test: fn(&Self) -> bool| test(self) && test(other);
         match (self, other) {
+            (Self::NotRepublished(lost), Self::StillOffline { topic, .. })
+            | (Self::StillOffline { topic, .. }, Self::NotRepublished(lost)) => {
+                lost.iter().all(|lost| lost == topic)
+            }
             (Self::Changed(one), Self::Changed(other)) => one == other,
             (Self::StillOnline { why: one, .. }, Self::StillOnline { why: other, .. }) => {
                 one == other

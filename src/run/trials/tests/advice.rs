@@ -99,7 +99,9 @@ fn giving_up_at_the_start_and_later_is_one_problem_with_one_fix() {
         let [problem] = &problems[..] else { panic!("{problems:?}") };
         assert!(problem.text.starts_with(text), "{problem:?}");
         assert_eq!(problem.trials[..2], [Trial::LateBroker, Trial::Reset]);
-        assert!(problem.fix.as_ref().expect("a fix").contains("also the first one"));
+        let fix = problem.fix.as_ref().expect("a fix");
+        assert!(fix.contains("also the first one"));
+        assert_eq!(fix.starts_with("catch"), habit == Habit::CrashesWithoutBroker);
         assert!(results.choices().is_empty());
     }
 }
@@ -124,4 +126,11 @@ fn a_log_line_with_a_time_is_quoted_once_and_not_as_a_crash() {
     let problems = play(plan(), paho(Habit::OnlineOnce)).listed_problems();
     assert!(problems[0].trials.len() > 1);
     assert_eq!((problems[0].crashes.len(), problems[0].handled_errors.len()), (0, 1));
+}
+
+#[test]
+fn a_status_that_is_published_only_once_is_one_problem_also_after_an_empty_disk() {
+    let results = play(plan(), paho(Habit::OnlineOnce));
+    assert!(results.listed_problems()[0].trials.contains(&Trial::EmptyDisk));
+    assert!(results.choices().is_empty());
 }
