@@ -31,6 +31,8 @@ pub(crate) enum Cause {
     SplitBrain,
     /// A machine of a broker with a standby has served clients without the other's newest state.
     Diverged,
+    /// A machine of a broker with a standby has refused clients while it waited for the other one.
+    WaitsForPartner,
     /// A step has given a broker an empty disk.
     DiskErased,
     /// A broker without persistence has ended.
@@ -384,6 +386,17 @@ impl Cause {
         )
     }
 
+    /// Whether it says why a built-in program or a bridge gets no lasting connection.
+    pub(crate) fn keeps_out(self) -> bool {
+        matches!(
+            self,
+            Self::Refused
+                | Self::ClosedAgain
+                | Self::PacketLimit
+                | Self::Rumqttd(RumqttdLimit::Connect)
+        )
+    }
+
     /// How often it must happen to be reported.
     fn min_count(self) -> u64 {
         match self {
@@ -406,6 +419,7 @@ impl Cause {
                 | Self::DiskErased
                 | Self::InMemory
                 | Self::NodeRemoved
+                | Self::WaitsForPartner
                 | Self::ClosedAgain
                 | Self::PacketLimit
                 | Self::NotSubscribed
@@ -532,6 +546,7 @@ impl Cause {
             | Self::ClosedAgain
             | Self::NodeRemoved
             | Self::Dropped(_)
+            | Self::WaitsForPartner
             | Self::OldName => return None,
         })
     }

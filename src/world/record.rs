@@ -160,6 +160,7 @@ impl WorldRecord {
             breaches.into_iter().map(|breach| (breach.kind, breach.description)).collect();
         let remarks = snapshot.programs().flat_map(|(_, program)| snapshot.remarks_on(program));
         notes.extend(remarks.map(cause_note));
+        notes.extend(snapshot.connection_causes(&self.ledger.diagnoses()).iter().map(cause_note));
         Fact::Concluded(Conclusion { is_settled, breaches, notes }).into()
     }
 

@@ -1,6 +1,7 @@
 //! A broker that turns away a built-in program or a bridge again and again is named, with its reason.
 
 use crate::common::answer::{BOTH_WORLDS, answer_in, assert_says, with_script};
+use crate::common::process::free_port;
 
 /// The causes in the report of a built-in system whose config file has more lines.
 fn causes(system: &str, (conf, lines): (&str, &str), steps: &[&str], command: &[&str]) -> String {
@@ -76,4 +77,27 @@ fn restarts_and_cuts_are_no_refusals() {
     for world in BOTH_WORLDS {
         assert_eq!(causes("dual-board", ("board1.conf", ""), &round.repeat(3), world), "");
     }
+}
+
+fn check_mistyped_port(engine: &str) {
+    let folder = with_script("dual-board", &["wait = 4"]);
+    let address = format!("localhost:{}", free_port());
+    let file = folder.path().join("board2.conf");
+    let text = std::fs::read_to_string(&file).expect("a config file");
+    std::fs::write(file, text.replace("localhost:1883", &address)).expect("a file");
+    let (said, _) = answer_in(folder.path(), &[BOTH_WORLDS[1], &["--engine", engine]].concat());
+    let cause = said.lines().find(|line| line.trim_start().starts_with("cause")).expect(&said);
+    assert_says(cause, &["the bridge `bridge_to_broker1` is not connected", &address], &[]);
+}
+
+#[test]
+fn a_bridge_to_a_mistyped_port_is_named() {
+    check_mistyped_port("native");
+    check_mistyped_port("rumqttd");
+}
+
+#[test]
+#[ignore = "needs mosquitto"]
+fn a_bridge_of_mosquitto_to_a_mistyped_port_is_named() {
+    check_mistyped_port("mosquitto");
 }

@@ -44,6 +44,9 @@ impl Ledger {
     pub(super) fn record_fact(&mut self, fact: Fact, entry: &Arc<Entry>) {
         self.clients.record_fact(&fact, &mut self.causes);
         self.journeys.expect_forwards();
+        if let Fact::Broker { board, change } = &fact {
+            self.refusals.state_changed(board, change, entry.at);
+        }
         match fact {
             Fact::System(system) => self.system = Arc::new(system),
             Fact::Broker { board, change } => match change {

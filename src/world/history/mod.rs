@@ -6,6 +6,7 @@
 //! lane forgets its oldest changes, so its memory is bounded.
 
 mod absences;
+pub(crate) mod attempts;
 mod course;
 mod numbers;
 mod old_subscriptions;
@@ -16,6 +17,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::attempts::AttemptLog;
 pub(crate) use self::numbers::{Numbers, NumbersByProgram};
 use self::old_subscriptions::OldSubscriptions;
 use self::readings::Readings;
@@ -115,6 +117,8 @@ pub(crate) struct History {
     connections: Arc<BTreeMap<Arc<str>, OpenConnections>>,
     numbers: NumbersByProgram,
     queued_topics: Arc<absences::QueuedTopics>,
+    /// The failed attempts of bridges and programs to connect.
+    pub attempts: AttemptLog,
     /// The last HTTP requests to brokers.
     pub requests: Arc<Requests>,
     /// The values that devices outside the system have published.
@@ -178,6 +182,7 @@ impl History {
             };
         }
         self.start.get_or_insert((entry.number, entry.at));
+        self.attempts.record(entry);
         Readings::record(&mut self.readings, entry, ledger);
         match &entry.event {
             Event::Packet(packet) => {

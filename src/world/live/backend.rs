@@ -159,6 +159,8 @@ impl WorldBackend for World {
             self.retry_programs(index);
             self.follow_brokers().await;
         }
+        let name = self.system.node(index).name.as_str();
+        self.record.history.attempts.add_start(name, self.clock.now());
     }
 
     async fn end(&mut self, index: NodeIndex, cleanly: bool) {

@@ -70,6 +70,11 @@ impl World {
         if let CableEventKind::Forwarded { bytes, .. } = &event.kind {
             self.report_sender.release(bytes);
         }
+        if let CableEventKind::Closed { reason } = &event.kind
+            && ends.dialer.is_some()
+        {
+            self.record.history.attempts.add_failure(ends.cable.as_str(), at, reason);
+        }
         for event in cable_events::events(&mut self.record.trace_builder, ends, event) {
             if !self.is_remote_heartbeat(ends, &event) {
                 self.add(at, event);

@@ -5,6 +5,9 @@ pub(crate) mod advice;
 pub(crate) mod conduct;
 pub(super) mod consistency;
 pub(crate) mod crossing;
+pub(crate) mod disconnected;
+#[cfg(test)]
+mod disconnected_tests;
 pub(crate) mod follower;
 pub(crate) mod lost_states;
 pub(crate) mod pending;

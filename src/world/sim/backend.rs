@@ -90,6 +90,9 @@ impl WorldBackend for World {
             }
         }
         self.node_mut(index).run = RunState::Running;
+        let name = self.system.node(index).name.clone();
+        let now = self.now();
+        self.recorded().history.attempts.add_start(name.as_str(), now);
     }
 
     async fn end(&mut self, index: NodeIndex, cleanly: bool) {

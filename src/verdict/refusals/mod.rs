@@ -6,10 +6,13 @@
 //! native broker, or from the log of another one. Both may follow the end of the connection in the
 //! trace, so a refusal is counted when its client comes back.
 
+mod waiting_machines;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::waiting_machines::WaitingMachines;
 use super::causes::{Cause, Causes};
 use super::protocol::ProtocolChecker;
 use super::tracker::SessionKey;
@@ -32,6 +35,7 @@ pub(super) struct Refusals {
     last: BTreeMap<CableName, LastConnection>,
     /// When each broker has last refused a connection for `max_connections`.
     full_at: BTreeMap<HostName, Duration>,
+    machines: WaitingMachines,
 }
 
 #[derive(Debug, Clone)]
@@ -41,6 +45,8 @@ struct LastConnection {
     last_packet_at: Duration,
     /// Its last packet that exceeds the `max_packet_size` of its receiver, and that limit.
     too_large: Option<(PacketEvent, usize)>,
+    /// Whether its broker has sent any packet.
+    is_answered: bool,
     has_ended: bool,
     /// The first native broker that has given it up, and its reason.
     reported: Option<(HostName, String)>,
@@ -106,6 +112,15 @@ impl Refusals {
         });
     }
 
+    pub(super) fn state_changed(
+        &mut self,
+        board: &HostName,
+        change: &broker::StateChange,
+        at: Duration,
+    ) {
+        self.machines.state_changed(board, change, at);
+    }
+
     /// The end of this connection has another cause.
     pub(super) fn explained(&mut self, connection: &Connection) {
         if self.find(connection).is_some() {
@@ -130,6 +145,7 @@ impl Refusals {
             session: Arc::clone(&tracked.session),
             last_packet_at: tracked.began,
             too_large: None,
+            is_answered: false,
             has_ended: false,
             reported: None,
             logged: None,
@@ -148,6 +164,7 @@ impl Refusals {
     fn packet(&mut self, at: Duration, event: &PacketEvent, system: &SystemFacts) {
         let Some(last) = self.find(&event.connection) else { return };
         last.last_packet_at = at;
+        last.is_answered |= event.direction == Direction::In;
         let limit = event.receiver().as_board().and_then(|board| system.packet_limits.get(board));
         if let Some(limit) = limit
             && event.bytes.len() > *limit
@@ -200,6 +217,9 @@ impl Refusals {
             return self.explained(connection);
         }
         last.has_ended = true;
+        if !last.is_answered && self.machines.has_turned_away(connection, at, protocol, causes) {
+            self.explained(connection);
+        }
     }
 
     fn broker_event(&mut self, board: &HostName, event: &broker::Event) {
