@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 
 use twinboard::cable::CableCommand;
 use twinboard::conf::Folder;
@@ -10,6 +11,7 @@ use twinboard::mqtt::packet::Publish;
 use twinboard::mqtt::{Message, Packet, PacketId, QoS, Topic};
 use twinboard::system::{Action, BridgeName, CableName, Command, NodeName, System};
 use twinboard::trace::Event;
+use twinboard::world::Snapshot;
 use twinboard::world::condition::holds;
 use twinboard::world::snapshot::BridgeState;
 
@@ -300,4 +302,80 @@ fn an_option_that_a_relay_cannot_honour_is_refused_by_name() {
             );
         }
     }
+}
+
+fn change_lines(world: &mut World, engines: &[&str], lines: &str) {
+    let system = with_lines(engines, lines).expect("a system");
+    let files = Folder::builtin("dual-board").expect("built in");
+    at_rest(world, Command::ChangeSystem(Arc::new(system), Arc::new(files)));
+}
+
+/// The packets on the bridge's cable from this entry on.
+fn bridge_packets(snapshot: &Snapshot, first: u64) -> impl Iterator<Item = &Packet> {
+    snapshot.entries.since(first).filter_map(|entry| match &entry.event {
+        Event::Packet(packet) if packet.connection.cable.as_str() == BRIDGE => packet.packet(),
+        _ => None,
+    })
+}
+
+#[test]
+fn a_changed_qos_takes_effect_and_keeps_the_queue() {
+    let cable = |command| Command::Cable { cable: CableName::new(BRIDGE), command };
+    let publish = |writer: &mut Client, topic: &str, payload: &str| {
+        writer.publish(topic, payload, QoS::ExactlyOnce, false).expect("sent");
+        writer.finish().expect("acknowledged");
+    };
+    for engines in [PAIRS[0], PAIRS[1]] {
+        run(with_lines(engines, "topic n/# both 0\n").expect("a system"), |world| {
+            for level in [2, 1, 0] {
+                at_rest(world, cable(CableCommand::cut()));
+                world.wait_until("it is down", |snapshot| {
+                    !matches!(bridge(snapshot).state, BridgeState::Connected { .. })
+                });
+                // More than rumqttd lets be unacknowledged.
+                let mut queued: BTreeSet<_> =
+                    (0..120).map(|n| format!("n/queued/{level}/{n}")).collect();
+                let mut writer = subscriber(world, "board1", "backlog");
+                for topic in &queued {
+                    publish(&mut writer, topic, "1");
+                }
+                change_lines(world, engines, &format!("topic n/# both {level}\n"));
+                let mut reader = subscriber(world, "board2", "n/queued/#");
+                let first = world.snapshot().entries.last_number() + 1;
+                world.execute_ok(cable(CableCommand::Mend));
+                // MQTT keeps the order only among messages with the same QoS.
+                while !queued.is_empty() {
+                    if let ClientEvent::Arrived(sent) = reader.receive().expect("the backlog") {
+                        assert!(queued.remove(sent.topic.as_str()), "{} came twice", sent.topic);
+                    }
+                }
+                world.wait_until("the relay has subscribed", |snapshot| {
+                    bridge_packets(snapshot, first).any(|sent| matches!(sent, Packet::SubAck(_)))
+                });
+                for board in ["board1", "board2"] {
+                    let topic = format!("n/{board}");
+                    publish(&mut subscriber(world, board, "writer"), &topic, "1");
+                    let crossed_with = |snapshot: &Snapshot| {
+                        bridge_packets(snapshot, first).find_map(|packet| match packet {
+                            Packet::Publish(sent) if sent.topic.as_str() == topic => Some(sent.qos),
+                            _ => None,
+                        })
+                    };
+                    world.wait_until("it crosses", |snapshot| crossed_with(snapshot).is_some());
+                    assert_eq!(crossed_with(world.snapshot()), QoS::from_level(level), "{topic}");
+                }
+            }
+        });
+    }
+}
+
+#[test]
+fn without_the_bridge_flag_a_cause_says_that_the_qos_stays() {
+    let lines = |level| format!("try_private false\ntopic n in {level}\n");
+    run(with_lines(&["rumqttd"], &lines(2)).expect("a system"), |world| {
+        change_lines(world, &["rumqttd"], &lines(0));
+        world.wait_until("the cause is told", |snapshot| {
+            snapshot.verdict.notes.iter().any(|note| note.contains("may ignore the new QoS"))
+        });
+    });
 }

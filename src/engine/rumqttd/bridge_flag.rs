@@ -1,6 +1,6 @@
 //! Lets rumqttd accept the bridge flag in CONNECT, which the lab's relay sets. As in mosquitto,
-//! such a client gets live messages with their retain flag, and does not get its own. Other clients
-//! see no difference.
+//! such a client gets live messages with their retain flag, and does not get its own. It can also
+//! change the QoS of a subscription (`bridge_qos`). Other clients see no difference.
 //!
 //! rumqttd's router clears the retain flag and does not remember the publisher, but it keeps the
 //! properties of MQTT 5. So these two facts pass through it as user properties, which no client
@@ -8,15 +8,16 @@
 
 use std::cell::RefCell;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use rumqttd::protocol::v4::V4;
 use rumqttd::protocol::{
     Error, LastWillProperties, Packet, Protocol, PubAck, PubAckReason, PublishProperties,
 };
 
 use super::AckOrder;
-use crate::mqtt::codec;
+use super::bridge_qos::BridgeQos;
 use crate::mqtt::packet::{self, ProtocolLevel};
+use crate::mqtt::{QoS, codec};
 
 const RETAIN: &str = "retain";
 const FROM_BRIDGE: &str = "bridge";
@@ -30,9 +31,10 @@ pub(super) struct WithBridgeFlag {
     has_flag: bool,
     /// None before CONNECT.
     client: Option<String>,
-    /// The router expects acknowledgements in order, also for echoes that were dropped. Those are
-    /// made up here, and `read_mut` returns each when its turn has come.
+    /// The router expects acknowledgements in order, also for messages that were dropped or lowered
+    /// to QoS 0. Those are made up here, and `read_mut` returns each when its turn has come.
     acks: RefCell<AckOrder<Packet>>,
+    qos: RefCell<BridgeQos>,
 }
 
 impl WithBridgeFlag {
@@ -48,6 +50,34 @@ impl WithBridgeFlag {
             marks.push((RETAIN.to_owned(), String::new()));
         }
         marks
+    }
+
+    /// Gives an encoded PUBLISH the QoS that the client has requested, and notes who must
+    /// acknowledge it to the router. rumqttd's type shows neither the QoS nor the packet id.
+    fn lower_qos(&self, bytes: Bytes, is_echo: bool) -> Bytes {
+        let Ok(packet::Packet::Publish(mut publish)) = codec::decode(&bytes, ProtocolLevel::V311)
+        else {
+            return bytes;
+        };
+        let Some(id) = publish.packet_id else { return bytes };
+        if let Some(limit) = self.qos.borrow().limit(&publish.topic) {
+            publish.qos = publish.qos.min(limit);
+        }
+        if publish.qos == QoS::AtMostOnce {
+            publish.packet_id = None;
+            publish.dup = false;
+        }
+        let pkid = id.get();
+        if is_echo || publish.packet_id.is_none() {
+            // The router takes PUBACK for any QoS.
+            let answer = Packet::PubAck(PubAck { pkid, reason: PubAckReason::Success }, None);
+            self.acks.borrow_mut().answer_instead(pkid, answer);
+        } else {
+            self.acks.borrow_mut().passed_on(pkid);
+        }
+        let mut lowered = BytesMut::new();
+        codec::write(&packet::Packet::Publish(publish), ProtocolLevel::V311, &mut lowered);
+        lowered.freeze()
     }
 }
 
@@ -75,6 +105,11 @@ impl Protocol for WithBridgeFlag {
         let mut packet = V4.read_mut(stream, max_size)?;
         match &mut packet {
             Packet::Connect(connect, _, will, properties, _) => {
+                self.qos.get_mut().connect(
+                    &connect.client_id,
+                    connect.clean_session,
+                    self.has_flag,
+                );
                 self.client = Some(connect.client_id.clone());
                 *properties = will.as_ref().map(|will| LastWillProperties {
                     user_properties: self.marks(will.retain),
@@ -91,6 +126,7 @@ impl Protocol for WithBridgeFlag {
                 *properties =
                     Some(PublishProperties { user_properties, ..PublishProperties::default() });
             }
+            Packet::Subscribe(request, _) => self.qos.get_mut().subscribe(request),
             Packet::PubAck(ack, _) => self.acks.get_mut().answered(ack.pkid),
             Packet::PubRec(ack, _) => self.acks.get_mut().answered(ack.pkid),
             _ => {}
@@ -98,38 +134,27 @@ impl Protocol for WithBridgeFlag {
         Ok(packet)
     }
 
-    /// Encodes a packet for the client. For a bridge, it restores the retain flag of a message, and
-    /// drops an *echo*: a live message that the bridge has published itself.
-    fn write(&self, packet: Packet, buffer: &mut BytesMut) -> Result<usize, Error> {
+    /// Encodes a packet for the client. For a bridge, it restores the retain flag of a message,
+    /// lowers its QoS, and drops an *echo*: a live message that the bridge has published itself.
+    fn write(&self, mut packet: Packet, buffer: &mut BytesMut) -> Result<usize, Error> {
+        if let Packet::SubAck(answer, _) = &mut packet {
+            self.qos.borrow_mut().correct(answer);
+        }
         let Packet::Publish(mut publish, properties) = packet else {
             return V4.write(packet, buffer);
         };
-        if !self.has_flag {
+        let mut is_echo = false;
+        if self.has_flag {
+            let marks = properties.unwrap_or_default().user_properties;
+            let mark = |name| marks.iter().find(|(key, _)| key == name).map(|(_, value)| value);
+            is_echo = !publish.retain && mark(FROM_BRIDGE) == self.client.as_ref();
+            publish.retain |= mark(RETAIN).is_some();
+        } else if !self.qos.borrow().is_active() {
             return V4.write(Packet::Publish(publish, None), buffer);
         }
-        let marks = properties.unwrap_or_default().user_properties;
-        let mark = |name| marks.iter().find(|(key, _)| key == name).map(|(_, value)| value);
-        let is_echo = !publish.retain && mark(FROM_BRIDGE) == self.client.as_ref();
-        publish.retain |= mark(RETAIN).is_some();
         let mut bytes = BytesMut::new();
         V4.write(Packet::Publish(publish, None), &mut bytes)?;
-        let bytes = bytes.freeze();
-        // rumqttd's type does not show the packet id.
-        if let Ok(packet::Packet::Publish(packet::Publish { packet_id: Some(id), .. })) =
-            codec::decode(&bytes, ProtocolLevel::V311)
-        {
-            let mut acks = self.acks.borrow_mut();
-            let pkid = id.get();
-            if is_echo {
-                // The router takes PUBACK for any QoS.
-                acks.answer_instead(
-                    pkid,
-                    Packet::PubAck(PubAck { pkid, reason: PubAckReason::Success }, None),
-                );
-            } else {
-                acks.passed_on(pkid);
-            }
-        }
+        let bytes = self.lower_qos(bytes.freeze(), is_echo);
         if is_echo {
             return Ok(0);
         }

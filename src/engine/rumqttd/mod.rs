@@ -11,6 +11,7 @@
 
 mod ack_order;
 mod bridge_flag;
+mod bridge_qos;
 mod guard;
 
 use std::io;

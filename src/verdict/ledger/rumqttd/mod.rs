@@ -20,7 +20,7 @@ use super::{
 };
 use crate::cable::Direction;
 use crate::conf::rumqttd::{self, MAX_INFLIGHT, Refusal, size_in_log};
-use crate::mqtt::packet::Connect;
+use crate::mqtt::packet::{Connect, Subscribe};
 use crate::mqtt::{Filter, Packet, QoS, Topic};
 use crate::trace::{Endpoint, Event, PacketEvent};
 use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
@@ -89,6 +89,19 @@ impl Ledger {
                 format!(
                     "`{client}` stays subscribed to {filter} at `{broker}`, because rumqttd \
                      ignores an UNSUBSCRIBE for a filter from an earlier connection"
+                )
+            });
+        }
+        // With the bridge flag, a new QoS takes effect: see `engine/rumqttd/bridge_qos.rs`.
+        if let Packet::Subscribe(request) = packet
+            && event.connection.dialer.as_board().is_some()
+            && let Some(state) = self.brokers.find_session(session)
+            && let Some(filter) = filter_with_fixed_qos(state, request)
+        {
+            self.causes.add(Cause::Rumqttd(RumqttdLimit::FirstQos), session, || {
+                format!(
+                    "`{broker}` may ignore the new QoS of `{client}` for {filter}, because \
+                     rumqttd keeps the QoS of a subscription that was made with `try_private false`"
                 )
             });
         }
@@ -251,6 +264,16 @@ fn check_packet(packet: &Packet, connect: &Connect) -> Result<(), Refusal> {
 fn is_subscribed_before(session: &Session, filter: &Filter, entry: u64) -> bool {
     let last = session.history.iter().rfind(|period| period.filter == *filter);
     last.is_some_and(|period| period.until.is_none() && period.renewed < entry)
+}
+
+/// A filter of the request to which the session first subscribed with another QoS, and without the
+/// bridge flag. In MQTT 3.1.1, only that flag sets No Local.
+fn filter_with_fixed_qos<'a>(session: &Session, request: &'a Subscribe) -> Option<&'a Filter> {
+    request.filters.iter().find_map(|(filter, options)| {
+        let mut open = session.history.iter().filter(|period| period.until.is_none());
+        let first = open.find(|period| period.filter == *filter)?.requested;
+        (!first.no_local && first.qos != options.qos).then_some(filter)
+    })
 }
 
 /// The first filter of a session that matches a topic; none for the session of a bridge at its own
