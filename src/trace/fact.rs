@@ -86,6 +86,11 @@ pub(crate) enum Fact {
         program: NodeName,
         is_success: bool,
     },
+    /// A built-in program has ended before it processed this number of received messages.
+    Unprocessed {
+        program: NodeName,
+        count: u64,
+    },
     /// The user has changed a sensor of one of their own programs.
     Click {
         program: NodeName,

@@ -100,6 +100,8 @@ pub(crate) enum Cause {
     PacketLimit,
     /// A built-in program could not use a message.
     Ignored,
+    /// A built-in program has ended before it processed the messages that it had received.
+    Unprocessed,
     /// A client has replaced its retained state with its defaults at its start.
     Defaults,
     /// A client has restored its state from a topic with an older copy of it.
@@ -431,6 +433,7 @@ impl Cause {
                 | Self::SubscriptionRefused
                 | Self::LeftOpen
                 | Self::Dropped(_)
+                | Self::Unprocessed
                 | Self::Echo
                 | Self::OldName
         )
@@ -547,6 +550,7 @@ impl Cause {
             | Self::NodeRemoved
             | Self::Dropped(_)
             | Self::WaitsForPartner
+            | Self::Unprocessed
             | Self::OldName => return None,
         })
     }

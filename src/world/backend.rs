@@ -10,11 +10,13 @@ use super::snapshot::RunState;
 use crate::broker;
 use crate::cable::{CableCommand, CableState};
 use crate::mqtt::Message;
-use crate::program::{ConnectionState, Input};
+use crate::program::state::TO_PROCESS;
+use crate::program::{ConnectionState, Input, ProgramState};
 use crate::system::DiskFault;
 use crate::system::name::CableName;
 use crate::system::{NodeIndex, System};
 use crate::trace::Event;
+use crate::trace::fact::Fact;
 
 /// Actions on hosts and nodes, which are given by their indexes in the system.
 ///
@@ -35,6 +37,13 @@ pub(super) trait WorldBackend {
         let system = Arc::clone(self.system());
         let event = self.recorded().follow_system(&system);
         self.record(event);
+    }
+    /// Tells the trace of the messages that still waited in the `last` state of a program.
+    fn record_unprocessed(&mut self, program: NodeIndex, last: &ProgramState) {
+        if let Some(count @ 1..) = last.shown.number(TO_PROCESS) {
+            let program = self.system().node(program).name.clone();
+            self.record(Fact::Unprocessed { program, count }.into());
+        }
     }
 
     fn has_power(&self, host: usize) -> bool;

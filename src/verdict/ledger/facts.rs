@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::{Ledger, SessionKey};
 use crate::broker::StateChange;
 use crate::mqtt::ClientId;
-use crate::system::{CableName, HostName};
+use crate::system::{CableName, HostName, NodeName};
 use crate::text::counted;
 use crate::trace::fact::{Attempts, Conclusion, Fact, RelayGap};
 use crate::trace::{Endpoint, Entry};
@@ -22,11 +22,23 @@ pub(crate) struct Totals {
     pub dropped_lines: BTreeMap<HostName, u64>,
     /// The brokers that have ended by themselves, each with the reason of its last such end.
     pub crashes: BTreeMap<HostName, String>,
+    /// The messages that each program had received and not processed when its processes ended.
+    pub unprocessed: BTreeMap<NodeName, u64>,
 }
 
 impl Totals {
-    /// Adds a cause for each standby that has dropped messages.
+    /// Adds a cause for each program and each standby that has dropped messages.
     pub(super) fn add_causes(&self, causes: &mut Causes) {
+        for (program, count) in &self.unprocessed {
+            let subject = SessionKey::of_whole_broker(&Endpoint::Program(program.clone()));
+            causes.add(Cause::Unprocessed, &subject, || {
+                let messages = counted(count, "message");
+                format!(
+                    "`{program}` received {messages} that it never processed: it was stopped or \
+                     killed first, and a broker does not resend what a client has acknowledged"
+                )
+            });
+        }
         for (board, count) in &self.dropped_lines {
             let session = SessionKey::of_whole_broker(&Endpoint::Board(board.clone()));
             causes.add(Cause::LinesDropped, &session, || {
@@ -70,6 +82,10 @@ impl Ledger {
             Fact::DiskErased { board } => self.erase_state(&board),
             Fact::LinesDropped { board, count } => {
                 let total = Arc::make_mut(&mut self.totals).dropped_lines.entry(board).or_default();
+                *total = total.saturating_add(count);
+            }
+            Fact::Unprocessed { program, count } => {
+                let total = Arc::make_mut(&mut self.totals).unprocessed.entry(program).or_default();
                 *total = total.saturating_add(count);
             }
             Fact::RelayGap { board, bridge, gap } => {

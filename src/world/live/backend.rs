@@ -12,6 +12,7 @@ use futures_util::StreamExt;
 use super::cables::NamedCable;
 use super::host::{Host, LiveNode};
 use super::last_states::LastStatesFile;
+use super::waiting_counter::TallyState;
 use super::{World, WorldContext, probe};
 use crate::broker::StateChange;
 use crate::broker::{self, status::Role};
@@ -102,6 +103,7 @@ impl WorldBackend for World {
         self.follow_brokers().await;
         let board_port =
             self.targets_of(index).first().and_then(|target| self.public_port(*target));
+        let tallies = self.tallies_of(index);
         let Self { system, data, clock, report_sender, program_path, nats_nodes, hosts, .. } = self;
         let clock = *clock;
         let reports = &*report_sender;
@@ -126,7 +128,7 @@ impl WorldBackend for World {
             }
             (LiveNode::Balancer(balancer), system::Role::Balancer(_)) => balancer.start(),
             (LiveNode::Program(program), system::Role::Program(settings)) => {
-                program.start(&node.name, settings, &context);
+                program.start(&node.name, settings, tallies, &context);
             }
             (LiveNode::Command(command), system::Role::Program(settings)) => {
                 if command.start(settings, &context, board_port) {
@@ -176,7 +178,14 @@ impl WorldBackend for World {
                     self.record_stop(index);
                 }
             }
-            LiveNode::Program(program) => program.end(cleanly).await,
+            LiveNode::Program(program) => {
+                let had_run = program.handle.is_some();
+                program.end(cleanly).await;
+                if had_run {
+                    let last = program.state();
+                    self.record_unprocessed(index, &last);
+                }
+            }
             LiveNode::Command(command) => command.end(cleanly).await,
             LiveNode::Balancer(balancer) => balancer.end(cleanly).await,
         }
@@ -388,6 +397,22 @@ impl World {
             LiveNode::Program(program) => program.handle.as_ref(),
             LiveNode::Broker(_) | LiveNode::Command(_) | LiveNode::Balancer(_) => None,
         }
+    }
+
+    /// If the node is a counter: the running tallies that want its numbers from the same broker.
+    fn tallies_of(&self, index: NodeIndex) -> Vec<TallyState> {
+        let counter = match &self.system.node(index).role {
+            system::Role::Program(program) if program.setup.can("published") => program,
+            _ => return Vec::new(),
+        };
+        let topics = &counter.setup.facts.publishes;
+        let tallies = self.system.programs().filter(|(.., tally)| {
+            let mut filters = tally.setup.facts.subscribes.iter();
+            tally.setup.can("counted")
+                && tally.target == counter.target
+                && filters.any(|(filter, _)| topics.iter().any(|(topic, _)| filter.matches(topic)))
+        });
+        tallies.filter_map(|(tally, ..)| Some(self.program_handle(tally)?.watch_state())).collect()
     }
 
     /// Lets all cables to a node lead to where it listens now, or nowhere.

@@ -33,6 +33,7 @@ mod rumqttd_relay;
 mod tests;
 mod trial_steps;
 mod view;
+mod waiting_counter;
 
 pub use self::broker::seed;
 pub(crate) use self::ports::PortChoice;

@@ -9,6 +9,7 @@ use super::WorldContext;
 use super::broker::seed;
 use super::cables::{DialledCable, ObserverFactory};
 use super::remote_client::RemoteClient;
+use super::waiting_counter::{TallyState, WaitingCounter};
 use crate::mqtt::packet::ProtocolLevel;
 use crate::program::driver::ClientKind;
 use crate::program::{ConnectionState, ProgramState, driver};
@@ -58,8 +59,15 @@ impl ProgramNode {
         ProgramState::clone(&handle.state())
     }
 
-    /// Starts the program with an empty memory, unless it runs already.
-    pub(crate) fn start(&mut self, name: &NodeName, program: &Program, context: &WorldContext<'_>) {
+    /// Starts the program with an empty memory, unless it runs already. A counter first waits for
+    /// its `tallies`.
+    pub(crate) fn start(
+        &mut self,
+        name: &NodeName,
+        program: &Program,
+        tallies: Vec<TallyState>,
+        context: &WorldContext<'_>,
+    ) {
         if self.handle.is_some() {
             return;
         }
@@ -84,7 +92,7 @@ impl ProgramNode {
         } else {
             ClientKind::Rumqttc
         };
-        let program = self.new_process(context.system, program);
+        let program = WaitingCounter::wrap(self.new_process(context.system, program), tallies);
         let (_, addresses) = watch::channel(self.cable.addresses().collect());
         let clock = move || clock.now();
         let handle =

@@ -14,3 +14,4 @@ pub(crate) mod pending;
 mod stale_states;
 mod takeovers;
 pub(crate) mod truth;
+mod unprocessed;

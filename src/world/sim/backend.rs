@@ -106,10 +106,11 @@ impl WorldBackend for World {
                 if cleanly {
                     self.sim.finish_program(client);
                 }
-                if let Some(last) = self.sim.program_state(client).cloned()
-                    && let NodeKind::Program { state, .. } = &mut self.node_mut(index).kind
-                {
-                    *state = ProgramState { connection: ConnectionState::default(), ..last };
+                if let Some(last) = self.sim.program_state(client).cloned() {
+                    self.record_unprocessed(index, &last);
+                    if let NodeKind::Program { state, .. } = &mut self.node_mut(index).kind {
+                        *state = ProgramState { connection: ConnectionState::default(), ..last };
+                    }
                 }
                 if cleanly {
                     self.sim.end_program(client);
