@@ -311,6 +311,12 @@ impl fmt::Display for Event {
             } => {
                 write!(f, "{topic} ({qos}) of {client} was not accepted: {reason}")
             }
+            Self::Dropped { message: None, client, topic, qos, reason: DropReason::TooLarge } => {
+                write!(
+                    f,
+                    "{topic} ({qos}) of {client} was not accepted: it exceeds message_size_limit"
+                )
+            }
             Self::Dropped { client, topic, qos, reason: reason @ DropReason::Expired, .. } => {
                 write!(f, "{topic} ({qos}) was not delivered to {client}: {reason}")
             }
@@ -362,7 +368,8 @@ impl fmt::Display for DropReason {
             Self::QueueFull => "its queue is full",
             Self::SlowReader => "it does not read",
             Self::Away => "it is offline, and QoS 0 messages are not queued",
-            Self::TooLarge => "it is too large for max_packet_size",
+            // That is `message_size_limit` or the receiver's Maximum Packet Size.
+            Self::TooLarge => "it exceeds a size limit",
             Self::ReservedTopic => "only the broker publishes there",
             Self::NotAllowed => "the acl_file does not allow it",
             Self::Service => "the service does not accept it",

@@ -34,6 +34,10 @@ pub type PacketId = NonZeroU16;
 pub struct ClientId(Arc<str>);
 
 impl ClientId {
+    /// Twinboard adds this to the id of a client for whom it reads rumqttd's retained messages on a
+    /// second connection.
+    pub(crate) const RETAINED_SUFFIX: &str = "-retained";
+
     /// Any UTF-8 string is a client identifier. The broker decides whether it accepts an empty one.
     pub fn new(id: &str) -> Self {
         Self(id.into())

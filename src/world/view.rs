@@ -152,6 +152,10 @@ fn node_view(
             Some(NodeView::Broker(broker_view(names, node, broker, info, bridges, observed)))
         }
         (Role::Program(program), NodeInfo::Program { run, state }) => {
+            let mut state = state.clone();
+            if program.link.http {
+                state.count_only_accepted_requests();
+            }
             Some(NodeView::Program(ProgramView {
                 name: node.name.clone(),
                 setup: program.setup.clone(),
@@ -160,7 +164,7 @@ fn node_view(
                     Target::Node(target) if target.as_str() == host.name.as_str()
                 ),
                 run: run.clone(),
-                state: state.clone(),
+                state,
             }))
         }
         (Role::Balancer(balancer), NodeInfo::Balancer { run, port, http, are_well }) => {

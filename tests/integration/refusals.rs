@@ -101,3 +101,15 @@ fn a_bridge_to_a_mistyped_port_is_named() {
 fn a_bridge_of_mosquitto_to_a_mistyped_port_is_named() {
     check_mistyped_port("mosquitto");
 }
+
+#[test]
+fn a_drop_by_message_size_limit_blames_no_other_option() {
+    let publish =
+        format!("console = 'mosquitto_pub -h board1 -q 1 -t count -m {}'", "x".repeat(900));
+    let folder = with_script("counting", &["wait = 2", &publish, "wait = 2"]);
+    let file = folder.path().join("board1.conf");
+    let text = std::fs::read_to_string(&file).expect("a config file");
+    std::fs::write(file, format!("message_size_limit 200\n{text}")).expect("a file");
+    let (said, _) = answer_in(folder.path(), &["sim"]);
+    assert_says(&said, &["message_size_limit"], &["max_packet_size"]);
+}

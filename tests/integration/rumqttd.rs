@@ -379,3 +379,19 @@ fn without_the_bridge_flag_a_cause_says_that_the_qos_stays() {
         });
     });
 }
+
+/// The README's second step.
+#[test]
+fn a_click_that_a_stopped_program_has_missed_comes_from_its_queue() {
+    run(dual_board_on(&["rumqttd"]), |world| {
+        act(world, CARD2, Action::Stop);
+        world.set(CARD1, 3, false);
+        world.wait_until("the click is queued", |snapshot| snapshot.verdict.counts.waiting == 1);
+        act(world, CARD2, Action::Start);
+        world.wait_until_shows(DISPLAY, 3, false);
+        world.execute_ok(Command::Judge);
+        let source = |number| format!("{:?}", sensor(world.snapshot(), CARD2, number).message);
+        assert!(source(3).contains("Some(Session)"), "{}", source(3));
+        assert!(source(5).contains("Some(Retained)"), "{}", source(5));
+    });
+}

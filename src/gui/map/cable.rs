@@ -161,6 +161,9 @@ fn state_words(
             (link::silent_cut(snapshot, cable, bridge), Level::Bad)
         }
         Condition::Cut => ("Cut", Level::Bad),
+        Condition::Down if link::is_of_running_program(snapshot, cable) => {
+            ("Has no broker", Level::Bad)
+        }
         Condition::Down => ("Down", Level::Bad),
         Condition::Frozen => ("No answer", Level::Warn),
         Condition::NotConnected => ("Not connected", Level::Warn),

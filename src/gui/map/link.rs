@@ -117,6 +117,11 @@ fn is_connected(snapshot: &Snapshot, cable: &CableView, bridge: Option<&BridgeVi
         .is_none_or(|replication| replication == Replication::InSync)
 }
 
+pub(super) fn is_of_running_program(snapshot: &Snapshot, cable: &CableView) -> bool {
+    let program = snapshot.program(&NodeName::new(cable.name.as_str()));
+    program.is_some_and(|(_, program)| program.run.is_alive())
+}
+
 /// The label of a wire. `bridges` are those on the wire: two between peers.
 /// `rules` are those of an ordinary bridge.
 pub(super) fn label(
@@ -139,6 +144,10 @@ pub(super) fn label(
             (Some(silent_cut(sources.cx, cable, bridges.first().copied())), Level::Bad)
         }
         Condition::Cut => (Some("cut"), Level::Bad),
+        // The label has the name of the program, which must not be called down while it runs.
+        Condition::Down if is_of_running_program(sources.cx, cable) => {
+            (Some("has no broker"), Level::Bad)
+        }
         Condition::Down => (unless_in_notes("down"), Level::Bad),
         Condition::Frozen => (unless_in_notes("no answer"), Level::Warn),
         Condition::NotConnected => (unless_in_notes("not connected"), Level::Warn),

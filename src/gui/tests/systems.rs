@@ -105,6 +105,20 @@ fn requests_have_their_status_in_the_packets_and_in_the_inspector() {
 }
 
 #[test]
+fn a_request_to_a_gateway_without_power_is_not_published() {
+    let said = |lab: &mut SimLab| {
+        let snapshot = lab.snapshot();
+        let (_, shop) = snapshot.program(&program("shop")).expect("the shop");
+        shop.state.shown.summary().expect("its counts").0
+    };
+    let mut lab = SimLab::builtin("gateway");
+    lab.power("gateway", false).execute(Command::Publish { program: program("shop"), count: 1 });
+    assert_eq!(said(&mut lab), "0 published · 1 unacknowledged");
+    TestApp::new(&lab.snapshot()).expect(&["Select Shop: Has no broker"]);
+    assert_eq!(said(lab.power("gateway", true)), "1 published");
+}
+
+#[test]
 fn the_rules_of_the_dual_board_explain_themselves() {
     let mut app = running("dual-board");
     app.click("Direction both for sensors/card1 on the map");

@@ -269,7 +269,6 @@ mod tests {
         for (reason, text) in [
             (DropReason::QueueFull, "its queue is full"),
             (DropReason::SlowReader, "it does not read"),
-            (DropReason::TooLarge, "it is too large for max_packet_size"),
             (DropReason::ReservedTopic, "only the broker publishes there"),
         ] {
             let dropped = E::Dropped {
@@ -281,6 +280,15 @@ mod tests {
             };
             check_text(dropped, &format!("a/b (QoS 2) was not queued for c: {text}"), Level::Bad);
         }
+        let too_large = E::Dropped {
+            message: None,
+            client: client.clone(),
+            topic: topic.clone(),
+            qos,
+            reason: DropReason::TooLarge,
+        };
+        let text = "a/b (QoS 2) of c was not accepted: it exceeds message_size_limit";
+        check_text(too_large, text, Level::Bad);
         let dialling = E::BridgeDials { bridge: bridge(), address: String::from("h:1") };
         check_text(dialling, "up connects to h:1", Level::Normal);
         let up = |session_present| E::BridgeUp { bridge: bridge(), session_present };

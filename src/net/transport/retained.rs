@@ -36,7 +36,7 @@ impl RetainedQuery {
     /// session subscribes again, although it must [MQTT-3.8.4-3]. Unsubscribing first would work
     /// too, but would lose the queued messages.
     pub(crate) fn on_behalf_of(client: &ClientId, filters: Vec<Filter>) -> Self {
-        Self { client_id: format!("{client}-retained"), filters, silence: None }
+        Self { client_id: format!("{client}{}", ClientId::RETAINED_SUFFIX), filters, silence: None }
     }
 
     /// Returns the messages of each filter, in the order of the filters.

@@ -52,6 +52,19 @@ impl Input {
 }
 
 impl ProgramState {
+    /// Corrects the counts of a counter that sends HTTP requests. Its broker publishes for it, so a
+    /// number is published only when its request has succeeded.
+    pub(crate) fn count_only_accepted_requests(&mut self) {
+        let Some(accepted) = self.shown.number("acknowledged") else { return };
+        for count in &mut self.shown.counts {
+            match count.name {
+                "published" => count.number = accepted,
+                "unacknowledged" if count.number > 0 => count.level = Level::Pending,
+                _ => {}
+            }
+        }
+    }
+
     /// Whether it is a counter that has stopped at its limit.
     pub(crate) fn is_at_limit(&self) -> bool {
         let (_, last_event) = &self.shown.told;

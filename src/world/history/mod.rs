@@ -273,6 +273,7 @@ impl History {
             Some(Packet::ConnAck(answer))
                 if packet.outcome.arrived()
                     && !self.requests.has_one_request(*number)
+                    && !self.is_retained_query(&packet.connection)
                     && !answer.reason.is_error()
                     && matches!(dialer, Endpoint::Board(_) | Endpoint::Program(_)) =>
             {
@@ -280,12 +281,25 @@ impl History {
                 open.or_default().insert(packet.connection.client.clone(), *number);
                 self.add(cable.as_str(), entry, ChangeKind::Connected(target.as_board().cloned()));
                 if self.old_subscriptions.has_bridge(cable) {
-                    Arc::make_mut(&mut self.old_subscriptions)
-                        .record_connection(cable, answer.session_present);
+                    Arc::make_mut(&mut self.old_subscriptions).record_connection(
+                        cable,
+                        answer.session_present,
+                        entry.number,
+                    );
                 }
             }
             _ => {}
         }
+    }
+
+    /// Whether a connected program or relay only reads retained messages on this second connection.
+    fn is_retained_query(&self, connection: &Connection) -> bool {
+        let Some(client) = &connection.client else { return false };
+        let Some(owner) = client.as_str().strip_suffix(ClientId::RETAINED_SUFFIX) else {
+            return false;
+        };
+        let open = self.connections.get(connection.cable.as_str());
+        open.is_some_and(|open| open.contains_key(&Some(ClientId::new(owner))))
     }
 
     /// Adds a problem to a lane, unless it follows another one within [`BURST`].

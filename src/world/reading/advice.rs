@@ -103,7 +103,11 @@ fn in_mosquitto(
     }
     let old = &snapshot.lab.history.old_subscriptions;
     let mut rules = bridge.rules.kept(Direction::In);
-    if hop.arrival().is_some() || old.matches(&CableName::new(&bridge.name), &visit.topic) {
+    let cable = CableName::new(&bridge.name);
+    // An arrival shows a subscription, but a relay keeps even those that mosquitto would end.
+    let was_subscribed =
+        hop.arrival().is_some() && !old.has_unsubscribed(&cable, &visit.topic, visit.entry);
+    if was_subscribed || old.matches(&cable, &visit.topic) {
         Some(InMosquitto::OldSubscription)
     } else if visit.retain && rules.any(|(_, rule)| rule.remote_filter().matches(&visit.topic)) {
         Some(InMosquitto::CancelledRule)
