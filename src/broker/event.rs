@@ -302,26 +302,8 @@ impl fmt::Display for Event {
                     None => Ok(()),
                 }
             }
-            Self::Dropped {
-                message: None,
-                client,
-                topic,
-                qos,
-                reason: reason @ (DropReason::NotAllowed | DropReason::InFlight),
-            } => {
-                write!(f, "{topic} ({qos}) of {client} was not accepted: {reason}")
-            }
-            Self::Dropped { message: None, client, topic, qos, reason: DropReason::TooLarge } => {
-                write!(
-                    f,
-                    "{topic} ({qos}) of {client} was not accepted: it exceeds message_size_limit"
-                )
-            }
-            Self::Dropped { client, topic, qos, reason: reason @ DropReason::Expired, .. } => {
-                write!(f, "{topic} ({qos}) was not delivered to {client}: {reason}")
-            }
-            Self::Dropped { client, topic, qos, reason, .. } => {
-                write!(f, "{topic} ({qos}) was not queued for {client}: {reason}")
+            Self::Dropped { message, client, topic, qos, reason } => {
+                write!(f, "{topic} ({qos}) {}", drop_text(*message, client, *reason))
             }
             Self::Outdated { client, topic, newest: Some(_) } => {
                 write!(f, "{client} sent an older {topic}: subscribers get the newest again")
@@ -338,6 +320,20 @@ impl fmt::Display for Event {
             }
             Self::Delivered { client, .. } => write!(f, "{client} has acknowledged it"),
         }
+    }
+}
+
+/// The end of the sentence about a dropped message, which has no number if it was not accepted.
+fn drop_text(message: Option<MessageId>, client: &ClientId, reason: DropReason) -> String {
+    match (message, reason) {
+        (None, DropReason::NotAllowed | DropReason::InFlight) => {
+            format!("of {client} was not accepted: {reason}")
+        }
+        (None, DropReason::TooLarge) => {
+            format!("of {client} was not accepted: it exceeds message_size_limit")
+        }
+        (_, DropReason::Expired) => format!("was not delivered to {client}: {reason}"),
+        _ => format!("was not queued for {client}: {reason}"),
     }
 }
 

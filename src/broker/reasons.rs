@@ -5,6 +5,8 @@
 
 use std::fmt::{self, Display};
 
+use crate::broker::event::DropReason;
+
 /// Declares an enum whose variants each have one text. `parse` finds the variant of a whole text.
 macro_rules! reasons {
     ($(#[$about:meta])* $name:ident { $($variant:ident => $text:literal,)+ }) => {
@@ -83,6 +85,15 @@ reasons! {
     ConnectFailure {
         Refused => "connection refused",
         NoAnswer => "no answer",
+    }
+}
+
+impl DropReason {
+    /// Why a broker has refused a message, if it has closed a connection with this text for that.
+    pub(crate) fn of_ending(text: &str) -> Option<Self> {
+        [Self::Store, Self::Memory, Self::BridgeFull]
+            .into_iter()
+            .find(|reason| reason.to_string() == text)
     }
 }
 

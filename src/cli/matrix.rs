@@ -201,5 +201,6 @@ fn play_trial(
         return Ok(Err(why));
     }
     script_run.play(steps)?;
-    Ok(Ok(script_run.report(name, &[], &[], SETTLE_TIME)?))
+    let (report, _) = script_run.report(name, &[], &[], SETTLE_TIME)?;
+    Ok(Ok(report))
 }

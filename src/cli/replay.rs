@@ -24,7 +24,7 @@ use super::script::trace_files::TraceSink;
 use super::windows::SimWindows;
 use crate::conf::text_file;
 use crate::files::folder::Folder;
-use crate::report::{Report, StepReport};
+use crate::report::{Report, StepReport, Supplement};
 use crate::run::explore::{Attempt, FalseClaims, repair_and_judge};
 use crate::run::player::{ScriptTarget, VirtualTime, WaitFor};
 use crate::run::spec::{ManualStep, RunSpec};
@@ -106,7 +106,8 @@ pub(super) fn play(
     let spinner = terminal::spinner();
     let mut run = RecordedRun { sim_run, trace_sink: trace_sink.clone(), long_run, spinner };
     let report = if spec.steps.is_some() {
-        run.play_schedule(system, spec)
+        let report = run.play_schedule(system, spec);
+        (report, Supplement::of(&run.sim_run.world_mut().snapshot()))
     } else {
         let Ok(report) = run.play_script(system, &spec.manual_steps, not_done);
         report
@@ -160,7 +161,7 @@ impl RecordedRun {
         system: &System,
         manual_steps: &[ManualStep],
         not_done: NotDone,
-    ) -> Result<Report, Infallible> {
+    ) -> Result<(Report, Supplement), Infallible> {
         let spinner = Some(self.spinner.clone());
         let mut script_run = ScriptRun::begin(self, spinner)?;
         script_run.not_done = not_done;

@@ -27,7 +27,7 @@ use crate::conf::mosquitto::without_passwords;
 use crate::engine::mosquitto_conf::{Replacements, derive_conf};
 use crate::engine::{free_ports, mosquitto};
 use crate::files::folder::Folder;
-use crate::report::Report;
+use crate::report::{Report, Supplement};
 use crate::system::System;
 use crate::text::visible;
 use crate::world::live::data::last_use::LastUse;
@@ -100,7 +100,7 @@ fn play_script(
     system: &System,
     shows_ports: bool,
     by_hand: Option<StepInput>,
-) -> anyhow::Result<Report> {
+) -> anyhow::Result<(Report, Supplement)> {
     let spinner = if by_hand.is_some() { ProgressBar::hidden() } else { terminal::spinner() };
     let mut script_run = ScriptRun::begin(target, Some(spinner))?;
     if let Some(why) = script_run.player.start_error() {

@@ -259,7 +259,8 @@ impl Watcher {
         report.notes.extend(self.watched.unreachable.values().map(cause_note));
         self.trace_sink.finish();
         self.watched.stop();
-        self.printer.verdict(&report, &mut self.out).map_err(output_closed)?;
+        let text = report.text_with(&self.ledger.final_account(), terminal::width());
+        self.printer.verdict(&text, &mut self.out).map_err(output_closed)?;
         Ok(exit_code(report.ruling))
     }
 }
@@ -298,8 +299,7 @@ impl EntryPrinter {
         }
     }
 
-    fn verdict(&self, report: &VerdictReport, out: &mut dyn Write) -> io::Result<()> {
-        let text = report.text_within(terminal::width());
+    fn verdict(&self, text: &str, out: &mut dyn Write) -> io::Result<()> {
         match self {
             // Standard output contains only JSON.
             Self::Json(_) => output::stderr().write_all(text.as_bytes())?,

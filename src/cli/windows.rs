@@ -231,9 +231,10 @@ fn open_next(
 /// The command line that opens a choice. Unsaved work keeps the engine that all boards have now.
 fn next_arguments(next: &gui::Choice, engines: &[EngineOverride]) -> Vec<String> {
     let scenario = next.scenario.as_str();
+    let seed = RunSpec::WINDOW_SEED.to_string();
     let words: &[&str] = match next.mode {
         gui::Mode::Real => &[scenario],
-        gui::Mode::Simulated => &["sim", scenario, "--windows", "--by-hand"],
+        gui::Mode::Simulated => &["sim", scenario, "--windows", "--by-hand", "--seed", &seed],
         gui::Mode::Lesson => &["lesson", scenario],
     };
     let mut arguments: Vec<_> = words.iter().map(ToString::to_string).collect();

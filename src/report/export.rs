@@ -113,7 +113,7 @@ pub(crate) async fn report(snapshot: &Snapshot) -> String {
         verdict: VerdictReport::from(&verdict),
         detail: Some(detail),
     };
-    html::page(&report, snapshot.epoch.offset())
+    html::page_of_run(&report, &snapshot.lab.account, snapshot.epoch.offset())
 }
 
 /// One row for each PUBLISH in the trace, as CSV. The note of the first row says what the file

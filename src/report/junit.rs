@@ -10,6 +10,7 @@ use super::Report;
 use super::ladder;
 use crate::conf::scenario::BreachKind;
 use crate::text::is_control;
+use crate::verdict::account::Account;
 
 /// The promises that hold for every scenario.
 const PROMISES: [(BreachKind, &str); 9] = [
@@ -29,12 +30,17 @@ const PROMISES: [(BreachKind, &str); 9] = [
 /// # Panics
 /// Never: memory can be written.
 pub fn xml(report: &Report) -> String {
+    xml_with(report, &Account::default())
+}
+
+/// The same, with the account in the output of the promises. It fails no test case.
+pub(crate) fn xml_with(report: &Report, account: &Account) -> String {
     let mut document = quick_junit::Report::new(clean(&report.scenario));
     document.set_time(Duration::from_secs_f64(report.seconds));
     document.add_test_suite(suite(report, "steps", steps(report)));
     document.add_test_suite(suite(report, "expectations", expectations(report)));
     let mut promises = suite(report, "promises", promises(report));
-    promises.set_system_out(system_out(report));
+    promises.set_system_out(system_out(report, account));
     document.add_test_suite(promises);
     document.to_string().expect("memory can be written")
 }
@@ -131,7 +137,7 @@ fn promises(report: &Report) -> Vec<TestCase> {
     PROMISES.iter().map(promise_case).collect()
 }
 
-fn system_out(report: &Report) -> String {
+fn system_out(report: &Report, account: &Account) -> String {
     let counts = report.verdict.counts;
     let counts = format!(
         "{} published, {} bridged, {} delivered",
@@ -141,7 +147,9 @@ fn system_out(report: &Report) -> String {
     let findings = report.findings.iter().map(|finding| {
         format!("{} {}: {}: {}", finding.severity, finding.id, finding.file, finding.message)
     });
-    clean_lines(std::iter::once(counts).chain(notes).chain(findings))
+    let account =
+        super::account::lines(account).into_iter().map(|(word, text)| format!("{word}: {text}"));
+    clean_lines(std::iter::once(counts).chain(account).chain(notes).chain(findings))
 }
 
 #[cfg(test)]

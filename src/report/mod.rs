@@ -2,6 +2,7 @@
 //!
 //! This file has the [`Report`] of one run of a scenario, and its text for a terminal.
 
+mod account;
 pub mod detail;
 pub mod entry_text;
 pub(crate) mod export;
@@ -31,11 +32,15 @@ pub mod routes;
 pub(crate) mod trials;
 pub mod verdict;
 
+use std::sync::Arc;
+
 use serde::Serialize;
 
 use crate::lint::Finding;
 use crate::text::{brief, counted, table, visible};
 use crate::verdict::Ruling;
+use crate::verdict::account::{Account, Outcome};
+
 use detail::Detail;
 pub use verdict::VerdictReport;
 
@@ -81,7 +86,55 @@ pub struct ExpectationReport {
     pub why: Option<String>,
 }
 
+/// What the report of a run says besides the released fields of [`Report`].
+#[derive(Debug, Clone, Default, Serialize)]
+pub(crate) struct Supplement {
+    pub account: Arc<Account>,
+    /// A sentence for each part that has stayed disconnected without a fault.
+    #[serde(skip)]
+    pub disconnected: Vec<String>,
+}
+
+impl Supplement {
+    #[cfg(feature = "live")]
+    pub(crate) fn of(snapshot: &crate::world::Snapshot) -> Self {
+        let parts = snapshot.disconnected_parts().into_iter().map(|part| part.sentence);
+        let pair = snapshot
+            .unserved_pair()
+            .map(|(machine, _)| format!("nobody serves: `{machine}` waits for its partner"));
+        Self {
+            account: Arc::clone(&snapshot.lab.account),
+            disconnected: parts.chain(pair).collect(),
+        }
+    }
+
+    /// What the last line adds to its result: "; 50 missed, 1 duplicated".
+    fn in_short(&self) -> String {
+        let mut clauses = Vec::from_iter(self.account.counts_text(&Outcome::WARNINGS));
+        clauses.extend(self.disconnected.first().map(visible));
+        if let [_, others @ ..] = &self.disconnected[..]
+            && !others.is_empty()
+        {
+            clauses.push(format!("{} without a connection", counted(others.len(), "more part")));
+        }
+        clauses.iter().map(|clause| format!("; {clause}")).collect()
+    }
+}
+
 impl Report {
+    /// The report as JSON, with the key `account`.
+    #[cfg(feature = "live")]
+    pub(crate) fn json_with(&self, supplement: &Supplement) -> String {
+        #[derive(Serialize)]
+        struct Whole<'a> {
+            #[serde(flatten)]
+            report: &'a Report,
+            #[serde(flatten)]
+            supplement: &'a Supplement,
+        }
+        json(&Whole { report: self, supplement })
+    }
+
     /// The overall result. It is incomplete if nothing failed but some packets were not seen.
     pub fn ruling(&self) -> Ruling {
         let failed = self.steps.iter().any(|step| step.failed.is_some())
@@ -96,6 +149,14 @@ impl Report {
 
     /// The report for a terminal, with lines of this many characters if that is known.
     pub fn text_within(&self, terminal_width: Option<usize>) -> String {
+        self.text_with(&Supplement::default(), terminal_width)
+    }
+
+    pub(crate) fn text_with(
+        &self,
+        supplement: &Supplement,
+        terminal_width: Option<usize>,
+    ) -> String {
         let rows = self.expectations.iter().map(|expectation| {
             let verdict = if expectation.kept { "kept" } else { "broken" };
             let why = expectation
@@ -107,7 +168,7 @@ impl Report {
         });
         let lines = table(&rows.collect::<Vec<_>>());
         let mut text: String = self.failed_steps().chain(lines).map(|line| line + "\n").collect();
-        text.push_str(&self.verdict.text_within(terminal_width));
+        text.push_str(&self.verdict.text_with(&supplement.account, terminal_width));
         let kept = self.expectations.iter().filter(|expectation| expectation.kept).count();
         let all = self.expectations.len();
         let steps = self.steps_in_short();
@@ -118,8 +179,9 @@ impl Report {
         };
         let name = visible(&self.scenario);
         let seconds = self.seconds;
+        let more = supplement.in_short();
         text += &format!(
-            "{verdict}: {name}, {steps}, {kept} of {all} expectations kept, {seconds:.1} s\n"
+            "{verdict}: {name}, {steps}, {kept} of {all} expectations kept, {seconds:.1} s{more}\n"
         );
         text
     }

@@ -7,6 +7,7 @@ use super::{ExpectationReport, counts_text, ladder};
 use crate::compat::markers::cause_in;
 use crate::conf::scenario::BreachKind;
 use crate::text::visible;
+use crate::verdict::account::{Account, Outcome};
 use crate::verdict::ladder::Ladder;
 use crate::verdict::{Counts, Ruling, Verdict};
 
@@ -96,12 +97,22 @@ impl VerdictReport {
     /// For a terminal: a summary, each breach with its ladder, and the notes. `width` is the number
     /// of characters in a line, if it is known.
     pub fn text_within(&self, width: Option<usize>) -> String {
+        self.text_with(&Account::default(), width)
+    }
+
+    /// The same, with what the subscribers have not got exactly once.
+    pub(crate) fn text_with(&self, account: &Account, width: Option<usize>) -> String {
         let mut text = String::new();
         let Counts { published, bridged, delivered, .. } = self.counts;
         let sum = format!("{published} published, {bridged} bridged, {delivered} delivered");
         let line = match self.ruling {
             Ruling::Kept if published + delivered == 0 => {
                 format!("nothing was published, so nothing was checked: {sum}")
+            }
+            Ruling::Kept
+                if account.count(Outcome::Missed) + account.count(Outcome::Duplicated) > 0 =>
+            {
+                format!("kept    every promise of MQTT, which allows the above: {sum}")
             }
             Ruling::Kept => format!("kept    every promise: {sum}"),
             Ruling::Broken => {
@@ -111,6 +122,9 @@ impl VerdictReport {
         };
         for cause in self.notes.iter().filter_map(|note| cause_in(note)) {
             text += &format!("  cause   {}\n", visible(cause));
+        }
+        for (word, sentence) in super::account::lines(account) {
+            text += &format!("  {word:7} {sentence}\n");
         }
         text += &format!("  {line}\n");
         for breach in &self.breaches {

@@ -13,12 +13,13 @@ use serde::{Deserialize, Serialize};
 
 use super::Endpoint;
 use crate::broker::StateChange;
+use crate::broker::acl::Acl;
 use crate::broker::inventory::PayloadDigest;
 use crate::conf::Engine;
 use crate::conf::rumqttd::{MAX_RETAINED, Refusal};
 use crate::conf::scenario::BreachKind;
 use crate::mqtt::{ClientId, Filter};
-use crate::system::{CableName, HostName, NodeName, System};
+use crate::system::{Broker, CableName, HostName, NodeName, System};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -114,6 +115,32 @@ pub(crate) struct SystemFacts {
     /// The brokers that run outside the lab, and have clients that it does not see.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub remote: BTreeSet<HostName>,
+    /// The built-in programs that subscribe.
+    #[serde(default)]
+    pub subscribers: BTreeMap<NodeName, SubscriberFacts>,
+    /// The bridges between peers.
+    #[serde(default)]
+    pub peer_links: BTreeSet<CableName>,
+    #[serde(default)]
+    pub cluster_nodes: BTreeSet<HostName>,
+    /// The ACLs of native brokers. The others are in an event of their own.
+    #[serde(default)]
+    pub access_lists: BTreeMap<HostName, Acl>,
+    /// The `max_queued_messages` of each mosquitto that has such a limit.
+    #[serde(default)]
+    pub queue_limits: BTreeMap<HostName, u64>,
+    /// The brokers that have `queue_qos0_messages`.
+    #[serde(default)]
+    pub queue_qos0: BTreeSet<HostName>,
+}
+
+/// What the settings of a program say about its session.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SubscriberFacts {
+    pub client: ClientId,
+    pub filters: BTreeSet<Filter>,
+    /// Its board, if that is a spare one, which may leave the system.
+    pub spare_board: Option<HostName>,
 }
 
 /// What a relay has not brought across.
@@ -161,6 +188,19 @@ impl SystemFacts {
         let mut facts = Self::default();
         let own_programs = system.programs().filter(|(.., program)| !program.setup.is_built_in());
         facts.own_programs.extend(own_programs.map(|(_, name, _)| name.clone()));
+        for (index, name, program) in system.programs() {
+            let settings = &program.setup.facts;
+            if program.setup.is_built_in() && !settings.subscribes.is_empty() {
+                let client = settings.session.client_id.clone();
+                let filters =
+                    settings.subscribes.iter().map(|(filter, _)| filter.clone()).collect();
+                let host = &system.hosts[index.host];
+                let spare_board = if host.spare { Some(host.name.clone()) } else { None };
+                facts
+                    .subscribers
+                    .insert(name.clone(), SubscriberFacts { client, filters, spare_board });
+            }
+        }
         for (_, host, broker) in system.brokers() {
             facts.packet_limits.insert(host.name.clone(), broker.settings.limits.max_packet_size);
             if broker.engine == Engine::Rumqttd {
@@ -170,12 +210,34 @@ impl SystemFacts {
                 facts.remote.insert(host.name.clone());
                 continue;
             }
+            facts.add_routing(&host.name, broker);
             // A broker with a standby may get its state back from it.
             if !broker.settings.persistence && broker.settings.standby.is_none() {
                 facts.without_persistence.insert(host.name.clone());
             }
         }
         facts
+    }
+
+    /// Adds the settings that decide who gets the messages of a broker.
+    fn add_routing(&mut self, board: &HostName, broker: &Broker) {
+        let settings = &broker.settings;
+        let peers = settings.bridges.iter().filter(|bridge| bridge.peer);
+        self.peer_links.extend(peers.map(|bridge| CableName::new(&bridge.name)));
+        if settings.cluster.is_some() {
+            self.cluster_nodes.insert(board.clone());
+        }
+        if broker.engine == Engine::Native
+            && let Some(acl) = &settings.access.common.acl
+        {
+            self.access_lists.insert(board.clone(), acl.clone());
+        }
+        if broker.engine == Engine::Mosquitto && settings.limits.max_queued_messages > 0 {
+            self.queue_limits.insert(board.clone(), settings.limits.max_queued_messages as u64);
+        }
+        if settings.limits.queue_qos0_messages {
+            self.queue_qos0.insert(board.clone());
+        }
     }
 
     pub(crate) fn is_remote(&self, broker: &Endpoint) -> bool {

@@ -288,8 +288,9 @@ impl App {
 
     /// Shows the verdict as if all faults were repaired now.
     fn show_verdict(&mut self) {
-        let (verdict, reason) = self.timeline.conclusion();
-        let mut text = VerdictReport::from(&*verdict).text_within(None);
+        let (snapshot, reason) = self.timeline.after_repairs();
+        let mut text =
+            VerdictReport::from(&*snapshot.verdict).text_with(&snapshot.lab.account, None);
         if let Some(reason) = reason {
             text = format!("the system is still busy: {reason}\n{text}");
         }

@@ -39,9 +39,6 @@ pub(crate) enum Cause {
     InMemory,
     /// A broker has discarded its queue for another node of its cluster.
     NodeRemoved,
-    /// A broker has accepted a message while a bridge that should fetch it had no subscription
-    /// there.
-    NotSubscribed,
     /// A standby has held messages of text clients, and has not taken over.
     LinesDropped,
     /// rumqttd has ended.
@@ -424,7 +421,6 @@ impl Cause {
                 | Self::WaitsForPartner
                 | Self::ClosedAgain
                 | Self::PacketLimit
-                | Self::NotSubscribed
                 | Self::LinesDropped
                 | Self::NoDisk
                 | Self::CutHandshake
@@ -541,7 +537,6 @@ impl Cause {
             }
             Self::Crashed
             | Self::DiskErased
-            | Self::NotSubscribed
             | Self::Refused
             | Self::SubscriptionRefused
             | Self::LeftOpen

@@ -12,6 +12,7 @@
 //!
 //! `tracker`, `protocol`, `clients` and `ledger` may each use only those before them.
 
+pub(crate) mod account;
 mod breach;
 mod causes;
 mod clients;

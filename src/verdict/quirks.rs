@@ -17,18 +17,26 @@ pub(super) enum Quirk {
     /// It sends at most [`MAX_RETAINED`](crate::conf::rumqttd::MAX_RETAINED) retained messages for
     /// a filter.
     LimitsRetained,
+    /// It queues QoS 0 messages for a persistent session, whatever its config file says.
+    QueuesQos0,
 }
 
-const OF_RUMQTTD: [Quirk; 5] = [
+const OF_RUMQTTD: [Quirk; 6] = [
     Quirk::ReusesPacketIds,
     Quirk::ForgetsHandshakes,
     Quirk::NoDisk,
     Quirk::RetainedOnlyOnce,
     Quirk::LimitsRetained,
+    Quirk::QueuesQos0,
 ];
 
 impl SystemFacts {
     pub(super) fn has_quirk(&self, broker: &Endpoint, quirk: Quirk) -> bool {
         self.is_rumqttd(broker) && OF_RUMQTTD.contains(&quirk)
+    }
+
+    pub(super) fn queues_qos0(&self, broker: &Endpoint) -> bool {
+        self.has_quirk(broker, Quirk::QueuesQos0)
+            || broker.as_board().is_some_and(|board| self.queue_qos0.contains(board))
     }
 }

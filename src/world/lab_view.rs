@@ -19,6 +19,7 @@ use crate::mqtt::ClientId;
 use crate::system::{CableName, HostName, NodeName};
 use crate::text::{shortened, visible};
 use crate::trace::{Connection, PacketEvent};
+use crate::verdict::account::Account;
 use crate::verdict::journey::Journeys;
 use crate::verdict::ledger::Totals;
 use crate::verdict::{Breach, Client, Diagnosis};
@@ -35,6 +36,8 @@ pub struct LabView {
     /// The ways of the messages, as far as packets show them.
     /// [`Snapshot::follower`](super::Snapshot::follower) adds the rest.
     pub(crate) journeys: Journeys,
+    /// What each subscriber got, at the time of the verdict.
+    pub(crate) account: Arc<Account>,
     /// The bridges that are cut because of a loop, each with the note that says so.
     pub(crate) loop_cuts: BTreeMap<CableName, Arc<str>>,
     /// The first packet that a cable holds, for each connection and direction.

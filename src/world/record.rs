@@ -22,6 +22,7 @@ use crate::system::System;
 use crate::system::name::{CableName, HostName};
 use crate::trace::fact::{Conclusion, Fact, SystemFacts};
 use crate::trace::{Endpoint, Entry, Event, Trace, TraceBuilder};
+use crate::verdict::account::Account;
 use crate::verdict::ledger::Ledger;
 use crate::verdict::{
     Breach, Cause, Diagnosis, RetainedTopics, Verdict, disagreements, judge, stale_retained,
@@ -33,6 +34,11 @@ use crate::world::reading::consistency;
 /// The limit of the loop protection, unless the scenario sets `fuse`: how often a message may come
 /// back to a broker before the bridge that brings it is cut.
 const DEFAULT_FUSE: u32 = 20;
+
+/// The account searches for each message that is on its way. With more than this number, it is
+/// renewed less often, so that it takes a small and steady part of the time.
+const LONG_QUEUE: u32 = 1_000;
+const PAUSE_PER_MESSAGE: Duration = Duration::from_micros(300);
 
 /// The boards whose brokers must keep their retained messages through any restart. A broker that
 /// imitates mosquitto may lose what it has not saved yet.
@@ -66,6 +72,10 @@ pub(super) struct WorldRecord {
     /// All diagnoses of the ledger at the last verdict.
     causes: Arc<[Diagnosis]>,
     verdict: Arc<Verdict>,
+    account: Arc<Account>,
+    /// The account is renewed with the verdict, but not before this time.
+    account_due: Duration,
+    is_account_behind: bool,
     /// The number of the newest entry that the verdict covers.
     judged: u64,
     /// A final verdict stands until [`WorldRecord::reopen_verdict`].
@@ -113,6 +123,7 @@ impl WorldRecord {
         self.console.record(&self.ledger.as_received(&entry), &self.ledger);
         if let Some(verdict) = self.ledger.verdict_given_by(&entry) {
             self.set_verdict(verdict);
+            self.account = self.ledger.final_account();
             self.is_final = true;
         }
         entry
@@ -121,7 +132,9 @@ impl WorldRecord {
     /// Whether the trace has entries that the verdict does not cover, or time decides about a
     /// message on its way or about a client's mistake. A final verdict is never stale.
     pub(super) fn is_verdict_stale(&self) -> bool {
-        let is_under_way = self.verdict.counts.under_way > 0;
+        let is_under_way = self.verdict.counts.under_way > 0
+            || self.is_account_behind
+            || self.ledger.is_account_undecided();
         let is_waiting = self.ledger.clients.is_waiting(self.ledger.now());
         self.has_unjudged_entries() || (!self.is_final && (is_under_way || is_waiting))
     }
@@ -145,6 +158,12 @@ impl WorldRecord {
     pub(super) fn judge(&mut self, known_until: Duration) {
         self.ledger.advance_time(known_until);
         self.set_verdict(Arc::new(judge(&self.ledger, false)));
+        let open = self.ledger.messages_on_their_way();
+        self.is_account_behind = open > LONG_QUEUE && known_until < self.account_due;
+        if !self.is_account_behind {
+            self.account = Arc::new(self.ledger.account());
+            self.account_due = known_until + PAUSE_PER_MESSAGE * open;
+        }
     }
 
     /// The event that gives the final verdict on everything so far. That verdict stands until the
@@ -161,6 +180,11 @@ impl WorldRecord {
         let remarks = snapshot.programs().flat_map(|(_, program)| snapshot.remarks_on(program));
         notes.extend(remarks.map(cause_note));
         notes.extend(snapshot.connection_causes(&self.ledger.diagnoses()).iter().map(cause_note));
+        // The snapshot's account may be older than its programs' numbers.
+        if !snapshot.unpublished_numbers(&self.account).is_empty() {
+            let unpublished = snapshot.unpublished_numbers(&self.ledger.account());
+            notes.extend(unpublished.iter().map(|numbers| cause_note(numbers.sentence())));
+        }
         Fact::Concluded(Conclusion { is_settled, breaches, notes }).into()
     }
 
@@ -245,6 +269,7 @@ impl WorldRecord {
                 topics: view::topics(system, hosts),
                 history: self.history.clone(),
                 journeys: self.ledger.journeys(),
+                account: Arc::clone(&self.account),
                 loop_cuts: self.loop_cuts.clone(),
                 held,
                 breaches: Vec::new(),

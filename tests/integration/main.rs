@@ -4,6 +4,7 @@ mod common;
 #[path = "../../src/testing/sample.rs"]
 mod sample;
 
+mod account;
 mod advice;
 mod advice_in_mosquitto;
 mod answer_shape;

@@ -21,7 +21,7 @@ use crate::cli::process::terminal;
 use crate::report::detail::{Detail, Topology};
 use crate::report::history::RunHistory;
 use crate::report::jsonl::Header;
-use crate::report::{self, Report, html, junit, message_path};
+use crate::report::{Report, Supplement, html, junit, message_path};
 use crate::system::System;
 use crate::verdict::Ruling;
 
@@ -82,7 +82,7 @@ impl ReportArgs {
     /// packets are missing in the trace.
     pub(in crate::cli) fn show(
         &self,
-        mut report: Report,
+        (mut report, supplement): (Report, Supplement),
         system: &System,
         real: &RealSystem,
         history: Option<RunHistory>,
@@ -91,10 +91,12 @@ impl ReportArgs {
         real.judge(&mut report);
         let width = if self.output.is_none() { terminal::width() } else { None };
         self.write(&mut report, system, history, offset, |format, report| match format {
-            Format::Text => format!("{}{}\n", report.text_within(width).trim_end(), real.caveat()),
-            Format::Json => report::json(report),
-            Format::Junit => junit::xml(report),
-            Format::Html => html::page(report, offset),
+            Format::Text => {
+                format!("{}{}\n", report.text_with(&supplement, width).trim_end(), real.caveat())
+            }
+            Format::Json => report.json_with(&supplement),
+            Format::Junit => junit::xml_with(report, &supplement.account),
+            Format::Html => html::page_of_run(report, &supplement.account, offset),
         })?;
         Ok(exit_code(report.ruling()))
     }

@@ -11,7 +11,7 @@ use indicatif::ProgressBar;
 use super::console_output::ConsoleOutput;
 use crate::cli::process::output::errln;
 use crate::conf::scenario::{BreachKind, Condition, Expectation, Step};
-use crate::report::{ExpectationReport, Report, StepReport, VerdictReport};
+use crate::report::{ExpectationReport, Report, StepReport, Supplement, VerdictReport};
 use crate::run::explore::Attempt;
 use crate::run::player::{Progress, ScriptPlayer, ScriptTarget};
 use crate::system::{HostName, System};
@@ -126,7 +126,10 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
     }
 
     /// Makes the report on a run of this system, with its expectations.
-    pub(in crate::cli) fn report_on(mut self, system: &System) -> Result<Report, T::Error> {
+    pub(in crate::cli) fn report_on(
+        mut self,
+        system: &System,
+    ) -> Result<(Report, Supplement), T::Error> {
         self.wait_for_programs()?;
         self.report(system.name.clone(), &system.expectations, &system.breaches, SETTLE_TIME)
     }
@@ -165,7 +168,7 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
         expectations: &[Expectation],
         breaches: &[BreachKind],
         settle: Duration,
-    ) -> Result<Report, T::Error> {
+    ) -> Result<(Report, Supplement), T::Error> {
         if let Some(spinner) = &self.spinner {
             spinner.set_prefix("wait for the last messages");
         }
@@ -194,7 +197,7 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
         if !passed && self.spinner.is_some() {
             print_output(&outcome.snapshot);
         }
-        Ok(Report {
+        let report = Report {
             scenario,
             passed,
             seconds: self.seconds(),
@@ -203,7 +206,8 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
             expectations,
             verdict,
             detail: None,
-        })
+        };
+        Ok((report, Supplement::of(&outcome.snapshot)))
     }
 }
 

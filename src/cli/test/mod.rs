@@ -199,7 +199,7 @@ fn play(
     let snapshot = Arc::clone(&run.player.snapshot);
     tester.results.diagnoses = Arc::clone(&snapshot.lab.causes);
     let results = &tester.results;
-    let report = run.report("test".to_owned(), &[], &[], Duration::ZERO)?;
+    let (report, _) = run.report("test".to_owned(), &[], &[], Duration::ZERO)?;
     let report = trials::report(report, results);
     if results.failure.is_some() {
         print_output(&snapshot);

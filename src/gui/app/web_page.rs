@@ -372,10 +372,6 @@ impl Page {
     }
 }
 
-/// In simulated time, the seed decides which client connects first. With this one, the worker of
-/// `primary-backup` has subscribed when its sensor begins.
-const BUILTIN_SEED: u64 = 3;
-
 /// The run of a built-in scenario or lesson.
 fn builtin_run(scenario: &str, mode: Mode) -> Result<RunSpec, String> {
     let unknown = || format!("there is no scenario {scenario}");
@@ -383,7 +379,7 @@ fn builtin_run(scenario: &str, mode: Mode) -> Result<RunSpec, String> {
         let folder = Folder::builtin_lesson(scenario).ok_or_else(unknown)?;
         return Ok(lesson::run(folder));
     }
-    Ok(RunSpec::new(Folder::builtin(scenario).ok_or_else(unknown)?, BUILTIN_SEED)
+    Ok(RunSpec::new(Folder::builtin(scenario).ok_or_else(unknown)?, RunSpec::WINDOW_SEED)
         .with_steps(Vec::new()))
 }
 

@@ -10,6 +10,7 @@ use egui::Ui;
 use lucide_icons::Icon;
 
 use super::FrameContext;
+use super::account;
 use super::notice::Notice;
 use super::notice_line::Action;
 use crate::conf::scenario::{Condition, Step, StepAction};
@@ -23,6 +24,7 @@ use crate::system::Command;
 use crate::system::command::to_command;
 use crate::system::run_control::{RunControl, Speed};
 use crate::text::counted;
+use crate::verdict::account::Outcome;
 use crate::world::Snapshot;
 use crate::world::condition::holds;
 use std::path::PathBuf;
@@ -120,10 +122,18 @@ impl Demos {
     pub(super) fn notice(&self, snapshot: &Snapshot, verdict: &str) -> Option<Notice> {
         let demo = self.demo.as_ref()?;
         let sentence = demo.sentence.clone();
+        let exceptions = account::sentences(
+            &snapshot.system,
+            &snapshot.lab.account,
+            &Outcome::WARNINGS,
+            account::FEW,
+        );
         let notice = match &demo.problem {
             Some(problem) => {
+                let exceptions = exceptions.map(|text| text + " ").unwrap_or_default();
                 let text = format!(
-                    "{problem}. If you have changed the files, click \"Reset\" and play it again."
+                    "{problem}. {exceptions}If you have changed the files, click \"Reset\" and \
+                     play it again."
                 );
                 Notice::new(Level::Bad, text).titled("The demo stops here:")
             }
@@ -134,6 +144,8 @@ impl Demos {
             None if demo.has_settled => {
                 let last =
                     if has_sentences(demo.script.steps()) { sentence } else { counts(snapshot) };
+                // The script's last sentence may claim what a changed setting has made false.
+                let last = exceptions.unwrap_or(last);
                 Notice::new(Level::Normal, format!("{last} Result: {verdict}.").trim_start())
                     .titled("The demo is over.")
             }
@@ -207,19 +219,14 @@ fn progress(steps: &[Step], sentence_step: usize) -> String {
     format!("Step {} of {}.", count(&steps[..=sentence_step]), count(steps))
 }
 
-/// How many numbers the programs have published and received.
+/// How many messages the programs have published, and how many have arrived.
 fn counts(snapshot: &Snapshot) -> String {
-    let sum = |name| {
-        snapshot.programs().filter_map(|(_, program)| program.state.shown.number(name)).sum::<u64>()
-    };
-    match sum("published") {
-        0 => String::new(),
-        published => format!(
-            "The publishers sent {}, and the subscribers received {}.",
-            counted(published, "number"),
-            sum("received")
-        ),
+    let account = &snapshot.lab.account;
+    if account.published == 0 {
+        return String::new();
     }
+    let messages = counted(account.published, "message");
+    format!("The publishers sent {messages}, and the subscribers received {}.", account.received())
 }
 
 /// Whether the system has a script that can be played now. A simulated run may play it by itself.
@@ -451,13 +458,47 @@ mod tests {
                 .filter(|expected| !holds(&expected.condition, &snapshot))
                 .collect();
             assert!(unmet.is_empty(), "{name}: {unmet:?}");
+            let cx = crate::gui::fixtures::context(&snapshot);
+            let header = crate::gui::lab::verdict::Verdict::of(
+                &cx,
+                &cx.lab.account,
+                &[],
+                &[],
+                |_, holds| holds,
+            );
+            // These two show on purpose how numbers are lost, and how a repeated request duplicates one.
+            let shows =
+                |count| snapshot.programs().any(|(_, it)| it.state.shown.number(count) > Some(0));
+            assert_eq!(shows("missing"), *name == "backup-by-programs");
+            assert_eq!(shows("doubled"), *name == "gateway");
+            assert_eq!(
+                header.level != Level::Good,
+                shows("missing") || shows("doubled"),
+                "{header:?}"
+            );
             if *name == "primary-backup" {
                 assert_eq!(
                     counts(&snapshot),
-                    "The publishers sent 250 numbers, and the subscribers received 250."
+                    "The publishers sent 250 messages, and the subscribers received 250."
                 );
             }
         }
+    }
+
+    #[test]
+    fn a_demo_that_a_wrong_setting_stops_says_who_has_missed_how_many() {
+        let mut folder = Folder::builtin("counting").expect("built in");
+        folder.files.get_mut("board1.conf").expect("a file").push_str("cleansession true\n");
+        let (notice, snapshot) = play(folder);
+        let (_, tally) =
+            snapshot.program(&crate::system::NodeName::new("tally2")).expect("a tally");
+        let missed = 150 - tally.state.shown.number("received").expect("a count");
+        assert!(
+            notice.text.contains(&format!("Tally 2 missed {missed} of 150")),
+            "{}",
+            notice.text
+        );
+        assert!(notice.text.contains("has a clean session") && snapshot.verdict.is_kept());
     }
 
     #[test]
@@ -470,7 +511,7 @@ mod tests {
         assert_eq!(notice.title, "The demo is over.");
         assert_eq!(
             notice.text,
-            "The publishers sent 5 numbers, and the subscribers received 5. Result: fine."
+            "The publishers sent 5 messages, and the subscribers received 5. Result: fine."
         );
     }
 }

@@ -1,6 +1,7 @@
 //! Chooses the [`Callout`]s that tell the [`Fate`] of a message, and carries out their buttons. Two
 //! subjects are followed: the user's last click or message, and the sensor of the first wrong tile.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use egui::Ui;
@@ -20,6 +21,7 @@ use crate::program::Origin;
 use crate::run::story::{Fate, Subject, Tone};
 use crate::system::{CableName, NodeName};
 use crate::trace::names;
+use crate::verdict::account::Account;
 use crate::verdict::journey::HopState;
 use crate::world::Snapshot;
 use crate::world::is_at_rest;
@@ -34,9 +36,11 @@ pub(super) struct Fates {
     /// The last click, and the sensor of the first wrong tile.
     subjects: [Option<Subject>; 2],
     /// The fates of the subjects, as they were last read from the trace.
-    pub latest: Vec<Fate>,
+    latest: Vec<Fate>,
     /// The number of the last trace entry, and how many packets were held, when the trace was last read.
     read_state: (u64, usize),
+    /// The account at that time. It may change without a new entry.
+    read_account: Arc<Account>,
     /// When the trace was last read, in the time of egui.
     read_at: f64,
     /// The fates whose callouts the user has closed, each by the time at which it began.
@@ -63,7 +67,10 @@ impl Fates {
         let subjects = [click, wrong_sensor];
         let state = (cx.entries.last_number(), cx.lab.held.len());
         let time = ui.input(|input| input.time);
-        if subjects == self.subjects && state == self.read_state {
+        if subjects == self.subjects
+            && state == self.read_state
+            && self.read_account == cx.lab.account
+        {
             return;
         }
         // A new click is followed at once, and any other change only after `READ_EVERY`.
@@ -80,6 +87,7 @@ impl Fates {
         self.closed.retain(|began| self.latest.iter().any(|fate| fate.began == *began));
         self.subjects = subjects;
         self.read_state = state;
+        self.read_account = Arc::clone(&cx.lab.account);
         self.read_at = time;
     }
 }
@@ -144,7 +152,7 @@ impl Lab {
     /// Offers to publish a state again if a tile stays wrong, although a new message would reach it now.
     pub(super) fn republish_notice(&self, cx: &ViewContext) -> Option<Notice> {
         // While a message is held or on its way, the tile may still become right by itself.
-        let is_held = cx.cables.iter().any(|cable| !cable.held.is_empty());
+        let is_held = super::verdict::is_held_in_cable(cx);
         if self.verdict.level != Level::Bad || is_held || self.demos.is_open() || !is_at_rest(cx) {
             return None;
         }

@@ -3,6 +3,7 @@
 //!
 //! This folder owns the layout of that window. It may use all folders of `gui` but `app`.
 
+mod account;
 mod demo;
 mod details;
 mod earlier_work;
@@ -13,7 +14,6 @@ mod help;
 mod hints;
 mod keys;
 mod lost_state;
-mod missing;
 mod missing_rule;
 mod notice;
 mod notice_line;

@@ -11,6 +11,7 @@ use std::time::Duration;
 use egui::{Event, Ui};
 use lucide_icons::Icon;
 
+use super::account::{self, Dismissed};
 use super::demo::DemoAction;
 use super::hints::Hint;
 use super::lost_state::{self, KnownLosses};
@@ -31,6 +32,7 @@ use crate::mqtt::BridgeRule;
 use crate::run::story::Tone;
 use crate::system::{self, Command, NodeName};
 use crate::trace::Entry;
+use crate::verdict::account::Outcome;
 use crate::verdict::ledger::SessionKey;
 use crate::verdict::{Cause, Diagnosis};
 use crate::world::Snapshot;
@@ -53,6 +55,8 @@ pub(super) struct Line {
     dismissed_mistakes: BTreeSet<(Cause, SessionKey)>,
     /// The lost states of sensors that the user has dismissed.
     pub known_losses: KnownLosses,
+    /// The misses and duplicates that the user has dismissed.
+    pub dismissed_account: Dismissed,
     /// The titles of the offers of a rule that the user has closed.
     declined_rules: BTreeSet<String>,
     /// What the user has just done.
@@ -114,6 +118,8 @@ pub(super) enum Action {
     CloseConfirmation,
     CloseMistake(Cause, SessionKey),
     CloseLosses,
+    DismissAccount,
+    CloseRetainedAgain,
     Start(NodeName),
     CloseStopped,
     /// Adds these rules, each to the bridge with the name beside it.
@@ -156,6 +162,13 @@ impl Line {
         if let Some(confirmation) = &mut self.confirmation {
             confirmation.title = Some(title.into());
             confirmation.until += 2.0 * CONFIRMATION_TIME;
+        }
+    }
+
+    /// Adds sentences to the explanation that is shown.
+    pub(super) fn add_to_explanation(&mut self, sentences: &str) {
+        if let Some(shown) = &mut self.confirmation {
+            shown.text = format!("{} {sentences}", shown.text);
         }
     }
 
@@ -319,8 +332,10 @@ impl Lab {
             .or(restored)
             .or_else(|| self.demos.script_notice(snapshot))
             .or_else(|| command.map(|text| Notice { text, ..Notice::default() }))
+            .or_else(|| self.line.dismissed_account.warning(snapshot))
             .or_else(|| self.line.first_error(&ports))
             .or_else(|| self.line.earlier_suggestion.as_ref().map(Confirmation::notice))
+            .or_else(|| self.line.dismissed_account.retained_notice(snapshot))
             .or(hint)
             .or_else(|| self.unplaced_callout(Callouts::All))
             .unwrap_or_default();
@@ -366,8 +381,10 @@ impl Lab {
         if let Some(notice) = missing_rule::notice(snapshot, &self.line.declined_rules) {
             return Some(notice);
         }
-        // A new suggestion matters more, and this warning can wait.
+        // A new suggestion or a requested explanation matters more, and this warning can wait.
+        let explains = self.line.confirmation.as_ref().is_some_and(|shown| shown.title.is_some());
         if !self.line.has_suggestion()
+            && !explains
             && let Some(notice) = self.republish_notice(snapshot)
         {
             return Some(notice);
@@ -424,7 +441,12 @@ impl Lab {
         if line.restore.is_dismissed {
             return None;
         }
-        let text = text?;
+        let mut text = text?;
+        let account = line.dismissed_account.rest(snapshot);
+        if let Some(missed) = account::sentences(&snapshot.system, &account, &[Outcome::Missed], 1)
+        {
+            text = format!("{text} {missed}");
+        }
         let why = Button::quiet("Why?").icon(Icon::Lightbulb);
         let notice = Notice::new(Level::Normal, text).with(why, Action::Why);
         Some(notice.closable("Close what came back", Action::CloseRestore))
@@ -451,6 +473,8 @@ impl Lab {
             Action::CloseMistake(cause, session) => {
                 self.line.dismissed_mistakes.insert((cause, session));
             }
+            Action::DismissAccount => self.line.dismissed_account.dismiss(cx),
+            Action::CloseRetainedAgain => self.line.dismissed_account.knows_retained = true,
             Action::CloseLosses => self.line.known_losses.close_shown(cx),
             Action::Start(node) => {
                 outbox.send(Command::Node { node: node.clone(), action: system::Action::Start });

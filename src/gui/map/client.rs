@@ -16,6 +16,7 @@ use crate::system::{CableName, NodeName};
 use crate::text::{counted, visible};
 use crate::trace::{Connection, Endpoint};
 use crate::verdict::Client;
+use crate::verdict::account::Outcome;
 use crate::world::Snapshot;
 use crate::world::snapshot::{HostView, NodeView, ProgramView, RunState};
 
@@ -63,6 +64,8 @@ fn outside_card(snapshot: &Snapshot, host: &HostView, client: &OutsideClient<'_>
     card.remarks = client.address().iter().map(ToString::to_string).collect();
     card.action = client.cut_or_mend(snapshot).map(CardAction::Client);
     card.lines.push(Line::Session(client.session_texts()));
+    let account = snapshot.lab.account.of(|subscriber| subscriber.session == client.session);
+    card.exceptions = account.counts_text(&Outcome::WARNINGS);
     card.mark_mistakes(snapshot, |judged| judged.session == client.session);
     card
 }

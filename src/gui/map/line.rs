@@ -68,7 +68,7 @@ impl StripPart {
         match &self.kind {
             StripKind::From(_, title) => vec![format!("from {title}"), title.clone()],
             StripKind::Repeated => vec![format!("{} again", self.count)],
-            StripKind::Missing => vec![format!("{} missing", self.count)],
+            StripKind::Missing => vec!["missing".to_owned()],
         }
     }
 }

@@ -40,7 +40,11 @@ pub(crate) fn statements(cx: &ViewContext) -> Vec<Statement> {
             .map(|holdings| holdings.pending.short());
         Statement {
             part: node.part.clone(),
-            texts: lines.chain([node.state.0.clone()]).chain(pending).collect(),
+            texts: lines
+                .chain([node.state.0.clone()])
+                .chain(pending)
+                .chain(node.exceptions.clone())
+                .collect(),
             holdings: holdings.map(|holdings| (holdings.retained, holdings.pending.total)),
             queued: node.queued,
             works: node.runs,

@@ -264,7 +264,8 @@ fn a_click_on_the_verdict_opens_the_missing_message_field_by_field() {
         .mend("bridge_to_broker2")
         .execute(publish_one());
     let mut app = TestApp::new(&lab.snapshot());
-    let verdict = app.names().into_iter().find(|name| name.contains("1 missing, as MQTT allows"));
+    let verdict =
+        app.names().into_iter().find(|name| name.contains("Tally 2 missed 1 of 3 messages"));
     app.click(&verdict.expect("a verdict"));
     assert!(app.shows_part("Payload: {\"n\": 2,") && app.shows_part("QoS: 2  Exactly once"));
     for (packet, step) in [("PUBREC", 2), ("PUBREL", 3), ("PUBCOMP", 4)] {

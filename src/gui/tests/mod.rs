@@ -5,6 +5,7 @@
 //! `sensors/card1`. On Board 2, Card 2 monitor adds sensors 4 to 6, and publishes all six on
 //! `sensors/all`, for Global display. The bridge `bridge_to_broker1` joins their brokers.
 
+mod account;
 mod controls;
 mod devices;
 mod journeys;
@@ -19,6 +20,7 @@ mod programs;
 mod remote;
 mod stillness;
 mod systems;
+mod table;
 mod teacher;
 mod time;
 mod truth;

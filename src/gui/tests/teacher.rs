@@ -96,7 +96,7 @@ fn a_state_that_was_dropped_is_corrected_with_one_click() {
     app.frames(100);
     app.click("Publish again");
     app.frames(20);
-    app.expect(&["The displays show the truth"]);
+    app.expect(&["The displays are right, but Card 2 monitor missed 1 of"]);
 }
 
 #[test]

@@ -98,8 +98,8 @@ fn the_header_counts_a_number_that_a_restarted_tally_has_missed_and_says_why() {
     publish(lab.act("kitchen", Action::Stop), "shop");
     publish(lab.act("kitchen", Action::Start), "shop");
     let mut app = TestApp::new(&lab.snapshot());
-    app.click("3 messages; 1 missing*");
-    app.expect(&["Kitchen has a clean session, so no broker queues"]);
+    app.click("Kitchen missed 1 of 3 messages");
+    app.expect(&["the subscriber was disconnected, and has a clean session"]);
 }
 
 #[test]
@@ -235,5 +235,5 @@ fn a_tally_says_since_when_it_counts() {
     publish(lab.act("kitchen", Action::Start), "shop");
     lab.power("child2", false).power("child2", true);
     TestApp::new(&lab.snapshot())
-        .expect(&["Kitchen began at 2", "At child 2: 0 received since its restart"]);
+        .expect(&["Kitchen missed 1 of 2", "At child 2: 0 received since its restart"]);
 }

@@ -19,16 +19,27 @@ use super::detail::Detail;
 use super::verdict::{VerdictReport, as_expected};
 use crate::report::entry_text::date_time;
 use crate::verdict::Ruling;
+use crate::verdict::account::{Account, Outcome};
 
 const STYLE: &str = include_str!("style.css");
 
 /// The whole file. `offset` is the distance of local time from UTC.
 pub fn page(report: &Report, offset: UtcOffset) -> String {
-    page_with(report, if report.passed { "passed" } else { "failed" }, offset)
+    page_of_run(report, &Account::default(), offset)
+}
+
+/// The [`page`], with what each subscriber got.
+pub(crate) fn page_of_run(report: &Report, account: &Account, offset: UtcOffset) -> String {
+    page_with(report, account, if report.passed { "passed" } else { "failed" }, offset)
 }
 
 /// The [`page`], with `verdict` in place of the word "passed" or "failed".
-pub(super) fn page_with(report: &Report, verdict: &str, offset: UtcOffset) -> String {
+pub(super) fn page_with(
+    report: &Report,
+    account: &Account,
+    verdict: &str,
+    offset: UtcOffset,
+) -> String {
     let mut page = Page::default();
     let title =
         report.detail.as_ref().map_or(report.scenario.as_str(), |detail| detail.title.as_str());
@@ -41,7 +52,8 @@ pub(super) fn page_with(report: &Report, verdict: &str, offset: UtcOffset) -> St
         title = escape(title)
     );
     page.head(report, title, verdict, offset);
-    page.counts(&report.verdict);
+    page.counts(&report.verdict, account);
+    page.account(account);
     page.breaches(&report.verdict);
     page.expectations(report);
     if let Some(detail) = &report.detail {
@@ -93,25 +105,22 @@ impl Page {
     }
 
     /// A tile for each count of messages.
-    fn counts(&mut self, verdict: &VerdictReport) {
+    fn counts(&mut self, verdict: &VerdictReport, account: &Account) {
         let counts = &verdict.counts;
         let always = [
             (counts.published, "published", ""),
             (counts.bridged, "bridged", ""),
             (counts.delivered, "delivered", ""),
-            (counts.lost, "lost", "bad"),
-            (counts.doubled, "doubled", "bad"),
+            (counts.lost, "lost against a promise", "bad"),
+            (counts.doubled, "duplicated against a promise", "bad"),
             (counts.reordered, "reordered", "bad"),
             (counts.forgot, "sessions forgotten", "bad"),
             (counts.looped, "in a loop", "bad"),
         ];
-        let if_any = [
-            (counts.waiting, "waiting", ""),
-            (counts.dropped, "dropped", ""),
-            (counts.repeats, "duplicates with QoS 1", ""),
-            (counts.sent_as_retained, "retained messages sent again", ""),
-            (counts.lost_on_the_way, "lost with QoS 0", ""),
-        ];
+        let if_any = Outcome::ALL.map(|outcome| {
+            let class = if Outcome::WARNINGS.contains(&outcome) { "warn" } else { "" };
+            (account.count(outcome), outcome.words(), class)
+        });
         self.text += "<ul class=\"tiles\">\n";
         let if_any = if_any.into_iter().filter(|(count, ..)| *count > 0);
         for (count, name, class) in always.into_iter().chain(if_any) {
@@ -119,6 +128,24 @@ impl Page {
             self.text += &format!("<li class=\"{class}\"><b>{count}</b> {name}</li>\n");
         }
         self.text += "</ul>\n";
+    }
+
+    fn account(&mut self, account: &Account) {
+        if account.subscribers.is_empty() {
+            return;
+        }
+        self.section("What the subscribers got");
+        let lines = super::account::lines(account);
+        if lines.is_empty() {
+            self.text += "<p>Each subscriber got each of its messages once.</p>\n";
+            return;
+        }
+        self.text += "<table>\n<tbody>\n";
+        for (word, sentence) in lines {
+            let sentence = escape(&sentence);
+            self.text += &format!("<tr><td class=\"word\">{word}</td><td>{sentence}</td></tr>\n");
+        }
+        self.text += "</tbody>\n</table>\n";
     }
 
     fn breaches(&mut self, verdict: &VerdictReport) {

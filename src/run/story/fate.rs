@@ -157,6 +157,7 @@ fn of_sensor(
         let last = arrivals.collect::<Option<Vec<_>>>().and_then(|all| all.into_iter().max());
         last.map_or_else(|| way.end(), |last| way.delivered(&viewers, last))
     };
+    let position = way.with_account(position, missing.is_none() && !tiles.is_empty());
     let mut fate =
         Fate::new(&way, format!("{} = {}", capitalized(&sensor.title()), state.words()), position);
     if let Some(tile) = missing
@@ -263,5 +264,9 @@ fn of_message(follower: &Follower<'_>, program: &NodeName) -> Option<Fate> {
         .rfind(|message| *message.origin == origin && message.is_message())?;
     let way = Way::new(follower, Some(owner), others(snapshot, program), last.at, Some(last.key));
     let journey = way.journeys.first()?;
-    Some(Fate::new(&way, scene::subject(&journey.topic, &journey.payload), way.end()))
+    Some(Fate::new(
+        &way,
+        scene::subject(&journey.topic, &journey.payload),
+        way.with_account(way.end(), false),
+    ))
 }

@@ -12,12 +12,14 @@ use std::time::Duration;
 use super::scene::{Caption, Tone};
 use crate::mqtt::BridgeRule;
 use crate::system::HostName;
+use crate::text::{capitalized, visible};
 use crate::trace::{Endpoint, names};
+use crate::verdict::account::{Exception, Outcome, SubscriberAccount, SubscriberName, Via};
 use crate::verdict::journey::{
     Beginning, Hop, HopState, Journey, JourneyKey, Origin, Receiver, text,
 };
 use crate::world::reading::follower::Follower;
-use crate::world::snapshot::{ProgramView, RunState};
+use crate::world::snapshot::ProgramView;
 use crate::world::{Snapshot, is_at_rest};
 
 /// The messages that carry one change.
@@ -342,6 +344,10 @@ impl<'a> Way<'a> {
         } else if is_old && self.journeys.iter().all(|journey| !journey.is_complete) {
             return Caption::at(place, Tone::Waits, ": not known to be delivered")
                 .because(text::FORGOTTEN);
+        } else if let Some((subscriber, exception)) =
+            self.exception(&[Outcome::Missed, Outcome::Unknown, Outcome::OnItsWay])
+        {
+            return self.caption_of(subscriber, exception);
         } else if is_at_rest(snapshot) {
             let why = "No broker has queued it, so only a new message can bring it there.";
             return Caption::at(place, Tone::Lost, ": not delivered").because(why);
@@ -360,29 +366,57 @@ impl<'a> Way<'a> {
             };
             return Caption::at(&owner.name, Tone::Waits, ": not published yet").because(why);
         }
-        self.possible_delay(place)
+        Caption::at(place, Tone::Waits, ": not delivered yet")
+            .because("No subscriber has received it so far.")
     }
 
-    /// Guesses at the cause of a delay: any node that does not run, or any cable with a fault.
-    fn possible_delay(&self, place: &str) -> Caption {
-        let snapshot = self.snapshot();
-        let system = &snapshot.system;
-        let nodes = snapshot.hosts.iter().flat_map(|host| &host.nodes);
-        let mut nodes =
-            nodes.filter(|node| system.find(node.name()).is_some_and(|node| !node.is_spare()));
-        let down = nodes.find(|node| *node.run() != RunState::Running);
-        let down = down.map(|node| (node.name().as_str(), "does not run"));
-        let faulty = || {
-            let cable = snapshot.cables.iter().find(|cable| !cable.faults.is_empty())?;
-            Some((cable.name.as_str(), "has a fault on its cable"))
+    /// The first subscriber for which the change has one of these outcomes, as the account has it.
+    fn exception(&self, outcomes: &[Outcome]) -> Option<(&'a SubscriberAccount, &'a Exception)> {
+        let mut all = self.snapshot().lab.account.exceptions(outcomes).into_iter();
+        all.find(|(_, exception)| {
+            self.journeys.iter().any(|journey| journey.key == exception.example)
+        })
+    }
+
+    fn sentence(&self, subscriber: &SubscriberAccount, exception: &Exception) -> String {
+        let sentence = names::unquoted(&self.snapshot().system, &subscriber.sentence(exception));
+        format!("{}.", capitalized(&visible(sentence)))
+    }
+
+    /// A caption at the hop that the account names.
+    fn caption_of(&self, subscriber: &SubscriberAccount, exception: &Exception) -> Caption {
+        let place = match (&exception.cause.via, &subscriber.name) {
+            (Via::Bridge(cable), _) => cable.as_str(),
+            (Via::Subscriber, SubscriberName::Program(name)) => name.as_str(),
+            _ => exception.cause.broker.name(),
         };
-        match down.or_else(faulty) {
-            Some((name, what)) => Caption::at(name, Tone::Waits, ": not delivered yet").because(
-                format!("It may be delayed because {} {what}.", names::cable(system, name)),
-            ),
-            None => Caption::at(place, Tone::Waits, ": not delivered yet")
-                .because("No subscriber has received it so far."),
+        let name = visible(names::unquoted(&self.snapshot().system, &subscriber.name.to_string()));
+        let caption = match exception.outcome() {
+            Outcome::Missed => Caption::at(place, Tone::Lost, format!(": missed by {name}")),
+            _ => Caption::at(place, Tone::Waits, ": not delivered yet"),
+        };
+        caption.because(self.sentence(subscriber, exception))
+    }
+
+    /// Adds a miss or a duplicate that no single hop shows. `is_shown` says that all tiles have the
+    /// change, which another message may have brought.
+    pub(super) fn with_account(&self, mut position: Position, is_shown: bool) -> Position {
+        let Some((subscriber, exception)) = self.exception(&[Outcome::Missed, Outcome::Duplicated])
+        else {
+            return position;
+        };
+        let caption = &mut position.caption;
+        if exception.outcome() == Outcome::Missed && !is_shown {
+            if caption.tone != Tone::Lost {
+                *caption = self.caption_of(subscriber, exception);
+            }
+        } else if caption.tone == Tone::Delivered {
+            caption.why = self.sentence(subscriber, exception);
+            if exception.outcome() == Outcome::Missed {
+                caption.why.insert_str(0, "The state has arrived, but not each message. ");
+            }
         }
+        position
     }
 }
 

@@ -302,9 +302,15 @@ impl Timeline {
     /// The verdict if everything were repaired now, and what would not settle. The run stays the
     /// same.
     pub fn conclusion(&self) -> (Arc<Verdict>, Option<String>) {
+        let (snapshot, unsettled) = self.after_repairs();
+        (snapshot.verdict, unsettled)
+    }
+
+    /// As [`Self::conclusion`], with the whole snapshot.
+    pub(crate) fn after_repairs(&self) -> (Snapshot, Option<String>) {
         let mut run = self.run.clone();
         let unsettled = repair_and_judge(run.world_mut(), &mut |_| true);
-        (run.world().verdict(), unsettled)
+        (run.world_mut().snapshot(), unsettled)
     }
 
     /// The verdict if this command were carried out now, and everything were repaired after a

@@ -111,6 +111,13 @@ impl SystemFacts {
             Endpoint::Board(_) | Endpoint::Balancer(_) => false,
         }
     }
+
+    /// Whether a client's library is taken to pass on a QoS 2 message only at its PUBREL, as paho
+    /// and libmosquitto do.
+    pub(super) fn awaits_pubrel(&self, connection: &Connection) -> bool {
+        self.is_users_client(connection)
+            && !crate::program::console::is_client(connection.dialer.name())
+    }
 }
 
 impl Clients {

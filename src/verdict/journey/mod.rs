@@ -156,6 +156,8 @@ pub(crate) enum HopState {
     InFlight,
     /// In a persistent session without a connection.
     Queued,
+    /// It has come to a full queue, at a broker that does not report which messages it drops.
+    BeyondQueueLimit,
     /// It is a retained copy or a will message with QoS 1 or 2, and its connection or its broker
     /// ended before it arrived.
     Interrupted,
@@ -187,7 +189,7 @@ pub(crate) enum HopState {
     Unknown,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Refusal {
     /// The reason that a native broker has reported.
     Reported(DropReason),

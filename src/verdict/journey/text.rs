@@ -80,6 +80,10 @@ fn words_of_state(
                 "It is delivered when {to} connects again, because its session there is persistent."
             ),
         ),
+        HopState::BeyondQueueLimit => Words::new(
+            format!("probably dropped by {broker}"),
+            format!("The queue of {to} has reached max_queued_messages."),
+        ),
         HopState::Unacknowledged => Words::new(
             format!("not acknowledged by {broker}"),
             "The broker may not have saved it, so its sender is still responsible for it.",
@@ -116,24 +120,12 @@ fn words_of_state(
                 if hop.delay == Some(HopState::InFlight) { "waiting behind" } else { "sent into" }
             ),
             match hop.qos {
-                QoS::AtMostOnce => NEVER_AGAIN,
+                QoS::AtMostOnce => "With QoS 0, it is lost if the connection ends before a repair.",
                 _ => "A persistent session keeps it until it is acknowledged.",
             },
         ),
         HopState::NoRule { local, .. } => {
-            let mut why = "No rule matches it in this direction.".to_owned();
-            if let Some(rule) = &hop.missing_rule {
-                why += &format!(" Add a rule such as \"{rule}\" to {}.", conf_file(system, local));
-                if !hop.rule_needs.is_empty() {
-                    let lines =
-                        hop.rule_needs.iter().map(|cure| format!("\"{cure}\" {}", cure.place));
-                    why += &format!(
-                        " For QoS 2, mosquitto needs {}.",
-                        crate::text::joined(lines, "and")
-                    );
-                }
-            }
-            Words::new(format!("not forwarded by {to}"), why)
+            Words::new(format!("not forwarded by {to}"), missing_rule(hop, local, system))
         }
         HopState::NoSubscriber => match visit.and_then(|visit| journey.renamed_from(visit)) {
             Some(before) => Words::new(
@@ -165,6 +157,19 @@ fn words_of_state(
             "The trace has no packet with it, and the broker has not said why.",
         ),
     }
+}
+
+/// Says that no rule matches, and which one the config file of the broker `local` needs.
+fn missing_rule(hop: &Hop, local: &Endpoint, system: &System) -> String {
+    let mut why = "No rule matches it in this direction.".to_owned();
+    if let Some(rule) = &hop.missing_rule {
+        why += &format!(" Add a rule such as \"{rule}\" to {}.", conf_file(system, local));
+        if !hop.rule_needs.is_empty() {
+            let lines = hop.rule_needs.iter().map(|cure| format!("\"{cure}\" {}", cure.place));
+            why += &format!(" For QoS 2, mosquitto needs {}.", crate::text::joined(lines, "and"));
+        }
+    }
+    why
 }
 
 fn refusal_words(refusal: Refusal, broker: &str) -> Words {
@@ -475,6 +480,7 @@ pub(crate) fn label(state: &HopState) -> String {
         HopState::Delivered => "delivered".to_owned(),
         HopState::InFlight => "in flight".to_owned(),
         HopState::Queued => "queued".to_owned(),
+        HopState::BeyondQueueLimit => "probably dropped: the queue is full".to_owned(),
         HopState::Interrupted => "not delivered: the connection ended first".to_owned(),
         HopState::Unacknowledged => {
             "perhaps not saved: the broker has not acknowledged it".to_owned()

@@ -14,6 +14,8 @@ pub(super) struct Bridges {
     pub(super) all: Vec<BridgeFacts>,
     /// The indexes in `all` of the bridges that have a session, at either end.
     by_session: BTreeMap<SessionKey, Vec<usize>>,
+    /// The indexes in `all` of the bridges that begin or end at each broker.
+    by_broker: BTreeMap<Endpoint, Vec<usize>>,
     /// The brokers that have a bridge in their config file.
     pub(super) locals: BTreeSet<Endpoint>,
     /// The brokers to which bridges connect, with the sessions that these have there.
@@ -24,9 +26,8 @@ impl Bridges {
     pub(super) fn new(all: Vec<BridgeFacts>) -> Self {
         let mut bridges = Self::default();
         for (index, bridge) in all.iter().enumerate() {
-            let broker = bridge.remote.clone();
-            let client = bridge.remote_session.clone();
-            for session in [bridge.local_key(), SessionKey { broker, client }] {
+            for session in [bridge.local_key(), bridge.remote_key()] {
+                bridges.by_broker.entry(session.broker.clone()).or_default().push(index);
                 bridges.by_session.entry(session).or_default().push(index);
             }
             bridges.locals.insert(bridge.local.clone());
@@ -42,6 +43,11 @@ impl Bridges {
     /// The bridges that have this session at one of their ends.
     pub(super) fn of(&self, session: &SessionKey) -> impl Iterator<Item = &BridgeFacts> + use<'_> {
         self.by_session.get(session).into_iter().flatten().map(|index| &self.all[*index])
+    }
+
+    /// The bridges that begin or end at a broker.
+    pub(super) fn at(&self, broker: &Endpoint) -> impl Iterator<Item = &BridgeFacts> + use<'_> {
+        self.by_broker.get(broker).into_iter().flatten().map(|index| &self.all[*index])
     }
 
     /// The bridge that has this session at its own broker.

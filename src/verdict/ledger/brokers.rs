@@ -122,6 +122,10 @@ impl Brokers {
         self.access_lists = lists.map(|(board, acl)| (Endpoint::Board(board), acl)).collect();
     }
 
+    pub(super) fn access_list(&self, broker: &Endpoint) -> Option<&Acl> {
+        self.access_lists.get(broker)
+    }
+
     /// Whether the ACL of its broker lets a client do this. A broker without a known ACL allows
     /// everything.
     pub(super) fn allows(&self, client: &SessionKey, action: Action, topic: &Topic) -> bool {

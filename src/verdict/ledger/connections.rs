@@ -12,7 +12,7 @@ use super::Ledger;
 use super::journey_log::Recorder;
 use super::message::DeliveryProgress;
 use super::outgoing::PublishPacket;
-use super::session::{Content, Session};
+use super::session::{Content, DeliveryKey, Session};
 use crate::broker::Event as BrokerEvent;
 use crate::broker::peer;
 use crate::cable::Direction;
@@ -46,7 +46,7 @@ impl Ledger {
     ) {
         let Some(packet) = event.packet() else { return };
         if matches!(event.connection.target, Endpoint::Balancer(_)) {
-            return self.lost_before_balancer(packet);
+            return self.lost_before_balancer(entry, event);
         }
         let number = event.connection.number;
         if self.tracker().connection(number).is_some_and(|connection| connection.replaced) {
@@ -81,7 +81,10 @@ impl Ledger {
             (Packet::Subscribe(subscribe), _) => {
                 self.subscribe(&key, number, subscribe, entry.number);
             }
-            (Packet::Unsubscribe(unsubscribe), _) => self.unsubscribe(&key, unsubscribe),
+            (Packet::Unsubscribe(unsubscribe), _) => {
+                self.interests_ended(number, &unsubscribe.filters);
+                self.unsubscribe(&key, unsubscribe);
+            }
             (
                 Packet::SubAck(answers) | Packet::UnsubAck(answers),
                 Some(Transition::Answer(request)),
@@ -95,6 +98,7 @@ impl Ledger {
             (Packet::Disconnect(notice), _)
                 if event.direction == Direction::Out && event.outcome.arrived() =>
             {
+                self.follow_library(event);
                 self.disconnect(&key, number, notice, entry.number);
             }
             (Packet::Publish(publish), _) => {
@@ -106,6 +110,9 @@ impl Ledger {
             (Packet::PubAck(_) | Packet::PubRec(_) | Packet::PubRel(_) | Packet::PubComp(_), _)
                 if event.outcome.arrived() =>
             {
+                if receiver.is_none() {
+                    self.follow_library(event);
+                }
                 self.handshake(sender.as_ref(), receiver.as_ref(), packet, entry);
             }
             _ => {}
@@ -124,15 +131,16 @@ impl Ledger {
         if let Some(end) = sender {
             self.follow_rumqttd_delivery(&end.session, packet);
         }
-        if sender.is_some() && packet.arrived {
-            self.journeys.await_forward(packet);
-        }
+
         if let Some((message, _)) = delivery {
             Recorder::of(self).tag_with_message(packet.entry, message);
         }
+        if sender.is_some() && packet.arrived {
+            self.follow_to_client(packet, delivery);
+        }
         match (sender, receiver) {
             (_, Some(end)) if packet.arrived => self.publish_arrived(end, packet, delivery),
-            (None, Some(end)) => Recorder::of(self).follow_attempt(&end.session, packet),
+            (None, Some(end)) => self.publish_lost(&end.session, packet),
             _ => {}
         }
         // A client that has just left does not miss what was on its way.
@@ -144,12 +152,46 @@ impl Ledger {
         }
     }
 
-    /// Records a packet that was lost between a client and a balancer.
-    fn lost_before_balancer(&mut self, packet: &Packet) {
-        if let Packet::Publish(publish) = packet
-            && publish.qos == QoS::AtMostOnce
+    /// Follows a broker's PUBLISH that has passed its cable. Behind a balancer, it has a second
+    /// one to pass.
+    fn follow_to_client(&mut self, packet: &PublishPacket<'_>, delivery: Option<DeliveryKey>) {
+        let Event::Packet(event) = &packet.entry.event else { return };
+        if !self.journeys.is_at_balancer(event) {
+            self.publish_reached_client(packet.entry, delivery);
+        } else if let Some(oldest) =
+            self.journeys.await_forward(packet, &event.connection, delivery)
         {
-            self.count_lost_on_the_way(&publish.topic);
+            self.publish_reached_client(&oldest.entry, oldest.delivery);
+        }
+    }
+
+    /// Records a client's PUBLISH that has not reached its broker.
+    fn publish_lost(&mut self, from: &SessionKey, packet: &PublishPacket<'_>) {
+        Recorder::of(self).follow_attempt(from, packet);
+        self.open_items(from, packet.topic, packet.entry);
+    }
+
+    /// Records a packet that was lost between a client and a balancer.
+    fn lost_before_balancer(&mut self, entry: &Arc<Entry>, event: &PacketEvent) {
+        let Some((publish, topic)) = event.publish().zip(event.topic()) else { return };
+        if publish.qos > QoS::AtMostOnce {
+            return;
+        }
+        self.count_lost_on_the_way(topic);
+        let Connection { cable, client, .. } = &*event.connection;
+        let forwarded = self
+            .tracker()
+            .connections()
+            .find(|open| open.ends.cable == *cable && open.ends.client == *client);
+        if let Some(forwarded) = forwarded
+            && event.direction == Direction::Out
+        {
+            let session = Arc::clone(&forwarded.session);
+            let connection = forwarded.ends.number;
+            self.publish_lost(
+                &session,
+                &PublishPacket { publish, topic, entry, connection, arrived: false },
+            );
         }
     }
 
@@ -276,6 +318,9 @@ impl Ledger {
         }
         if !session_present {
             self.begin_new_session(key, number, forgotten);
+        }
+        self.subscriber_connected(number);
+        if !session_present {
             for request in &early_requests {
                 if let Packet::Subscribe(subscribe) = request {
                     self.subscribe(key, number, subscribe, entry.number);
@@ -334,6 +379,7 @@ impl Ledger {
     pub(super) fn end_session(&mut self, key: &SessionKey, forgotten: bool) {
         if !forgotten {
             self.lose_queue_of_peer(key);
+            self.subscriber_left(key);
         }
         self.unread.clear_subscriptions(key);
         self.restarts.take_lost_session(key);
@@ -355,6 +401,24 @@ impl Ledger {
         }
         if !forgotten && key.broker.as_board().is_none() {
             self.excuse_unreleased_messages(&ended);
+        }
+    }
+
+    /// A bridge with a clean session keeps its rules beyond a connection, but not its queue.
+    fn discard_queue_of_clean_bridge(&mut self, key: &SessionKey) {
+        if self.session(key).persistent {
+            return;
+        }
+        let open = self
+            .open_deliveries(key)
+            .filter(|((_, index), message)| message.deliveries[*index].progress.is_open());
+        for delivery in open.map(|(delivery, _)| delivery).collect::<Vec<_>>() {
+            self.end_delivery(key, delivery, DeliveryProgress::SessionEnded, Loss::SessionEnded);
+            // It is not owed again if the broker reads its message only now.
+            let (message, index) = delivery;
+            if let Some(message) = self.messages.get_mut(message) {
+                message.deliveries[index].owed = false;
+            }
         }
     }
 
@@ -479,6 +543,7 @@ impl Ledger {
                 self.end_session(key, false);
                 self.brokers.get_or_add(&key.broker).sessions.remove(&key.client);
             } else {
+                self.discard_queue_of_clean_bridge(key);
                 self.lose_unsaved(key);
                 self.lose_refused_copies(key);
             }

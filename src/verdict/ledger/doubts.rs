@@ -3,7 +3,6 @@
 //! - A broker that has ended may not have saved an open delivery. Its next start shows whether it
 //!   still has the delivery.
 //! - If the machines of a [pair](super::pairs) have diverged, perhaps only one has a message.
-//! - A bridge without a subscription may still fetch a retained message.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,9 +12,6 @@ use super::session::DeliveryKey;
 use crate::trace::Endpoint;
 use crate::verdict::journey::Loss;
 
-/// More would not help the reader: they all have the same cause.
-const MAX_UNFETCHED: usize = 100;
-
 /// Each snapshot has a copy, which shares its memory with the ledger.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Doubts {
@@ -24,8 +20,6 @@ pub(super) struct Doubts {
     unsaved: Arc<BTreeMap<DeliveryKey, Option<Loss>>>,
     /// The brokers whose two machines have different states.
     diverged: Arc<BTreeSet<Endpoint>>,
-    /// The newest retained messages that came while a bridge had no subscription for them.
-    unfetched: Arc<BTreeSet<MessageKey>>,
 }
 
 impl Doubts {
@@ -69,18 +63,6 @@ impl Doubts {
     /// Why its broker lacks a delivery, if it is known to lack it.
     pub(super) fn reason_of_loss(&self, delivery: DeliveryKey) -> Option<Loss> {
         *self.unsaved.get(&delivery)?
-    }
-
-    pub(super) fn add_unfetched(&mut self, message: MessageKey) {
-        let unfetched = Arc::make_mut(&mut self.unfetched);
-        unfetched.insert(message);
-        if unfetched.len() > MAX_UNFETCHED {
-            unfetched.pop_first();
-        }
-    }
-
-    pub(super) fn take_unfetched(&mut self) -> BTreeSet<MessageKey> {
-        Arc::unwrap_or_clone(std::mem::take(&mut self.unfetched))
     }
 
     pub(super) fn set_diverged(&mut self, broker: &Endpoint, is_diverged: bool) {

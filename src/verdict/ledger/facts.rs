@@ -10,6 +10,7 @@ use crate::system::{CableName, HostName, NodeName};
 use crate::text::counted;
 use crate::trace::fact::{Attempts, Conclusion, Fact, RelayGap};
 use crate::trace::{Endpoint, Entry};
+use crate::verdict::account::Account;
 use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
 use crate::verdict::{Breach, Verdict, conclude};
 
@@ -60,7 +61,10 @@ impl Ledger {
             self.refusals.state_changed(board, change, entry.at);
         }
         match fact {
-            Fact::System(system) => self.system = Arc::new(system),
+            Fact::System(system) => {
+                self.follow_programs(&system);
+                self.system = Arc::new(system);
+            }
             Fact::Broker { board, change } => match change {
                 StateChange::Restored(inventory) => self.broker_started(&board, &inventory, entry),
                 StateChange::Copied(inventory) => self.state_copied(&board, &inventory, entry),
@@ -103,7 +107,9 @@ impl Ledger {
             }
             Fact::ReceiverClosed => self.unread.receiver_closed(entry),
             Fact::Forwarded { client, payload } => {
-                self.journeys.follow_forward(client.as_ref(), payload);
+                if let Some(forwarded) = self.journeys.follow_forward(client.as_ref(), payload) {
+                    self.publish_reached_client(&forwarded.entry, forwarded.delivery);
+                }
             }
             Fact::Concluded(Conclusion { is_settled, breaches, notes }) => {
                 let mut verdict = conclude(self, is_settled);
@@ -111,7 +117,8 @@ impl Ledger {
                     breaches.into_iter().map(|(kind, text)| Breach::without_entries(kind, text)),
                 );
                 verdict.notes.extend(notes);
-                self.conclusion = Some((entry.number, Arc::new(verdict)));
+                let account = self.concluded_account(is_settled);
+                self.conclusion = Some((entry.number, Arc::new(verdict), Arc::new(account)));
             }
             // These concern at most `clients`, which has seen them above.
             Fact::Address { .. }
@@ -130,13 +137,21 @@ impl Ledger {
     /// The verdict with which the run has ended, if the trace has one.
     #[cfg(feature = "live")]
     pub(crate) fn final_verdict(&self) -> Option<Arc<Verdict>> {
-        let (_, verdict) = self.conclusion.as_ref()?;
+        let (_, verdict, _) = self.conclusion.as_ref()?;
         Some(Arc::clone(verdict))
+    }
+
+    /// The account with which the run has ended, or else the present one.
+    pub(crate) fn final_account(&self) -> Arc<Account> {
+        match &self.conclusion {
+            Some((.., account)) => Arc::clone(account),
+            None => Arc::new(self.account()),
+        }
     }
 
     /// The final verdict, if this entry has given it.
     pub(crate) fn verdict_given_by(&self, entry: &Entry) -> Option<Arc<Verdict>> {
-        let (number, verdict) = self.conclusion.as_ref()?;
+        let (number, verdict, _) = self.conclusion.as_ref()?;
         if *number == entry.number { Some(Arc::clone(verdict)) } else { None }
     }
 }

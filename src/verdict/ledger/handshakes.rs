@@ -224,7 +224,16 @@ impl Ledger {
                 )
             });
         }
-        let session = self.session(key);
+        // What has not arrived is sent again like a new message, under any packet id.
+        let session = self.brokers.session(key);
+        for (id, (message_key, index)) in session.outgoing.clone() {
+            if let Some(message) = self.messages.get(message_key)
+                && message.deliveries[index].progress == DeliveryProgress::Sent
+            {
+                session.outgoing.remove(&id);
+                session.add_pending((message_key, index), message.sent_content(index));
+            }
+        }
         session.incoming.retain(|_, publish| !promised.contains(&publish.message));
         session.released.clear();
         for message in promised {

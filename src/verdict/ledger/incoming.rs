@@ -28,6 +28,7 @@ use crate::mqtt::{ClientId, Direction, QoS, Reason, Topic};
 use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::clients::Accepted;
 use crate::verdict::journey::Refusal;
+use crate::verdict::quirks::Quirk;
 use crate::verdict::tracker::SessionKey;
 
 /// An outgoing PUBLISH may have this many bytes more than the incoming one, in addition to its
@@ -83,6 +84,7 @@ impl Ledger {
         let publisher = Publisher { client: end.session.client.clone(), rule };
         let key = self.add_message(&end.session, publish, &topic, publisher, entry, delivery);
         Recorder::of(self).follow_arrival(&end.session, packet, key);
+        self.account_for_message(key, entry);
         let session = self.session(&end.session);
         if publish.qos == QoS::ExactlyOnce {
             session.new_qos2_connection = Some(connection);
@@ -117,10 +119,14 @@ impl Ledger {
                 .messages
                 .get(unfinished.message)
                 .is_some_and(|earlier| earlier.parent != Some(parent))
-            && self.restarts.opening(&from.broker).is_some()
         {
-            self.brokers.add_used_id(from, id);
-            self.session(from).incoming.remove(&id);
+            let is_native = self.restarts.opening(&from.broker).is_some();
+            if is_native {
+                self.brokers.add_used_id(from, id);
+            }
+            if is_native || self.has_quirk(&from.broker, Quirk::ForgetsHandshakes) {
+                self.session(from).incoming.remove(&id);
+            }
         }
     }
 
@@ -194,8 +200,8 @@ impl Ledger {
             refused: if is_allowed { None } else { Some(Reason::NotAuthorized) },
             deliveries,
         });
-        while let Some(gone) = self.messages.evict() {
-            self.forget(&gone);
+        while let Some(oldest) = self.messages.next_to_evict() {
+            self.forget(oldest);
         }
         self.count_forward(key);
         self.queue_deliveries(key, 0);
@@ -248,8 +254,11 @@ impl Ledger {
         caps.max().map_or(qos, |cap| cap.min(qos))
     }
 
-    /// Removes the state that sessions and brokers have of a message.
-    fn forget(&mut self, message: &Message) {
+    /// Removes a message, and the state that sessions and brokers have of it.
+    fn forget(&mut self, key: MessageKey) {
+        self.close_account_of(key);
+        let Some(message) = self.messages.evict(key) else { return };
+        let message = &*message;
         self.journeys.forget_message(message.key);
         self.doubts.clear(message.key);
         for (index, delivery) in message.deliveries.iter().enumerate() {
@@ -328,7 +337,6 @@ impl Ledger {
             self.reject_if_received_before(key, entry);
             self.note_publish_after_pubrel(key);
             self.lose_if_unsaved(key);
-            self.note_unsubscribed_bridges(key);
         } else {
             if !self.brokers.reports(&message.broker) {
                 self.causes.message_refused(message, reason);

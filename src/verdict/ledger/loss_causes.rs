@@ -1,14 +1,11 @@
 //! Explains to the user why brokers have lost or repeated messages: a disk was erased, a broker has
-//! no persistence, a primary and its standby had different states, a node has left its cluster,
-//! or a bridge had not subscribed yet.
+//! no persistence, a primary and its standby had different states, or a node has left its
+//! cluster.
 
-use std::sync::Arc;
-
-use super::bridges::Bridges;
 use super::restarts::log::Wipe;
-use super::{DeliveryProgress, DeliveryStatus, Ledger, Message, MessageKey, Session, SessionKey};
-use crate::mqtt::{Direction, Topic};
-use crate::trace::{BridgeFacts, Endpoint};
+use super::{DeliveryProgress, DeliveryStatus, Ledger, Session, SessionKey};
+use crate::mqtt::Topic;
+use crate::trace::Endpoint;
 use crate::verdict::causes::{Cause, Causes};
 use crate::verdict::journey::Loss;
 
@@ -97,77 +94,6 @@ impl Ledger {
         });
     }
 
-    /// Adds a cause for each bridge that should fetch this acknowledged message for a subscriber,
-    /// but has no subscription at its broker yet. A retained message may still come with the later
-    /// subscription.
-    pub(super) fn note_unsubscribed_bridges(&mut self, key: MessageKey) {
-        let Some(message) = self.messages.get(key) else { return };
-        let bridges = Arc::clone(&self.bridges);
-        let unsubscribed = self.unsubscribed_bridges(&bridges, message);
-        if !message.retain {
-            for bridge in unsubscribed {
-                add_not_subscribed(&mut self.causes, message, bridge);
-            }
-        } else if !unsubscribed.is_empty() {
-            self.doubts.add_unfetched(key);
-        }
-    }
-
-    /// Does the same for the retained messages that a broker has lost before a bridge fetched them.
-    pub(super) fn note_unfetched_retained(&mut self, broker: &Endpoint) {
-        let bridges = Arc::clone(&self.bridges);
-        for key in self.doubts.take_unfetched() {
-            let Some(message) = self.messages.get(key) else { continue };
-            if message.broker != *broker || !self.is_wiped_since(message) {
-                self.doubts.add_unfetched(key);
-                continue;
-            }
-            for bridge in self.unsubscribed_bridges(&bridges, message) {
-                let mut later = self.messages.iter().skip_while(|other| other.key <= key);
-                let was_fetched = later.any(|copy| {
-                    copy.promised && copy.payload == message.payload && copy.broker == bridge.local
-                });
-                if !was_fetched {
-                    add_not_subscribed(&mut self.causes, message, bridge);
-                }
-            }
-        }
-    }
-
-    /// The bridges that should fetch a message for a subscriber, and to which it is not owed.
-    fn unsubscribed_bridges<'a>(
-        &self,
-        bridges: &'a Bridges,
-        message: &Message,
-    ) -> Vec<&'a BridgeFacts> {
-        let mut found = Vec::new();
-        let Some(bridge_clients) = bridges.remotes.get(&message.broker) else { return found };
-        let publisher = message.publisher_key();
-        if message.refused.is_some()
-            || !self.restarts.knows_all_subscriptions(&message.broker)
-            || self.find_session(&publisher).is_some_and(|session| session.peer)
-        {
-            return found;
-        }
-        for client in bridge_clients {
-            let session = SessionKey { broker: message.broker.clone(), client: client.clone() };
-            let is_forwarded = message.deliveries.iter().any(|delivery| {
-                delivery.to == session
-                    && (delivery.owed || delivery.progress != DeliveryProgress::Lost)
-            });
-            if is_forwarded || session == publisher {
-                continue;
-            }
-            found.extend(bridges.of(&session).filter(|bridge| {
-                let forwarded = bridge.rules.forward(Direction::In, &message.topic);
-                forwarded.is_some_and(|(_, topic)| {
-                    self.subscribers_at(&bridge.local, &topic).next().is_some()
-                })
-            }));
-        }
-        found
-    }
-
     /// The clients of this broker that would get a message on this topic, now or when they come
     /// back.
     fn subscribers_at(&self, broker: &Endpoint, topic: &Topic) -> impl Iterator<Item = &Session> {
@@ -179,16 +105,4 @@ impl Ledger {
                 && session.count_matching(topic) > 0
         })
     }
-}
-
-fn add_not_subscribed(causes: &mut Causes, message: &Message, bridge: &BridgeFacts) {
-    let session =
-        SessionKey { broker: message.broker.clone(), client: bridge.remote_session.clone() };
-    causes.add(Cause::NotSubscribed, &session, || {
-        format!(
-            "a message on {} did not reach the subscribers at `{}`, because `{}` acknowledged it \
-             while the bridge `{}` had no subscription there",
-            message.topic, bridge.local, message.broker, bridge.cable
-        )
-    });
 }

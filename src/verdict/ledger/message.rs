@@ -14,7 +14,7 @@ use super::session::{Content, DeliveryKey, OrderKey, Session};
 use crate::broker::MessageId;
 use crate::broker::event::DropReason;
 use crate::broker::inventory::{Inventory, PayloadDigest};
-use crate::mqtt::{ClientId, PacketId, QoS, Reason, Topic};
+use crate::mqtt::{ClientId, Packet, PacketId, QoS, Reason, Topic};
 use crate::system::HostName;
 use crate::trace::{Endpoint, Entry};
 use crate::trace::{Event, PacketEvent};
@@ -150,6 +150,19 @@ impl DeliveryProgress {
     }
 }
 
+fn last_publish(entries: &[Arc<Entry>]) -> Option<&PacketEvent> {
+    entries.iter().rev().find_map(|entry| match &entry.event {
+        Event::Packet(packet) if packet.publish().is_some() => Some(packet),
+        _ => None,
+    })
+}
+
+impl Delivery {
+    pub(super) fn last_publish(&self) -> Option<&PacketEvent> {
+        last_publish(&self.packets)
+    }
+}
+
 impl Message {
     /// The session of its publisher at the same broker.
     pub(super) fn publisher_key(&self) -> SessionKey {
@@ -168,9 +181,23 @@ impl Message {
 
     /// The last PUBLISH with which it came.
     pub(super) fn last_publish(&self) -> Option<&PacketEvent> {
-        self.incoming_packets.iter().rev().find_map(|entry| match &entry.event {
-            Event::Packet(packet) if packet.publish().is_some() => Some(packet),
-            _ => None,
+        last_publish(&self.incoming_packets)
+    }
+
+    /// When it first came to its broker.
+    pub(super) fn came_at(&self) -> Duration {
+        self.incoming_packets.first().map_or(Duration::ZERO, |entry| entry.at)
+    }
+
+    /// The QoS of its PUBLISH, which a bridge's rule may lower afterwards.
+    pub(super) fn qos_on_arrival(&self) -> QoS {
+        self.last_publish().and_then(PacketEvent::publish).map_or(self.qos, |publish| publish.qos)
+    }
+
+    pub(super) fn has_pubrel(&self) -> bool {
+        self.incoming_packets.iter().any(|entry| match &entry.event {
+            Event::Packet(event) => matches!(event.packet(), Some(Packet::PubRel(_))),
+            _ => false,
         })
     }
 
@@ -424,8 +451,8 @@ impl Messages {
         }
     }
 
-    /// Removes a message if there are too many: a finished one if possible. Returns it.
-    pub(crate) fn evict(&mut self) -> Option<Arc<Message>> {
+    /// The message to remove if there are too many: a finished one if possible.
+    pub(crate) fn next_to_evict(&self) -> Option<MessageKey> {
         let exceeds_limit_times = |times| {
             self.by_key.len() > times * MAX_MESSAGES || self.bytes > times * MAX_MESSAGE_BYTES
         };
@@ -434,11 +461,14 @@ impl Messages {
         }
         // This runs for each new message, so only the oldest few are searched.
         let finished = self.by_key.values().take(16).find(|message| message.is_finished());
-        let key = match finished {
-            Some(message) => message.key,
-            None if exceeds_limit_times(2) => self.by_key.values().next()?.key,
-            None => return None,
-        };
+        match finished {
+            Some(message) => Some(message.key),
+            None if exceeds_limit_times(2) => Some(self.by_key.values().next()?.key),
+            None => None,
+        }
+    }
+
+    pub(crate) fn evict(&mut self, key: MessageKey) -> Option<Arc<Message>> {
         let gone = self.by_key.remove(key.0)?;
         self.bytes -= gone.payload.len();
         self.incomplete = true;

@@ -9,7 +9,7 @@
 //!              |  PUBLISH by a broker: sends a delivery. It is found by its order and content, or
 //!              |                       from the events of a native broker.
 //!              v
-//!            messages, deliveries, anomalies ---> verdict, journeys
+//!            messages, deliveries, anomalies ---> verdict, journeys, account
 //! ```
 //!
 //! The PUBLISH of a bridge is both, so the path of a message through many brokers is known. The
@@ -18,6 +18,7 @@
 //! Its state is in parts that keep their fields private. A method of `Ledger` is for what needs
 //! several of them. A `u64` that names a connection or an entry is its number in the trace.
 
+mod account;
 mod anomalies;
 mod bridges;
 mod broker_events;
@@ -62,8 +63,10 @@ pub(crate) use self::facts::Totals;
 pub(crate) use self::journeys::Publication;
 pub(crate) use self::transit::Transit;
 
+use self::account::Book;
 use self::anomalies::CappedList;
 use self::bridges::Bridges;
+use self::broker_events::assigned_ids::AssignedIds;
 use self::brokers::Brokers;
 use self::doubts::Doubts;
 use self::handshakes::DisplacedDeliveries;
@@ -83,6 +86,7 @@ use crate::program::fence::is_fence;
 use crate::system::name::{CableName, NodeName};
 use crate::trace::fact::SystemFacts;
 use crate::trace::{BridgeFacts, Endpoint, Entry, EntryLog, Event};
+use crate::verdict::account::Account;
 use crate::verdict::causes::{Causes, Diagnosis};
 use crate::verdict::clients::Clients;
 use crate::verdict::journey::JourneyKey;
@@ -103,6 +107,8 @@ pub struct Ledger {
     bridges: Arc<Bridges>,
     messages: Messages,
     journeys: RecordedJourneys,
+    book: Book,
+    assigned_ids: AssignedIds,
     /// The starts and ends of brokers, and what they have lost.
     restarts: RestartLog,
     pairs: PairLog,
@@ -123,8 +129,8 @@ pub struct Ledger {
     /// How many of the deliveries without a PUBLISH of a client are known to be will messages.
     pub(super) sent_wills: u64,
     pub(crate) totals: Arc<Totals>,
-    /// The final verdict with the number of its entry, until a command follows.
-    conclusion: Option<(u64, Arc<Verdict>)>,
+    /// The final verdict and account with the number of their entry, until a command follows.
+    conclusion: Option<(u64, Arc<Verdict>, Arc<Account>)>,
     /// The newest message that came back to its broker, and how often it was there.
     last_return: Option<(MessageKey, u32)>,
 }
@@ -136,6 +142,7 @@ impl Ledger {
         self.entries.push(entry);
         self.journeys.forget_before(self.entries.first_number());
         self.advance_time(entry.at);
+        self.prepare_account(entry);
         if let Some(fact) = entry.event.fact() {
             return self.record_fact(fact, entry);
         }
@@ -158,6 +165,7 @@ impl Ledger {
             Event::Broker { board, event } => {
                 let broker = self.broker_of(&Endpoint::Board(board.clone()));
                 self.follow_presence(board, event);
+                self.assigned_ids.follow(&broker, event, &self.protocol.tracker);
                 Recorder::of(self).follow_broker_event(&broker, event, entry);
                 self.record_broker_event(&broker, event, entry);
                 self.doubt_last_wills(board, &broker, event);
@@ -200,8 +208,12 @@ impl Ledger {
                 self.set_bridges(&bridges.all);
             }
             Event::Bridges(bridges) => {
+                let before = Arc::clone(&self.bridges);
                 self.excuse_stopped_brokers();
                 self.set_bridges(bridges);
+                if before.all != self.bridges.all {
+                    self.suspend_interests_for_edit();
+                }
             }
             Event::AccessLists(lists) => self.brokers.set_access_lists(lists),
             _ => {}
@@ -269,6 +281,10 @@ impl Ledger {
 
     fn is_in_memory(&self, broker: &Endpoint) -> bool {
         broker.as_board().is_some_and(|board| self.system.without_persistence.contains(board))
+    }
+
+    fn saves_nothing(&self, broker: &Endpoint) -> bool {
+        self.is_in_memory(broker) || self.has_quirk(broker, Quirk::NoDisk)
     }
 
     pub(super) fn has_quirk(&self, broker: &Endpoint, quirk: Quirk) -> bool {

@@ -75,6 +75,11 @@ impl Queue {
         self.unknown = 0;
     }
 
+    /// How many messages wait up to this position, including it.
+    pub(super) fn place_of(&self, position: u64) -> u64 {
+        position.saturating_sub(self.sent)
+    }
+
     /// Whether the broker may have refused or dropped the message at this position.
     pub fn may_have_refused(&self, position: u64) -> bool {
         self.full.iter().any(|full| full.contains(&position))

@@ -423,6 +423,11 @@ impl BridgeFacts {
         SessionKey { broker: self.local.clone(), client: self.local_session.clone() }
     }
 
+    /// The session of this bridge at its remote broker.
+    pub(super) fn remote_key(&self) -> SessionKey {
+        SessionKey { broker: self.remote.clone(), client: self.remote_session.clone() }
+    }
+
     /// The broker at the other end, if `session` is one of the two sessions of this bridge.
     pub(crate) fn other_end(&self, session: &SessionKey) -> Option<&Endpoint> {
         if self.is_local(session) {

@@ -38,6 +38,7 @@ impl Ledger {
             return;
         }
         for (filter, options) in self.filters_of(number, subscribe) {
+            self.interest_requested(number, &filter, options.no_local);
             let session = self.session(key);
             session.add_subscription(&filter, options, entry_number);
             let existing = session.subscriptions.get(&filter).copied();
@@ -89,6 +90,7 @@ impl Ledger {
                         .or(Some(entry_number));
                     session.grant(&filter, qos);
                     self.brokers.set_subscription(key, &filter, Subscription { options, since });
+                    self.interest_granted(number, &filter, options.no_local);
                 }
                 // The other machine still has what it has granted.
                 None if is_diverged

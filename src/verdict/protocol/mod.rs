@@ -183,6 +183,11 @@ impl ProtocolChecker {
         self.remaining_delays.slow_disks.get(board).copied().unwrap_or_default()
     }
 
+    /// A broker that starts again reports anew whether its store fails.
+    pub(super) fn broker_ended(&mut self, board: &HostName) {
+        self.set_paused(board.as_str(), PauseCause::Store, false);
+    }
+
     pub(super) fn is_frozen(&self, name: &str) -> bool {
         self.paused.contains_key(&(name.to_owned(), PauseCause::Frozen))
     }

@@ -26,7 +26,7 @@ use crate::broker::Event as BrokerEvent;
 use crate::broker::event::DropReason;
 use crate::cable::CableCommand;
 use crate::mqtt::{ClientId, Packet};
-use crate::program::fence::{is_fence, is_internal};
+use crate::program::fence::is_internal;
 use crate::program::{Event as ProgramEvent, SensorName, SensorState};
 use crate::standby;
 use crate::system::System;
@@ -103,9 +103,7 @@ impl Change {
 pub(crate) struct History {
     /// The number and the time of the first entry.
     pub start: Option<(u64, Duration)>,
-    /// How many fences programs have published.
-    pub fences: u64,
-    /// Whether any other message has passed a cable.
+    /// Whether any message but a fence has passed a cable.
     pub has_messages: bool,
     /// The last command that broke or repaired a part.
     pub last_command: Option<Arc<Entry>>,
@@ -257,11 +255,7 @@ impl History {
             Some(lost) if !packet.outcome.arrived() && !lost.kind().is_ping() => {
                 self.add_problem(cable.as_str(), entry, Problem::LostPacket(lost.name()));
             }
-            Some(Packet::Publish(publish)) => {
-                let is_new_fence = !publish.dup
-                    && packet.sender().as_board().is_none()
-                    && packet.topic().is_some_and(|topic| is_fence(topic.as_str()));
-                self.fences += u64::from(is_new_fence);
+            Some(Packet::Publish(_)) => {
                 self.has_messages |= packet.message().is_some();
                 self.numbers.record(entry.at, packet);
             }

@@ -125,16 +125,6 @@ impl Numbers {
             .any(|batch| (batch.first..=batch.last).contains(&number) && batch.series == *series)
     }
 
-    /// How many numbers are missing between the batches.
-    pub(crate) fn missing(&self) -> u64 {
-        let mut sorted: Vec<_> = self.batches.iter().filter(|batch| !batch.is_repeat).collect();
-        sorted.sort_by_key(|batch| (&batch.series, batch.first));
-        let neighbours = sorted.windows(2).filter(|pair| pair[0].series == pair[1].series);
-        let gaps =
-            neighbours.map(|pair| pair[1].first.saturating_sub(pair[0].last).saturating_sub(1));
-        gaps.fold(0, u64::saturating_add)
-    }
-
     /// If numbers just below this batch are missing: how many, and the batch with the number below
     /// them.
     pub(crate) fn gap_before(&self, batch: &Batch) -> Option<(u64, &Batch)> {

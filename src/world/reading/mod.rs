@@ -15,3 +15,4 @@ mod stale_states;
 mod takeovers;
 pub(crate) mod truth;
 mod unprocessed;
+mod unpublished;

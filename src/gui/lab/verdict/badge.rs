@@ -6,11 +6,13 @@ use super::{Evidence, Verdict};
 use crate::gui::context::truth::lasts;
 use crate::gui::context::view::ViewContext;
 use crate::gui::lab::tabs::Tab;
-use crate::gui::lab::{Lab, missing};
+use crate::gui::lab::{Lab, account};
 use crate::gui::map::Selection;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
+use crate::verdict::account::Outcome;
+use crate::verdict::journey::{Hop, JourneyKey};
 use crate::world::Snapshot;
 use crate::world::reading::truth::Tile;
 
@@ -31,10 +33,10 @@ impl Lab {
             Verdict::new(Level::Normal, "Replay: the map shows earlier states", "Replay")
         } else {
             let losses = self.line.known_losses.undismissed(cx);
-            Verdict::of(cx, wrong, &losses, |name, holds| {
+            let account = self.line.dismissed_account.rest(cx);
+            Verdict::of(cx, &account, wrong, &losses, |name, holds| {
                 lasts(ui, id.with(name), holds, SETTLE_TIME)
             })
-            .beside(&self.fates.latest)
         };
         if !verdict.is_premature_after(&self.verdict, cx) {
             if verdict.level != self.verdict.level {
@@ -67,6 +69,11 @@ impl Lab {
         let place = Align2::LEFT_CENTER.anchor_size(room.left_center(), badge.size(ui));
         if badge.show_at(ui, ui.scope_id().with("verdict"), place).clicked() {
             self.show_evidence(ui, evidence.clone(), cx);
+            if let Some(text) =
+                account::sentences(&cx.system, &cx.lab.account, &Outcome::ALL, account::MANY)
+            {
+                self.line.add_to_explanation(&text);
+            }
         }
         place
     }
@@ -92,16 +99,10 @@ impl Lab {
                 );
                 entry.filter(|number| cx.entries.get(*number).is_some())
             }
-            Evidence::Missing | Evidence::Pending => {
-                let example = if evidence == Evidence::Missing {
-                    missing::last_missing(cx)
-                } else {
-                    missing::last_pending(cx)
-                };
-                if let Some(example) = &example {
-                    self.line.explain(ui, title, example.text.clone());
-                }
-                example.and_then(|example| example.entry)
+            Evidence::Account => {
+                let account = self.line.dismissed_account.rest(cx);
+                let exceptions = account.exceptions(&Outcome::ALL);
+                exceptions.first().and_then(|(_, exception)| packet_of(cx, exception.example))
             }
             Evidence::Timeline => None,
         };
@@ -113,13 +114,20 @@ impl Lab {
     }
 }
 
+/// The entry of the PUBLISH that shows best what has gone wrong with a message: the last one that
+/// was lost or repeated, or else its first.
+fn packet_of(cx: &ViewContext, message: JourneyKey) -> Option<u64> {
+    let journey = cx.lab.journeys.get(message)?;
+    let unusual = journey.hops.iter().flat_map(Hop::publishes).rfind(|(_, packet)| {
+        !packet.outcome.arrived() || packet.publish().is_some_and(|publish| publish.dup)
+    });
+    let number = unusual.map_or(message.0, |(entry, _)| entry.number);
+    Some(cx.entries.get(number)?.number)
+}
+
 fn counts_text(snapshot: &Snapshot) -> String {
-    let counts = &snapshot.verdict.counts;
-    let published = counts.published.saturating_sub(snapshot.lab.history.fences);
-    let missing =
-        snapshot.programs().map(|(_, program)| missing::missing_numbers(snapshot, program));
-    let lost = (counts.lost + counts.lost_on_the_way + counts.dropped)
-        .max(missing.fold(0, u64::saturating_add));
-    let twice = counts.doubled + counts.repeats;
-    format!("{published} published by all clients, {lost} lost or dropped, {twice} duplicated.")
+    let account = &snapshot.lab.account;
+    let counts = account.counts_text(&Outcome::WARNINGS);
+    let counts = counts.as_deref().unwrap_or("none missed or duplicated");
+    format!("{} published by all clients, {counts}.", account.published)
 }

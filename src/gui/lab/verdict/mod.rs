@@ -1,14 +1,16 @@
-//! Chooses what the badge in the Lab's header says. It answers one question: do the displays show
-//! the true states of the sensors? A system without displays is judged by its messages, among which
-//! fences are not counted.
+//! Chooses what the badge in the Lab's header says. It answers two questions: do the displays show
+//! the true states of the sensors, and has each subscriber got each message once? It is yellow for
+//! a miss or a duplicate that MQTT allows, and red for a broken promise.
 //!
-//! `snapshot.verdict` is not this file's [`Verdict`], but its main input.
+//! `snapshot.verdict` is not this file's [`Verdict`], but one of its inputs.
 
 mod badge;
+mod messages;
 
 use std::collections::BTreeSet;
 
-use super::{lost_state, missing};
+use self::messages::unfinished;
+use super::lost_state;
 use crate::conf::scenario::BreachKind;
 use crate::gui::context::view::ViewContext;
 use crate::gui::parts::remote;
@@ -17,12 +19,13 @@ use crate::gui::style::text;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 use crate::program::SensorState;
-use crate::run::story::{Fate, Subject, Tone};
+use crate::run::story::Subject;
 use crate::system::CableName;
 use crate::system::NodeName;
 use crate::system::Target;
 use crate::text::{counted, shortened, visible};
 use crate::verdict::Breach;
+use crate::verdict::account::{Account, Doubt, Outcome, Reason, Wait};
 use crate::verdict::{Cause, Counts};
 use crate::world::reading::lost_states::LostState;
 use crate::world::reading::pending;
@@ -43,8 +46,6 @@ pub(crate) struct Verdict {
     short: String,
     pub level: Level,
     evidence: Evidence,
-    /// Whether it says that no message is lost.
-    denies_loss: bool,
 }
 
 /// What a click on the verdict shows.
@@ -55,10 +56,8 @@ enum Evidence {
     Node(NodeName),
     /// The description of a breach, and its first trace entry.
     Breach(String, Option<u64>),
-    /// The last message that MQTT allowed to be lost or duplicated.
-    Missing,
-    /// The last message that is queued or in flight.
-    Pending,
+    /// A message that has not arrived exactly once.
+    Account,
     Timeline,
 }
 
@@ -76,7 +75,6 @@ impl Verdict {
             short: short.into(),
             level,
             evidence: Evidence::Timeline,
-            denies_loss: false,
         }
     }
 
@@ -84,38 +82,21 @@ impl Verdict {
         Self { evidence, ..self }
     }
 
-    fn without_loss(text: impl Into<String>) -> Self {
-        Self { denies_loss: true, ..Self::new(Level::Good, text, "None lost") }
-    }
-
-    /// The verdict above the callouts of these fates. A callout also reports a loss that no count
-    /// has: that of a message to a client without a session.
-    pub(crate) fn beside(self, fates: &[Fate]) -> Self {
-        if !self.denies_loss || fates.iter().all(|fate| fate.caption.tone != Tone::Lost) {
-            return self;
-        }
-        if self.level != Level::Good
-            && let Some(text) = self.without_reason.clone()
-        {
-            return Self { text, denies_loss: false, ..self };
-        }
-        let text = "A subscriber has missed the last message, as MQTT allows";
-        Self::new(Level::Warn, text, "Message missed").leading_to(Evidence::Callout)
-    }
-
     /// Judges a snapshot: the worst thing that it shows decides.
     ///
-    /// `wrong` are the tiles that are marked, and `losses` the lost states that the user has not dismissed.
-    /// `lasts` says whether a condition with this name has been true for long enough to count.
+    /// `wrong` are the tiles that are marked. `account` and `losses` lack what the user has
+    /// dismissed. `lasts` says whether a condition with this name has been true for long enough to
+    /// count.
     pub(crate) fn of(
         cx: &ViewContext,
+        account: &Account,
         wrong: &[Tile<'_>],
         losses: &[&LostState],
         lasts: impl Fn(&str, bool) -> bool,
     ) -> Self {
         let tiles = cx.tiles();
         // A wrong tile is final when no message is under way, and none is held back in a cable.
-        let is_held = cx.cables.iter().any(|cable| !cable.held.is_empty());
+        let is_held = is_held_in_cable(cx);
         let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(cx) && !is_held);
         let has_lasting_breach = lasts("found", !cx.lab.breaches.is_empty());
         let mut breach = cx.verdict.breaches.first();
@@ -130,6 +111,9 @@ impl Verdict {
         }
         if let Some(takeovers) = Self::of_takeovers(cx) {
             return takeovers;
+        }
+        if let Some(disconnected) = Self::of_disconnected(cx) {
+            return disconnected.with_counts(account);
         }
         // The loop protection has cut the bridges, so the loop is the cause of all else.
         if let Some(found) = cx.verdict.breaches.iter().find(|found| found.kind == BreachKind::Loop)
@@ -151,14 +135,11 @@ impl Verdict {
                 || cx
                     .brokers()
                     .any(|(_, broker)| broker.bridges.iter().any(|bridge| bridge.queued > 0));
-            return Self::of_wrong_tiles(
-                cx,
-                wrong,
-                stays_wrong || (breach.is_some() && !may_arrive),
-            );
+            let is_final = stays_wrong || (breach.is_some() && !may_arrive);
+            return Self::of_wrong_tiles(cx, wrong, is_final).with_counts(account);
         }
         if let Some(breach) = breach {
-            return Self::of_breach(cx, breach);
+            return Self::of_breach(cx, breach).with_effect(breach.kind, cx, account);
         }
         let missed = cx.verdict.counts.missed;
         if missed > 0 {
@@ -167,9 +148,13 @@ impl Verdict {
         }
         Self::of_lost_states(losses)
             .or_else(|| Self::of_dropped_lines(cx))
+            .or_else(|| Self::of_unprocessed(cx))
             .or_else(|| Self::of_remote(cx, tiles))
             .or_else(|| Self::of_unknown_tiles(cx, tiles))
-            .unwrap_or_else(|| Self::of_messages(cx, !tiles.is_empty()).unless_down(cx))
+            .map_or_else(
+                || Self::of_messages(cx, account, !tiles.is_empty()).unless_down(cx),
+                |verdict| verdict.with_counts(account),
+            )
     }
 
     /// Whether this verdict must not replace `before` yet. A wrong tile is marked only after a moment, and a warning
@@ -211,6 +196,38 @@ impl Verdict {
         let verdict =
             Self::new(Level::Warn, format!("The client id {id} is in use elsewhere"), "Id in use");
         Some(verdict.leading_to(Evidence::Breach(cause.to_string(), None)))
+    }
+
+    /// The verdict if no machine of a pair serves, or a part stays disconnected without a fault.
+    /// [`Self::of_remote`] speaks for the programs at external brokers.
+    fn of_disconnected(snapshot: &Snapshot) -> Option<Self> {
+        if let Some((machine, text)) = snapshot.unserved_pair() {
+            return Some(
+                Self::new(Level::Bad, text, "Nobody serves").leading_to(Evidence::Node(machine)),
+            );
+        }
+        let mut parts = snapshot.disconnected_parts().into_iter();
+        let part = parts.find(|part| {
+            remote::programs(snapshot).all(|program| program.name.as_str() != part.name)
+        })?;
+        let text = text::capitalized(&visible(names::unquoted(&snapshot.system, &part.sentence)));
+        let name = text::capitalized(&names::cable(&snapshot.system, &part.name));
+        let level = if snapshot.verdict.breaches.is_empty() { Level::Warn } else { Level::Bad };
+        let verdict = Self::new(level, text, "Not connected")
+            .leading_to(Evidence::Breach(part.sentence, None));
+        Some(Self { without_reason: Some(format!("{name} is not connected")), ..verdict })
+    }
+
+    /// The verdict if a worker was ended before it had processed all that it had received.
+    fn of_unprocessed(snapshot: &Snapshot) -> Option<Self> {
+        let (_, worker) = snapshot.programs().find(|(_, it)| snapshot.unprocessed(&it.name) > 0)?;
+        let count = snapshot.unprocessed(&worker.name);
+        let name = names::part(&snapshot.system, worker.name.as_str());
+        let text = format!("{name} received {} that it never processed", counted(count, "message"));
+        Some(
+            Self::new(Level::Warn, text, format!("{count} never processed"))
+                .explained_by(snapshot, Cause::Unprocessed),
+        )
     }
 
     /// The verdict if an external broker is not reached, its bridge is down, or heartbeats
@@ -289,19 +306,18 @@ impl Verdict {
             [one] => why_down(snapshot, one, "is down"),
             _ => format!("{} brokers are down", down.len()),
         };
-        let counts = &snapshot.verdict.counts;
         let has_no_disk = down.iter().any(|name| has_lost_all(snapshot, name));
-        let denies_loss = !has_no_disk && counts.lost_on_the_way + counts.dropped == 0;
+        let is_complete =
+            snapshot.lab.account.exceptions(&[Outcome::Missed, Outcome::Unknown]).is_empty();
         let rest = if has_no_disk {
             ": rumqttd has no disk"
-        } else if denies_loss {
+        } else if is_complete {
             "; nothing is lost so far"
         } else {
             ""
         };
         let verdict = Self::new(Level::Warn, format!("{what}{rest}"), "A broker is down");
-        Self { without_reason: Some(what), denies_loss, ..verdict }
-            .leading_to(Evidence::Node(down[0].clone()))
+        Self { without_reason: Some(what), ..verdict }.leading_to(Evidence::Node(down[0].clone()))
     }
 
     /// The verdict about wrong tiles. `is_final` says that no message is going to correct them.
@@ -319,6 +335,8 @@ impl Verdict {
             // Queued messages cannot explain a state that no broker has received.
             let why = if wrong.iter().all(|tile| tile.truth.unsent) {
                 ": a change is not acknowledged".to_owned()
+            } else if snapshot.lab.account.has_reason(Reason::Doubt(Doubt::FullQueue)) {
+                ": a queue is full".to_owned()
             } else {
                 unfinished(&counts_for_displays(snapshot))
                     .map(|words| format!(": {words}"))
@@ -412,65 +430,15 @@ impl Verdict {
                 .leading_to(Evidence::Node(place.name.clone())),
         )
     }
+}
 
-    /// The verdict about the messages, if no promise is broken. `has_tiles` says that there are displays, which all show
-    /// the truth.
-    fn of_messages(snapshot: &Snapshot, has_tiles: bool) -> Self {
-        let counts = &snapshot.verdict.counts;
-        let tallies = snapshot.programs().filter_map(|(_, program)| {
-            Some((
-                missing::missing_numbers(snapshot, program),
-                program.state.shown.number("doubled")?,
-            ))
-        });
-        let tallies: Vec<_> = tallies.collect();
-        if has_tiles && tallies.is_empty() {
-            return Self::new(Level::Good, "The displays show the truth", "Displays are right");
-        } else if let Some(words) = unfinished(counts) {
-            return Self::new(
-                Level::Warn,
-                words,
-                format!("{} pending", counts.under_way + counts.waiting + counts.stalled),
-            )
-            .leading_to(Evidence::Pending);
-        }
-        let mut bridges = snapshot.brokers().flat_map(|(_, broker)| &broker.bridges);
-        if let Some(cut) =
-            bridges.find(|bridge| bridge.cable != CableState::Whole && bridge.queued > 0)
-        {
-            let text = format!("{} is cut: {} queued", cut.name, counted(cut.queued, "message"));
-            return Self::new(Level::Warn, text, format!("{} queued", cut.queued))
-                .leading_to(Evidence::Pending);
-        }
-        let missing: u64 = tallies.iter().map(|(missing, _)| missing).sum();
-        let doubled: u64 = tallies.iter().map(|(_, doubled)| doubled).sum();
-        // The tallies and the trace may show the same messages, so they are not added.
-        let faults = [
-            (missing.max(counts.lost_on_the_way).max(counts.dropped), "missing"),
-            (doubled.max(counts.repeats), "duplicated"),
-        ];
-        let faults = faults.iter().filter(|(count, _)| *count > 0);
-        let faults: Vec<_> = faults.map(|(count, what)| format!("{count} {what}")).collect();
-        let published = counts.published.saturating_sub(snapshot.lab.history.fences);
-        if let Some(first) = faults.first() {
-            let text =
-                format!("{}; {}, as MQTT allows", counted(published, "message"), faults.join(", "));
-            Self::new(Level::Warn, text, first).leading_to(Evidence::Missing)
-        } else if published > 0 {
-            let text = format!("{}, none lost or duplicated", counted(published, "message"));
-            match missing::late_start(snapshot) {
-                Some(late) => Self {
-                    without_reason: Some(text.clone()),
-                    ..Self::without_loss(format!("{text}; {late}"))
-                },
-                None => Self::without_loss(text),
-            }
-        } else if snapshot.lab.history.has_messages {
-            Self::without_loss("None lost or duplicated")
-        } else {
-            Self::default()
-        }
-    }
+/// Whether a cable holds a packet, or is cut silently while a message is in flight.
+pub(super) fn is_held_in_cable(snapshot: &Snapshot) -> bool {
+    let is_in_flight = snapshot.lab.account.has_reason(Reason::Wait(Wait::InFlight));
+    snapshot
+        .cables
+        .iter()
+        .any(|cable| !cable.held.is_empty() || (is_in_flight && cable.state == CableState::Silent))
 }
 
 /// Says that a node is frozen or that its board has no power, or else `usual`.
@@ -512,21 +480,12 @@ fn counts_for_displays(snapshot: &Snapshot) -> Counts {
     counts
 }
 
-/// "1 message is queued"; none if all deliveries are finished.
-fn unfinished(counts: &Counts) -> Option<String> {
-    let all =
-        [(counts.stalled, "stalled"), (counts.waiting, "queued"), (counts.under_way, "in flight")];
-    let (count, what) = all.into_iter().find(|(count, _)| *count > 0)?;
-    Some(format!("{} {} {what}", counted(count, "message"), if count == 1 { "is" } else { "are" }))
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
 
     use super::*;
     use crate::gui::fixtures;
-    use crate::verdict::{self, Counts};
     use crate::world::snapshot::NodeView;
 
     #[test]
@@ -535,7 +494,8 @@ mod tests {
         let warning = Verdict::new(Level::Warn, "Card 1 monitor does not run", "");
         let stays = |snapshot| {
             let cx = fixtures::context(&snapshot);
-            Verdict::of(&cx, &[], &[], |_, holds| holds).is_premature_after(&warning, &cx)
+            Verdict::of(&cx, &cx.lab.account, &[], &[], |_, holds| holds)
+                .is_premature_after(&warning, &cx)
         };
         assert!(stays(lab.cut("bridge_to_broker1").click("card1_monitor", 1).snapshot()));
         assert!(!stays(lab.mend("bridge_to_broker1").snapshot()));
@@ -545,7 +505,14 @@ mod tests {
     fn a_crash_is_named_until_the_broker_runs_again() {
         let mut snapshot = fixtures::SimLab::builtin("dual-board").snapshot();
         let text = |snapshot: &Snapshot| {
-            Verdict::of(&fixtures::context(snapshot), &[], &[], |_, holds| holds).text
+            Verdict::of(
+                &fixtures::context(snapshot),
+                &snapshot.lab.account,
+                &[],
+                &[],
+                |_, holds| holds,
+            )
+            .text
         };
         let crashes = &mut Arc::make_mut(&mut snapshot.lab.totals).crashes;
         crashes.insert(snapshot.hosts[0].name.clone(), "a panic".to_owned());
@@ -556,30 +523,5 @@ mod tests {
             }
         }
         assert_eq!(text(&snapshot), "Board 1's broker has crashed");
-    }
-
-    #[test]
-    fn without_displays_the_verdict_says_what_became_of_the_messages() {
-        use crate::world::fixtures::set_count;
-        let mut snapshot = fixtures::counting();
-        snapshot.lab.history = crate::world::history::History::default();
-        // `missing` is how many numbers the tally has not received.
-        let mut check = |counts: Counts, missing, expected: &str| {
-            set_count(&mut snapshot, "tally", "missing", missing);
-            snapshot.verdict = Arc::new(verdict::Verdict { counts, ..verdict::Verdict::default() });
-            assert_eq!(
-                Verdict::of(&fixtures::context(&snapshot), &[], &[], |_, holds| holds).text,
-                expected
-            );
-        };
-        let counts = Counts { published: 12, delivered: 30, ..Counts::default() };
-        check(Counts::default(), 0, "No messages yet");
-        check(counts, 0, "12 messages, none lost or duplicated");
-        check(counts, 3, "12 messages; 3 missing, as MQTT allows");
-        let repeated = Counts { lost_on_the_way: 5, repeats: 1, ..counts };
-        check(repeated, 3, "12 messages; 5 missing, 1 duplicated, as MQTT allows");
-        check(Counts { under_way: 2, ..counts }, 0, "2 messages are in flight");
-        check(Counts { waiting: 1, ..counts }, 0, "1 message is queued");
-        check(Counts { missed: 300, ..counts }, 0, "Incomplete: 300 packets not seen");
     }
 }

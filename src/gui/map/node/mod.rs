@@ -22,6 +22,7 @@ use crate::program::state::Shown;
 use crate::program::{self, SensorState};
 use crate::system::{Action, CableName, NodeName};
 use crate::text::{capitalized, counted, joined, shortened, visible};
+use crate::verdict::account::{Account, Outcome};
 use crate::world::Snapshot;
 use crate::world::reading::pending::Pending;
 use crate::world::request::LiveRequest;
@@ -50,6 +51,8 @@ pub(super) struct NodeCard {
     can_stop: bool,
     /// How many messages are queued for a program that is not running.
     pub queued: usize,
+    /// What a subscriber has not got exactly once: "2 missed, 1 duplicated".
+    pub exceptions: Option<String>,
     /// What a broker retains and has queued.
     pub holdings: Option<Holdings>,
     /// Whether a broker cannot save. Its state then takes the place of the remarks.
@@ -180,6 +183,7 @@ impl NodeCard {
             action: None,
             can_stop: false,
             queued: 0,
+            exceptions: None,
             holdings: None,
             has_disk_trouble: false,
             sensors: Vec::new(),
@@ -257,7 +261,13 @@ impl NodeCard {
             let (words, level) = parts::connection(&sources.cx.system, program);
             (words.to_owned(), level)
         };
-        if let Some(numbers) = numbers_line(sources.cx, program) {
+        let account = sources.cx.lab.account.of(|subscriber| subscriber.is_program(&program.name));
+        self.exceptions = account.counts_text(&Outcome::WARNINGS);
+        if let count @ 1.. = sources.cx.unprocessed(&program.name) {
+            let before = self.exceptions.take().map(|text| text + ", ").unwrap_or_default();
+            self.exceptions = Some(format!("{before}{count} never processed"));
+        }
+        if let Some(numbers) = numbers_line(sources.cx, program, &account) {
             self.lines.push(numbers);
         }
         let system = &sources.cx.system;
@@ -319,10 +329,14 @@ fn members_line(snapshot: &Snapshot, host: &HostView) -> Line {
 }
 
 /// The line with what a program has counted, if it counts anything.
-fn numbers_line(snapshot: &Snapshot, program: &ProgramView) -> Option<Line> {
+fn numbers_line(snapshot: &Snapshot, program: &ProgramView, account: &Account) -> Option<Line> {
     let state = &program.state;
-    let (numbers, level) =
-        Shown { counts: state.captioned_counts(), ..Shown::default() }.summary()?;
+    // A tally knows only of gaps between the numbers since its start. The account knows more.
+    let mut counts = state.captioned_counts();
+    for (name, outcome) in [("missing", Outcome::Missed), ("duplicated", Outcome::Duplicated)] {
+        counts.retain(|count| count.name != name || account.count(outcome) == 0);
+    }
+    let (numbers, level) = Shown { counts, ..Shown::default() }.summary()?;
     let level = if level == program::Level::Bad { Level::Bad } else { Level::Normal };
     // A tally counts only numbers, and only since its start.
     let numbers = match (state.ignored_count, state.shown.number("received")) {

@@ -161,7 +161,8 @@ impl NodeCard {
         };
         let queued = self.queued_texts();
         let state = queued.first().or(numbers).unwrap_or(&self.state.0);
-        let response = canvas.select(&self.part, rect, Sense::click(), &self.name, state);
+        let state = self.with_exceptions(state).unwrap_or_else(|| state.clone());
+        let response = canvas.select(&self.part, rect, Sense::click(), &self.name, &state);
         let fill = if self.runs { palette.card } else { palette.board };
         canvas.card(&self.part, rect, fill, response.hovered());
         let mut room = rect.shrink2(vec2(look.padding(), 0.0));
@@ -190,7 +191,7 @@ impl NodeCard {
     /// The icon and the title, and at the right edge the state and a button.
     fn show_head(&self, canvas: &Canvas<'_>, mut room: Rect) {
         let Canvas { look, palette, .. } = *canvas;
-        let (state, level) = &self.state;
+        let (state, level) = self.shown_state();
         if canvas.has_buttons && Self::has_button(look) {
             let (square, rest) = canvas.square_at_right(room.with_max_x(room.right() + space::XS));
             room = rest;
@@ -205,7 +206,7 @@ impl NodeCard {
                 self.show_button(canvas, action, square);
             }
         }
-        canvas.dot(room.right_center() - vec2(space::S, 0.0), *level);
+        canvas.dot(room.right_center() - vec2(space::S, 0.0), self.state.1);
         room.max.x -= space::L + 2.0;
         let colour = if self.runs { palette.text } else { palette.weak };
         let font = look.sizes.bold_font();
@@ -215,7 +216,7 @@ impl NodeCard {
         let state_width =
             text::line(canvas.ui.painter(), state, look.sizes.small_font(), f32::INFINITY).size().x;
         let is_working_broker = self.holdings.is_some() && self.runs && !self.has_disk_trouble;
-        let shows_state = *level != Level::Good && !is_working_broker;
+        let shows_state = level != Level::Good && !is_working_broker;
         let spare = room.width() - title_width - look.sizes.icon_font().size - space::L;
         let needed = if shows_state { state_width } else { -space::S };
         if spare >= needed {
@@ -229,20 +230,40 @@ impl NodeCard {
         }
     }
 
+    /// Misses and duplicates take the place of a good state.
+    fn shown_state(&self) -> (&String, Level) {
+        match (&self.state, &self.exceptions) {
+            ((_, Level::Good), Some(exceptions)) => (exceptions, Level::Warn),
+            ((state, level), _) => (state, *level),
+        }
+    }
+
+    fn with_exceptions(&self, state: &str) -> Option<String> {
+        Some(format!("{state}, {}", self.exceptions.as_ref()?))
+    }
+
     /// Shows the state beside the title, for a node with which not all is well.
     fn show_state(&self, canvas: &Canvas<'_>, room: Rect) {
-        let (state, level) = &self.state;
+        let (state, level) = self.shown_state();
         let with_folded = match self.folded_remark(canvas.look) {
             Some((texts, _)) if self.runs => Some(format!("{state}, {}", texts[0])),
             _ => None,
         };
         let queued = self.queued_texts();
-        let texts = with_folded.iter().chain(&queued).chain([state]);
+        let with_exceptions = match self.state.1 {
+            Level::Good => None,
+            _ => self.with_exceptions(queued.first().unwrap_or(state)),
+        };
+        let texts = with_exceptions.iter().chain(&with_folded).chain(&queued).chain([state]);
         let mut texts: Vec<_> = texts.map(String::as_str).collect();
+        // A narrow card has room only for the first count.
+        if self.state.1 == Level::Good {
+            texts.extend(state.split(", ").next());
+        }
         if self.has_disk_trouble && self.runs {
             texts.push("Cannot save");
         }
-        canvas.remark(room, &texts, event_text::state_colour(canvas.palette, *level));
+        canvas.remark(room, &texts, event_text::state_colour(canvas.palette, level));
     }
 
     /// Shows beside the title what this look has no line for, or else the node's remarks.

@@ -18,6 +18,7 @@ use crate::gui::texts::event_text::Level;
 use crate::program::console;
 use crate::trace::Entry;
 use crate::verdict::Verdict;
+use crate::verdict::account::Cause;
 use crate::verdict::journey::Origin;
 use crate::verdict::journey::{Beginning, Hop, HopState, Journey, Loss, Visit};
 use crate::verdict::ledger::Ledger;
@@ -45,6 +46,8 @@ pub(super) fn ensure(
 pub(super) struct Claims {
     /// What was called lost at some time, and how.
     called_lost: BTreeMap<Item, HopState>,
+    /// What the account has called missed at some time, and why.
+    pub called_missed: BTreeMap<Item, Cause>,
 }
 
 impl Claims {
@@ -294,7 +297,7 @@ fn check_counts(cx: &ViewContext, truth: &Truth) -> Result<(), Falsehood> {
 /// The window's header must not be green during a split brain, or after a promised message is lost.
 fn check_header(cx: &ViewContext, truth: &Truth) -> Result<(), Falsehood> {
     let losses: Vec<_> = cx.lost_states().iter().collect();
-    let header = Header::of(cx, &[], &losses, |_, holds| holds);
+    let header = Header::of(cx, &cx.lab.account, &[], &losses, |_, holds| holds);
     if header.level != Level::Good {
         return Ok(());
     }
@@ -322,8 +325,8 @@ pub(super) fn check_breaches(verdict: &Verdict, truth: &Truth) -> Result<(), Fal
     Ok(())
 }
 
-/// A trace that is written and read again gives the verdict of its run.
-pub(super) fn check_saved_trace(trace: &[Arc<Entry>], verdict: &Verdict) -> Result<(), Falsehood> {
+/// A trace that is written and read again gives the verdict and the account of its run.
+pub(super) fn check_saved_trace(trace: &[Arc<Entry>], run: &Snapshot) -> Result<(), Falsehood> {
     let mut ledger = Ledger::default();
     for entry in trace {
         let line = serde_json::to_string(entry).expect("JSON");
@@ -335,6 +338,8 @@ pub(super) fn check_saved_trace(trace: &[Arc<Entry>], verdict: &Verdict) -> Resu
         (verdict.counts, breaches, verdict.notes.clone())
     };
     let saved = ledger.final_verdict().as_deref().map(summary);
-    let of_run = Some(summary(verdict));
+    let of_run = Some(summary(&run.verdict));
+    let accounts = (ledger.final_account(), &run.lab.account);
+    ensure(accounts.0 == *accounts.1, "the saved trace has another account", &accounts)?;
     ensure(saved == of_run, "the saved trace has another verdict", (&saved, &of_run))
 }

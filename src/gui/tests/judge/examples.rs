@@ -14,6 +14,7 @@ use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
 use crate::system::Command;
 use crate::verdict::Cause;
+use crate::verdict::account::Outcome;
 use crate::verdict::journey::{HopState, Loss, Origin, Refusal};
 use crate::verdict::ledger::Ledger;
 
@@ -47,7 +48,7 @@ pub(super) fn view_after(system: &str, texts: &[&str]) -> ViewContext {
 }
 
 fn header(cx: &ViewContext) -> String {
-    Header::of(cx, &[], &[], |_, holds| holds).text
+    Header::of(cx, &cx.lab.account, &[], &[], |_, holds| holds).text
 }
 
 /// Where the newest message has stopped.
@@ -325,10 +326,15 @@ fn an_erased_disk_is_a_cause_only_if_it_has_cost_something() {
 fn a_message_that_a_new_node_cannot_forward_yet_has_a_cause() {
     let join = ["cut = 'node2_from_node4'", "power_on = 'node4'"];
     let publish = |topic| format!("console = 'mosquitto_pub -h node4 -q 1 -t {topic} -m m'");
-    let expected = "a message on test/a did not reach the subscribers at `node2`, because `node4` acknowledged it while the \
-                    bridge `node2_from_node4` had no subscription there";
-    assert_eq!(causes(&view_after("cluster", &[join[0], join[1], &publish("test/a")])), [expected]);
-    assert_eq!(causes(&view_after("cluster", &[join[0], join[1], &publish("status/a")])), [""; 0]);
+    let told = |topic| {
+        let cx = view_after("cluster", &[join[0], join[1], &publish(topic)]);
+        let all = cx.lab.account.exceptions(&Outcome::ALL).into_iter();
+        all.map(|(subscriber, exception)| subscriber.sentence(exception)).collect::<Vec<_>>()
+    };
+    let expected = "`at_node2` missed 1 of 1 message: the link to `node2` had not made its first \
+                    connection yet";
+    assert_eq!(told("test/a"), [expected]);
+    assert_eq!(told("status/a"), [""; 0]);
 }
 
 #[test]

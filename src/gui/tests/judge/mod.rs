@@ -13,14 +13,15 @@
 //!
 //! In this folder, a *pair* is a primary with its standby.
 //!
-//! `TWINBOARD_SCHEDULES=0..2000` chooses the seeds for each system. With a single seed, a failure
-//! also prints its trace.
+//! `TWINBOARD_SCHEDULES=0..2000` chooses the seeds for each system. With a single seed, or with
+//! `0..0` for only the kept schedules, a failure also prints its trace.
 
 mod account;
 mod cards;
 mod claims;
 mod clients;
 mod examples;
+mod final_verdict;
 mod generator;
 mod healing;
 mod live;
@@ -37,17 +38,19 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use self::account::Account;
 use self::cards::SeenStates;
 use self::claims::{Claims, Falsehood};
+use self::final_verdict::FinalVerdict;
 use self::promises::{Subscriber, allows, broker_name};
 use self::repair::StoppedBridges;
 use self::schedule::{Action, Lab, Schedule, Step};
 use self::truth::Truth;
+use super::table::cell::{Cell, Example};
 use crate::broker::acl::Action as Access;
 use crate::gui::app::test_app::{DESKTOP, TestApp};
 use crate::gui::context::view::ViewContext;
 use crate::mqtt::{ClientId, Filter, QoS, Topic};
+use crate::random::Random;
 use crate::testing::sample;
 use crate::text::listed;
 use crate::trace::EntryLog;
@@ -192,6 +195,7 @@ impl Run {
         cards::check_cards(&cx, &self.world)?;
         screen::check(&cx)?;
         self.states.check(&cx)?;
+        account::check(&self.world, &self.truth, &mut self.claims.called_missed)?;
         self.comparisons.hops += self.claims.check(snapshot, &self.truth)?;
         self.comparisons.snapshots += 1;
         Ok(())
@@ -245,19 +249,20 @@ fn play_steps(run: &mut Run, lab: &Lab, seed: u64, steps: &[Step]) -> Result<(),
 /// Undoes the faults, checks the final verdict, and then whether the system works.
 fn finish(run: &mut Run, lab: &Lab, seed: u64) -> Result<(), Falsehood> {
     // A script may also end with its faults, or right after their repair.
-    Account::of(&mut run.world.clone(), &run.truth).check_breaches()?;
+    FinalVerdict::of(&mut run.world.clone(), &run.truth).check_breaches()?;
     repair::undo_faults(run, &lab.system, seed);
     run.wait(Duration::from_secs(2));
-    Account::of(&mut run.world.clone(), &run.truth).check_breaches()?;
+    FinalVerdict::of(&mut run.world.clone(), &run.truth).check_breaches()?;
     recovery::wait_until_healed(run)?;
     run.wait_and_compare(Duration::from_secs(3))?;
+    account::check_at_rest(&run.world, &run.truth)?;
     let subscribers = run.subscribers();
-    let account = Account::of(&mut run.world, &run.truth);
-    account.check_breaches()?;
-    account.check_messages(&subscribers)?;
+    let verdict = FinalVerdict::of(&mut run.world, &run.truth);
+    verdict.check_breaches()?;
+    verdict.check_messages(&subscribers)?;
     // A sample of the runs is also saved and read again.
     if seed.is_multiple_of(8) {
-        claims::check_saved_trace(&run.world.take_entries(), &run.world.verdict())?;
+        claims::check_saved_trace(&run.world.take_entries(), &run.world.snapshot())?;
     }
     recovery::check_retained(run, lab)?;
     recovery::probe(run, lab)
@@ -277,7 +282,7 @@ fn shrink(
             _ => schedule.steps.insert(index, step),
         }
     }
-    if seeds().count() == 1 {
+    if seeds().count() <= 1 {
         print_trace(&trace);
     }
     format!("{}: {}\n{schedule}", falsehood.kind, falsehood.details)
@@ -305,16 +310,36 @@ fn judge(system: &str) {
 }
 
 fn judge_lab(lab: &Lab) {
-    let system = &lab.system.name;
     let mut schedules: Vec<_> = seeds().map(|seed| generator::schedule(lab, seed)).collect();
     if schedules.len() != 1 {
         schedules.extend(lab.kept_schedules());
     }
+    judge_schedules(
+        &lab.system.name,
+        schedules.into_iter().map(|schedule| (lab, schedule)).collect(),
+    );
+}
+
+/// Plays each schedule with the settings of a cell of the teacher's table, which its seed chooses.
+fn judge_settings(example: Example) {
+    let cells = Cell::all(example);
+    let lab = |seed| {
+        let index = Random(seed).next_u64() % cells.len() as u64;
+        let cell = cells[usize::try_from(index).expect("an index")];
+        println!("seed {seed} has the settings of {cell:?}");
+        (Lab::of(&cell.folder()), seed)
+    };
+    let labs: Vec<_> = seeds().map(lab).collect();
+    let schedules = labs.iter().map(|(lab, seed)| (lab, generator::schedule(lab, *seed)));
+    judge_schedules(&format!("{example:?}"), schedules.collect());
+}
+
+fn judge_schedules(system: &str, schedules: Vec<(&Lab, Schedule)>) {
     let mut first_by_kind = BTreeMap::new();
     let mut seeds_by_kind = BTreeMap::<_, Vec<_>>::new();
-    let steps: usize = schedules.iter().map(|schedule| schedule.steps.len()).sum();
+    let steps: usize = schedules.iter().map(|(_, schedule)| schedule.steps.len()).sum();
     let mut total = Comparisons::default();
-    for schedule in schedules {
+    for (lab, schedule) in schedules {
         match play(lab, &schedule) {
             Ok(comparisons) => {
                 total.snapshots += comparisons.snapshots;
@@ -322,12 +347,12 @@ fn judge_lab(lab: &Lab) {
             }
             Err((falsehood, trace)) => {
                 seeds_by_kind.entry(falsehood.kind).or_default().push(schedule.seed);
-                first_by_kind.entry(falsehood.kind).or_insert((schedule, falsehood, trace));
+                first_by_kind.entry(falsehood.kind).or_insert((lab, schedule, falsehood, trace));
             }
         }
     }
     let mut report = String::new();
-    for (kind, (schedule, falsehood, trace)) in first_by_kind {
+    for (kind, (lab, schedule, falsehood, trace)) in first_by_kind {
         let seeds = listed(&seeds_by_kind[kind], 12);
         report += &format!("\nseeds {seeds}: {}", shrink(lab, schedule, falsehood, trace));
     }
@@ -365,6 +390,16 @@ fn the_lab_tells_the_truth_about_the_gateway() {
 #[test]
 fn the_lab_tells_the_truth_about_counting() {
     judge("counting");
+}
+
+#[test]
+fn the_lab_tells_the_truth_about_the_dual_board_with_other_settings() {
+    judge_settings(Example::DualBoard);
+}
+
+#[test]
+fn the_lab_tells_the_truth_about_counting_with_other_settings() {
+    judge_settings(Example::Counting);
 }
 
 #[test]

@@ -1,31 +1,45 @@
 //! The part of the [judge](super) that reads the header, the cards, the tiles and the callouts as a
 //! user does, and compares them with each other.
 
+use std::time::Duration;
+
 use super::cards::says;
 use super::claims::{Falsehood, ensure};
+use crate::broker::event::DropReason;
 use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
 use crate::gui::map::statements::{Statement, statements};
 use crate::gui::texts::event_text::Level;
 use crate::program::Origin;
 use crate::run::story::{Fate, Subject, Tone};
+use crate::verdict::journey::{HopState, Loss, Refusal};
+use crate::world::history::ChangeKind;
 use crate::world::reading::truth::{Tile, tiles};
 
 pub(super) fn check(cx: &ViewContext) -> Result<(), Falsehood> {
     let cards = statements(cx);
     let wrong: Vec<_> = tiles(cx).into_iter().filter(Tile::is_wrong).collect();
     let losses: Vec<_> = cx.lost_states().iter().collect();
-    let header = Header::of(cx, &wrong, &losses, |_, holds| holds);
+    let header = Header::of(cx, &cx.lab.account, &wrong, &losses, |_, holds| holds);
     let is_green = header.level == Level::Good;
     ensure(wrong.is_empty() || !is_green, "a wrong tile under a green header", &header)?;
-    let short_card = cards.iter().find(|card| says(card, "missing"));
+    let short_card = cards.iter().find(|card| says(card, "missing") || says(card, "missed"));
     let agree = short_card.is_none() || !denies_loss(&header);
     ensure(agree, "a card misses what the header does not", (&header.text, short_card))?;
 
     for subject in subjects(cx) {
         let Some(fate) = Fate::of(cx.follower(), cx.tiles(), &subject) else { continue };
-        let header = header.clone().beside(std::slice::from_ref(&fate));
-        let agree = fate.caption.tone != Tone::Lost || !denies_loss(&header);
+        // A subscriber has not missed what the ACL forbids it, or what came before it.
+        let is_no_miss = has_later_subscriber(cx, &fate)
+            || matches!(
+                fate.state,
+                Some(
+                    HopState::Dropped(DropReason::NotAllowed)
+                        | HopState::Refused(Refusal::Reported(DropReason::NotAllowed))
+                        | HopState::Lost(Loss::NoSession { is_clean: false })
+                )
+            );
+        let agree = fate.caption.tone != Tone::Lost || is_no_miss || !denies_loss(&header);
         ensure(agree, "a callout has a loss that the header denies", (&header.text, &fate))?;
         let has_wrong_tile = wrong.iter().any(|tile| Subject::of(tile) == subject);
         let agree = fate.caption.tone != Tone::Delivered || !has_wrong_tile;
@@ -36,6 +50,24 @@ pub(super) fn check(cx: &ViewContext) -> Result<(), Falsehood> {
         check_queue(&fate, &cards)?;
     }
     Ok(())
+}
+
+/// Whether a subscribing program had never connected when the message of a fate was published.
+fn has_later_subscriber(cx: &ViewContext, fate: &Fate) -> bool {
+    // Its SUBACK follows within this time.
+    const SUBSCRIBING: Duration = Duration::from_millis(10);
+    cx.programs()
+        .filter(|(_, it)| {
+            !it.setup.facts.subscribes.is_empty()
+                && it.setup.is_built_in()
+                && !cx.system.is_spare(&it.name)
+        })
+        .any(|(_, program)| {
+            let mut changes = cx.lab.history.part(program.name.as_str()).iter();
+            !changes.any(|it| {
+                matches!(it.what, ChangeKind::Connected(_)) && it.at + SUBSCRIBING < fate.began
+            })
+        })
 }
 
 fn denies_loss(header: &Header) -> bool {

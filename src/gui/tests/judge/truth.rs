@@ -22,7 +22,7 @@ use crate::cable::{CableCommand, FaultKind};
 use crate::conf::scenario::PrivateStep;
 use crate::mqtt::QoS;
 use crate::mqtt::{ClientId, Message, Packet, PacketId, Topic};
-use crate::system::{Command, HostName, System};
+use crate::system::{Action, Command, HostName, System};
 use crate::verdict::Cause;
 use crate::world::sim::World;
 use crate::world::sim::witness::{Handed, Sighting};
@@ -108,6 +108,10 @@ pub(super) struct Truth {
     may_end: BTreeSet<ClientId>,
     /// Whether a broker may have lost state: by an erased disk, for lack of a disk, or to its other machine.
     pub may_have_lost_state: bool,
+    /// The clients that have got a SUBACK since the start of the lab.
+    subscribed: BTreeSet<ClientId>,
+    /// Those of them that had it when each content was first published.
+    interested: BTreeMap<Content, BTreeSet<ClientId>>,
     /// The client id of each connection.
     client_ids: BTreeMap<u64, ClientId>,
     /// The SUBSCRIBE packets that have no SUBACK yet.
@@ -135,6 +139,7 @@ impl Truth {
         self.retained.clear();
         self.promised.clear();
         self.client_ids.clear();
+        self.subscribed.clear();
         self.clients = Clients::default();
         self.stalled.clear();
         self.arrivals.clear();
@@ -166,6 +171,20 @@ impl Truth {
     pub(super) fn note_command(&mut self, command: &Command) {
         if let Command::EndSession { client, .. } = command {
             self.may_end.insert(client.clone());
+        }
+        // The programs of a spare board leave the system with it.
+        let leaving = match command {
+            Command::Power { board, on: false } => board.as_str(),
+            Command::Node { node, action: Action::Stop } => node.as_str(),
+            _ => "",
+        };
+        for (index, _, program) in self.system.programs() {
+            let host = &self.system.hosts[index.host];
+            if host.spare && host.name.as_str() == leaving {
+                for clients in self.interested.values_mut().chain([&mut self.subscribed]) {
+                    clients.remove(&program.setup.facts.session.client_id);
+                }
+            }
         }
         let cuts_pair = |cable: &str| {
             let mut pairs =
@@ -336,6 +355,9 @@ impl Truth {
                 self.subscribing.entry(client).or_default().insert(request.id);
             }
             Packet::SubAck(answer) => {
+                if answer.reasons.iter().all(|reason| !reason.is_error()) {
+                    self.subscribed.insert(client.clone());
+                }
                 self.subscribing.entry(client).or_default().remove(&answer.id);
             }
             Packet::Unsubscribe(_) => self.cancel_promises_to(&client),
@@ -361,6 +383,9 @@ impl Truth {
                 // The session for which this PUBLISH is a delivery. A client's own PUBLISH is none.
                 let session = if from.is_none() {
                     *self.published.entry(content.clone()).or_default() += 1;
+                    self.interested
+                        .entry(content.clone())
+                        .or_insert_with(|| self.subscribed.clone());
                     if publish.retain {
                         self.retained.insert(content.clone());
                     }
@@ -400,6 +425,29 @@ impl Truth {
     /// Whether only one message has this content.
     pub(super) fn is_unique(&self, content: &Content) -> bool {
         self.published.get(content) == Some(&1) && !self.wills.contains(content)
+    }
+
+    /// Whether a client had subscribed before this content was first published.
+    pub(super) fn had_interest(&self, client: &ClientId, content: &Content) -> bool {
+        self.interested.get(content).is_some_and(|clients| clients.contains(client))
+    }
+
+    pub(super) fn resends_last_numbers(&self) -> bool {
+        self.system.name == "backup-by-programs"
+    }
+
+    pub(super) fn is_clean_bridge(&self, client: &ClientId) -> bool {
+        self.bridges().any(|bridge| {
+            bridge.cleansession
+                && [&bridge.local_clientid, &bridge.remote_clientid].contains(&client)
+        })
+    }
+
+    /// Whether each PUBLISH with this content is the same message, perhaps sent again.
+    pub(super) fn is_distinct(&self, content: &Content) -> bool {
+        let is_numbered = content.starts_with(b"m") || content.starts_with(b"{\"n\"");
+
+        (is_numbered || self.is_unique(content)) && !self.not_promised.contains(content)
     }
 
     pub(super) fn has_acknowledged(&self, broker: &HostName, content: &Content) -> bool {

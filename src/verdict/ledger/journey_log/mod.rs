@@ -14,13 +14,14 @@ pub(super) use self::recorder::Recorder;
 
 use super::SessionKey;
 use super::bridges::Bridges;
-use super::message::{Delivery, MessageKey};
+use super::message::{Delivery, Message, MessageKey};
 use super::outgoing::PublishPacket;
+use super::session::DeliveryKey;
 use crate::broker::MessageId;
 use crate::broker::inventory::PayloadDigest;
 use crate::cable::Direction;
 use crate::mqtt::{ClientId, PacketId, QoS, Topic};
-use crate::trace::{Connection, Endpoint, Entry, Event};
+use crate::trace::{Connection, Endpoint, Entry, PacketEvent};
 use crate::verdict::journey::{HopState, JourneyKey, Loss, Origin, Refusal};
 use crate::verdict::shared_map::SharedMap;
 
@@ -62,8 +63,9 @@ struct Pending {
 
 /// A PUBLISH that a balancer has still to forward to its client.
 #[derive(Debug, Clone)]
-struct AwaitedForward {
-    entry: u64,
+pub(super) struct AwaitedForward {
+    pub entry: Arc<Entry>,
+    pub delivery: Option<DeliveryKey>,
     connection: Arc<Connection>,
     payload: PayloadDigest,
 }
@@ -124,6 +126,13 @@ impl JourneyRecord {
         last.map(|delay| &delay.state)
     }
 
+    /// Why its broker has not accepted a message. It may accept one later, when that is repeated.
+    pub(super) fn refusal_of(&self, message: &Message) -> Option<Refusal> {
+        let reported =
+            self.refusals.iter().find(|(key, _)| *key == message.key && message.number.is_none());
+        reported.map(|(_, refusal)| *refusal).or(message.refused.map(Refusal::Code))
+    }
+
     /// Why a will message has not been sent to a session; `None` if it has been.
     fn unsent_will(&self, session: &SessionKey) -> Option<&HopState> {
         let is_sent = self.copies.iter().any(|copy| copy.to == *session);
@@ -163,6 +172,11 @@ impl JourneyLog {
     pub(super) fn is_will(&self, entry: &Entry) -> bool {
         let record = self.key_of(entry).and_then(|key| self.records.get(key.0));
         record.is_some_and(|record| matches!(record.origin, Origin::Will(_)))
+    }
+
+    /// The last note on why a client could not get a message at once.
+    pub(super) fn delay_of(&self, message: MessageKey, client: &ClientId) -> Option<&HopState> {
+        self.records.get(self.of_message.get(message.0)?.0)?.last_delay(Some(message), client)
     }
 
     fn has_record(&self, key: JourneyKey) -> bool {
@@ -276,41 +290,49 @@ impl RecordedJourneys {
         }
     }
 
-    /// A broker's PUBLISH has passed its cable. If that leads to a balancer, the client does not
-    /// have it yet.
-    pub(super) fn await_forward(&mut self, sent: &PublishPacket<'_>) {
-        if let Event::Packet(event) = &sent.entry.event
-            && event.connection.balancer.is_some()
+    /// Whether a PUBLISH has only reached a balancer, of which the trace says what it forwards.
+    pub(super) fn is_at_balancer(&self, event: &PacketEvent) -> bool {
+        event.connection.balancer.is_some()
             && event.direction == Direction::In
             && self.are_forwards_reported
-        {
-            let waiting = &mut self.pending.to_forward;
-            // With so many on their way, the oldest is taken to have arrived.
-            if waiting.len() == MAX_WAITING
-                && let Some(oldest) = waiting.pop_front()
-            {
-                self.log.at_balancer.remove(oldest.entry);
-            }
-            waiting.push_back(AwaitedForward {
-                entry: sent.entry.number,
-                connection: Arc::clone(&event.connection),
-                payload: PayloadDigest::of(&sent.publish.payload),
-            });
-            self.log.at_balancer.insert(sent.entry.number, ());
-        }
+    }
+
+    /// Notes a PUBLISH that has reached a balancer. If there are too many, the oldest is taken to
+    /// have reached its client, and is returned.
+    pub(super) fn await_forward(
+        &mut self,
+        sent: &PublishPacket<'_>,
+        connection: &Arc<Connection>,
+        delivery: Option<DeliveryKey>,
+    ) -> Option<AwaitedForward> {
+        self.pending.to_forward.push_back(AwaitedForward {
+            entry: Arc::clone(sent.entry),
+            delivery,
+            connection: Arc::clone(connection),
+            payload: PayloadDigest::of(&sent.publish.payload),
+        });
+        self.log.at_balancer.insert(sent.entry.number, ());
+        if self.pending.to_forward.len() > MAX_WAITING { self.take_forward(0) } else { None }
+    }
+
+    fn take_forward(&mut self, index: usize) -> Option<AwaitedForward> {
+        let forwarded = self.pending.to_forward.remove(index)?;
+        self.log.at_balancer.remove(forwarded.entry.number);
+        Some(forwarded)
     }
 
     /// A balancer's client has got a PUBLISH: the oldest one with this payload on its newest
     /// connection.
-    pub(super) fn follow_forward(&mut self, client: Option<&ClientId>, payload: PayloadDigest) {
+    pub(super) fn follow_forward(
+        &mut self,
+        client: Option<&ClientId>,
+        payload: PayloadDigest,
+    ) -> Option<AwaitedForward> {
         let waiting = self.pending.to_forward.iter().enumerate().rev();
         let fitting = waiting.filter(|(_, awaited)| {
             awaited.payload == payload && awaited.connection.client.as_ref() == client
         });
-        if let Some((index, awaited)) = fitting.max_by_key(|(_, awaited)| awaited.connection.number)
-        {
-            self.log.at_balancer.remove(awaited.entry);
-            self.pending.to_forward.remove(index);
-        }
+        let (index, _) = fitting.max_by_key(|(_, awaited)| awaited.connection.number)?;
+        self.take_forward(index)
     }
 }

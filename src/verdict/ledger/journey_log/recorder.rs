@@ -7,6 +7,7 @@ use super::{Delay, JourneyLog, JourneyRecord, MAX_WAITING, Pending, ReportedWill
 use crate::broker::event::{DropReason, WaitReason};
 use crate::broker::{Event as BrokerEvent, MessageId};
 use crate::mqtt::{ClientId, QoS, Topic};
+use crate::trace::fact::SystemFacts;
 use crate::trace::{Endpoint, Entry, EntryLog, Event};
 use crate::verdict::journey::{HopState, JourneyKey, Loss, Origin, Refusal};
 use crate::verdict::ledger::bridges::Bridges;
@@ -30,6 +31,7 @@ pub(in crate::verdict::ledger) struct Recorder<'a> {
     entries: &'a EntryLog,
     messages: &'a Messages,
     restarts: &'a RestartLog,
+    system: &'a SystemFacts,
     tracker: &'a Tracker,
 }
 
@@ -43,6 +45,7 @@ impl<'a> Recorder<'a> {
             entries: &ledger.entries,
             messages: &ledger.messages,
             restarts: &ledger.restarts,
+            system: &ledger.system,
             tracker: &ledger.protocol.tracker,
         }
     }
@@ -166,7 +169,12 @@ impl<'a> Recorder<'a> {
         if !session.persistent {
             return Some(HopState::Lost(Loss::NoSession { is_clean: true }));
         }
-        if delivery.qos > QoS::AtMostOnce {
+        let broker = &delivery.to.broker;
+        let limit = broker.as_board().and_then(|board| self.system.queue_limits.get(board));
+        if limit.is_some_and(|limit| session.queue.place_of(delivery.queue_position) > *limit) {
+            return Some(HopState::BeyondQueueLimit);
+        }
+        if delivery.qos > QoS::AtMostOnce || self.system.queues_qos0(broker) {
             return Some(HopState::Queued);
         }
         let is_connecting = self.tracker.connecting().any(|key| **key == delivery.to);
@@ -227,7 +235,7 @@ impl<'a> Recorder<'a> {
         let entry = packet.entry;
         let message = match number {
             Some(number) => self.messages.key_by_number(&to.broker, number),
-            None => self.retained_like(to, packet),
+            None => self.message_like(to, packet),
         };
         let journey = message
             .and_then(|key| self.tag_with_message(entry, key))
@@ -261,14 +269,20 @@ impl<'a> Recorder<'a> {
         journey
     }
 
-    /// The newest retained message of a broker that this PUBLISH may be a copy of.
-    fn retained_like(&self, to: &SessionKey, packet: &PublishPacket<'_>) -> Option<MessageKey> {
-        if !packet.publish.retain {
+    /// The newest message of a broker that this PUBLISH may carry: as a retained copy, or for a
+    /// subscription that the ledger did not know when the message came.
+    fn message_like(&self, to: &SessionKey, packet: &PublishPacket<'_>) -> Option<MessageKey> {
+        let session = self.brokers.find_session(to)?;
+        let broker = self.brokers.get(&to.broker)?;
+        let content = (packet.topic.clone(), packet.publish.payload.clone());
+        let may_be_live = to.broker.as_board().is_some()
+            && !self.system.is_remote(&to.broker)
+            && broker.is_unique(&content);
+        if !packet.publish.retain && !may_be_live {
             return None;
         }
-        let session = self.brokers.find_session(to)?;
         let fits = |message: &&Message| {
-            message.retain
+            (message.retain || !packet.publish.retain)
                 && message.payload == packet.publish.payload
                 && message.broker == to.broker
                 && session.is_sent_as(&message.topic, packet.topic)

@@ -1,22 +1,16 @@
-//! Builds one [`Journey`] from its record, visit by visit, and decides the state of each hop. Most
-//! hops come from a [`Delivery`], and others from a [`SentCopy`].
+//! Builds one [`Journey`] from its record, visit by visit. Most hops come from a [`Delivery`], and
+//! others from a [`SentCopy`].
 
 use std::sync::Arc;
-use std::time::Duration;
+
+use bytes::Bytes;
 
 use super::{Journeys, packet};
-use crate::broker::event::DropReason;
 use crate::mqtt::{Direction, QoS};
-use crate::system::name::CableName;
 use crate::trace::{BridgeFacts, Endpoint, Entry, PacketEvent};
-use crate::verdict::LOST_AFTER;
-use crate::verdict::journey::{
-    Hop, HopState, Journey, JourneyKey, Loss, Origin, Receiver, Refusal, Visit,
-};
+use crate::verdict::journey::{Hop, HopState, Journey, JourneyKey, Loss, Origin, Receiver, Visit};
 use crate::verdict::ledger::journey_log::{JourneyRecord, SentCopy};
-use crate::verdict::ledger::{
-    Delivery, DeliveryProgress, DeliveryStatus, Message, MessageKey, Session, SessionKey,
-};
+use crate::verdict::ledger::{Delivery, DeliveryProgress, Message, MessageKey, SessionKey};
 
 impl Journeys {
     /// Builds a journey. Returns `None` if the ledger has forgotten the message.
@@ -24,14 +18,7 @@ impl Journeys {
         let record = self.log.records.get(key.0)?;
         let messages: Vec<_> =
             record.messages.iter().filter_map(|message| self.messages.get(message.0)).collect();
-        let numbers =
-            record.lost_attempts.iter().chain(record.copies.iter().map(|copy| &copy.entry));
-        let mut packets =
-            numbers.filter_map(|number| packet(self.entries.get(*number)?)?.publish());
-        // The payload comes from whatever is still remembered: a message, a packet, or the will.
-        let payload = (messages.first().map(|message| &message.payload))
-            .or_else(|| packets.next().map(|publish| &publish.payload))
-            .or(record.will.as_ref().map(|will| &will.payload))?;
+        let payload = self.payload(key)?;
         let journey = Journey {
             key,
             origin: record.origin.clone(),
@@ -50,6 +37,18 @@ impl Journeys {
         builder.stop_at_balancers();
         builder.add_dead_ends();
         Some(builder.journey)
+    }
+
+    /// The payload comes from whatever is still remembered: a message, a packet, or the will.
+    pub(in crate::verdict::ledger) fn payload(&self, key: JourneyKey) -> Option<&Bytes> {
+        let record = self.log.records.get(key.0)?;
+        if let Some(message) = record.messages.iter().find_map(|key| self.messages.get(key.0)) {
+            return Some(&message.payload);
+        }
+        let mut numbers =
+            record.lost_attempts.iter().chain(record.copies.iter().map(|copy| &copy.entry));
+        let publish = numbers.find_map(|number| packet(self.entries.get(*number)?)?.publish());
+        publish.map(|publish| &publish.payload).or(record.will.as_ref().map(|will| &will.payload))
     }
 }
 
@@ -148,7 +147,7 @@ impl JourneyBuilder<'_> {
                 HopState::Diverged
             }
             Some(state) => state,
-            None if is_open => self.without_news(self.record.at),
+            None if is_open => self.journeys.without_news(self.record.at),
             None if delivery.qos == QoS::AtMostOnce => HopState::Lost(Loss::OnCable),
             None => HopState::Interrupted,
         };
@@ -169,17 +168,11 @@ impl JourneyBuilder<'_> {
             at: first.at,
             hop: self.journey.hops.iter().rposition(brought),
             message: Some(Arc::clone(message)),
-            is_accepted: self.is_accepted(message),
+            is_accepted: self.journeys.is_accepted(message),
             knows_subscribers: !message.is_restored()
                 && !self.record.uncertain.contains(&message.broker),
         });
-        // A broker may accept a message when it is repeated.
-        let reported = self
-            .record
-            .refusals
-            .iter()
-            .find(|(key, _)| *key == message.key && message.number.is_none());
-        let refusal = reported.map(|(_, refusal)| *refusal).or(message.refused.map(Refusal::Code));
+        let refusal = self.record.refusal_of(message);
         if let Some(refusal) = refusal {
             self.journey.hops.push(self.dead_end(Receiver::Nobody, HopState::Refused(refusal)));
         }
@@ -189,7 +182,7 @@ impl JourneyBuilder<'_> {
         };
         for delivery in message.deliveries.iter().filter(is_begun) {
             let delay = self.delay(Some(message.key), &delivery.to);
-            let hop = self.hop(delivery, self.state(message, delivery, delay.as_ref()));
+            let hop = self.hop(delivery, self.journeys.state(message, delivery, delay.as_ref()));
             // A bridge gets the retain flag with live messages, too. But what was not queued can
             // only come as retained.
             let was_missed = message.retain && delay.as_ref().is_some_and(HopState::is_loss);
@@ -281,162 +274,6 @@ impl JourneyBuilder<'_> {
                 }),
             }
         }
-    }
-
-    /// The present state of a delivery. `delay` is the last note on why it was not sent at once.
-    fn state(&self, message: &Message, delivery: &Delivery, delay: Option<&HopState>) -> HopState {
-        let session = self.journeys.sessions.get(&delivery.to);
-        let is_stalled = |connection| self.journeys.stalled.contains_key(&connection);
-        let status =
-            self.journeys.doubts.status(message, delivery, session, is_stalled, self.journeys.now);
-        match (status, delivery.progress) {
-            (_, DeliveryProgress::Arrived | DeliveryProgress::Done) => HopState::Delivered,
-            // Its sender may repeat it, and then a new session gets it.
-            (_, DeliveryProgress::Lost | DeliveryProgress::SessionEnded)
-                if !message.promised
-                    && (message.packet_id.is_some() || self.is_unread(message)) =>
-            {
-                HopState::Unacknowledged
-            }
-            (_, DeliveryProgress::Lost | DeliveryProgress::SessionEnded)
-                if matches!(
-                    delay,
-                    Some(HopState::Lost(Loss::QueueGone | Loss::SetAside | Loss::SessionLost))
-                ) =>
-            {
-                delay.cloned().unwrap_or(HopState::Unknown)
-            }
-            (DeliveryStatus::Lost, _) | (_, DeliveryProgress::Lost) => HopState::Lost(Loss::Owed),
-            (DeliveryStatus::Dropped(reason), _) | (_, DeliveryProgress::Refused(reason)) => {
-                HopState::Dropped(reason)
-            }
-            (_, DeliveryProgress::Unknown) => HopState::Unknown,
-            (_, progress) => match delay {
-                Some(loss) if loss.is_loss() && delivery.packets.is_empty() => loss.clone(),
-                _ if progress.is_open() => {
-                    let was_queued = delay == Some(&HopState::Queued);
-                    self.open_state(message, delivery, session, was_queued)
-                }
-                _ if delivery.packets.is_empty() => HopState::Lost(Loss::SessionEnded),
-                _ => HopState::Lost(Loss::OnCable),
-            },
-        }
-    }
-
-    /// Whether a message counts as accepted by its broker. A broker may have lost an unacknowledged
-    /// message with its connection, and accept it only when it is repeated.
-    fn is_accepted(&self, message: &Message) -> bool {
-        let is_connected = || {
-            message.last_publish().is_some_and(|packet| {
-                self.journeys.open_connections.contains(&packet.connection.number)
-            })
-        };
-        message.promised
-            || message.packet_id.is_none()
-            || !self.is_unread(message) && is_connected()
-    }
-
-    /// Whether the broker reports each message that it accepts, and has not reported this one.
-    fn is_unread(&self, message: &Message) -> bool {
-        message.number.is_none() && self.journeys.reporting.contains(&message.broker)
-    }
-
-    /// The state of a delivery that has not arrived, and that no broker has given up.
-    fn open_state(
-        &self,
-        message: &Message,
-        delivery: &Delivery,
-        session: Option<&Session>,
-        was_queued: bool,
-    ) -> HopState {
-        let is_sent = delivery.progress == DeliveryProgress::Sent;
-        let Some(session) = session else {
-            return if is_sent { HopState::Lost(Loss::OnCable) } else { HopState::Unknown };
-        };
-        // Whether the broker keeps the message for this session beyond the end of a connection.
-        let is_kept = delivery.qos > QoS::AtMostOnce && session.persistent;
-        let Journeys { doubts, connecting, awaiting_standby, now, .. } = self.journeys;
-        if is_sent && !is_kept {
-            return HopState::Lost(Loss::OnCable);
-        }
-        if message.expires_at.is_some_and(|at| at <= *now) {
-            return HopState::Dropped(DropReason::Expired);
-        }
-        let came = self.journey.visits[self.current_visit()].at;
-        let index = message.deliveries.iter().position(|other| other.to == delivery.to);
-        let is_unsaved = index.is_some_and(|index| doubts.is_in_doubt((message.key, index)));
-        let has_reconnected = session.queue.connected_at() > came;
-        // Its sender may repeat it, and then the present connection gets it.
-        let may_come_again =
-            message.packet_id.is_some() && (has_reconnected || !session.is_online());
-        let would_be_queued = is_kept && !session.is_online();
-        let stays_unread = self.is_unread(message)
-            && (would_be_queued || may_come_again || *now >= came + LOST_AFTER);
-        if !message.promised && (is_unsaved || stays_unread) {
-            return HopState::Unacknowledged;
-        }
-        if doubts.is_diverged(&message.broker) {
-            return HopState::Diverged;
-        }
-        // The broker lacks the message, but a cable may still have it.
-        if is_unsaved && session.connection.is_some() {
-            return HopState::InFlight;
-        }
-        let is_offline =
-            !session.is_online() && !self.journeys.awaiting_connack.contains(&delivery.to);
-        if is_offline && (is_kept || was_queued) {
-            return HopState::Queued;
-        }
-        if connecting.contains_key(&delivery.to) {
-            return HopState::InFlight;
-        }
-        // The broker has sent it into a connection that has ended since.
-        if session.connection.is_none() || (has_reconnected && !is_kept && !was_queued) {
-            return HopState::Lost(Loss::OnCable);
-        }
-        if let Some(cable) = self.stalling_cable(message, delivery, session) {
-            return HopState::Stalled(cable.clone());
-        }
-        // The packets of a connection keep their order, so one with QoS 0 waits with the others.
-        let waits_with_others =
-            message.number.is_some() && self.journeys.queue_lengths.get(&delivery.to) > Some(&1);
-        if delivery.owed
-            || was_queued
-            || waits_with_others
-            || awaiting_standby.contains(&message.broker)
-        {
-            return HopState::InFlight;
-        }
-        self.without_news(came)
-    }
-
-    /// The cable that has dropped a packet for which a delivery may wait: on the connection of the
-    /// subscriber, or on that of the publisher.
-    fn stalling_cable(
-        &self,
-        message: &Message,
-        delivery: &Delivery,
-        session: &Session,
-    ) -> Option<&CableName> {
-        let stalled = &self.journeys.stalled;
-        if delivery.qos > QoS::AtMostOnce
-            && let Some(connection) = session.connection
-            && let Some(cable) = stalled.get(&connection)
-        {
-            return Some(cable);
-        }
-        // Mosquitto forwards a message with QoS 2 only after its PUBREL.
-        if message.qos == QoS::ExactlyOnce && delivery.due.is_none() {
-            let incoming = packet(message.incoming_packets.last()?)?;
-            return stalled.get(&incoming.connection.number);
-        }
-        None
-    }
-
-    /// The state of a message that came at this time, that nobody owes, and of which no packet was
-    /// seen.
-    fn without_news(&self, came: Duration) -> HopState {
-        if self.journeys.now < came + LOST_AFTER { HopState::InFlight } else { HopState::Unknown }
     }
 
     /// Corrects the hops that look delivered, but have only reached a balancer. The trace has the

@@ -3,6 +3,7 @@
 //! somebody calls [`Journeys::get`].
 
 mod builder;
+mod hop_state;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

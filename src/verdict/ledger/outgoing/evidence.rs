@@ -8,9 +8,11 @@ use super::PublishPacket;
 use super::matching::{ByContent, ByReport, KnownDelivery, PublishMatch, RetainFlag, SentBefore};
 use super::wrong_delivery::ReportedPublish;
 use crate::broker::event::Cause;
-use crate::mqtt::ClientId;
+use crate::mqtt::{ClientId, QoS};
+use crate::verdict::journey::HopState;
 use crate::verdict::ledger::session::{Content, DeliveryKey};
 use crate::verdict::ledger::{DeliveryProgress, Ledger, Message, MessageKey, Session, SessionKey};
+use crate::verdict::quirks::Quirk;
 
 /// A search among equal messages looks at no more than this many deliveries or messages.
 const MAX_SEARCHED_DELIVERIES: usize = 100;
@@ -113,7 +115,7 @@ impl Ledger {
             groups.filter_map(|filter| broker.sessions.get(&ClientId::new(filter.as_str())));
         let pending = std::iter::once(session)
             .chain(groups)
-            .find_map(|session| self.find_pending(session, &content));
+            .find_map(|session| self.find_pending(session, &content, sent.publish.retain));
         let retain = retain_flag(session, sent);
         let mut evidence =
             ByContent { retain, pending, sent_before: None, is_retained_for_bridge: false };
@@ -128,13 +130,19 @@ impl Ledger {
         if let Some((message, index)) = session.copies.get(&content).and_then(|copies| copies.last)
         {
             let qos = self.messages.get(message).map(|message| message.deliveries[index].qos);
+            // Such a broker resends an unacknowledged message like a new one, without DUP.
+            let is_resend = self.has_quirk(&to.broker, Quirk::ForgetsHandshakes)
+                && publish.qos == QoS::AtLeastOnce
+                && session.persistent
+                && session.outgoing.values().any(|open| *open == (message, index));
+            evidence.is_retained_for_bridge &= !is_resend;
             evidence.sent_before = Some(SentBefore {
                 key: (message, index),
                 // Only the copy for another subscription may have another QoS.
                 has_fitting_qos: qos.is_none_or(|qos| qos == publish.qos)
                     || session.count_matching(topic) > 1,
                 equals_will: broker.wills.contains_key(&content),
-                may_be_copy: publish.retain && self.may_resend_retained(to, message),
+                may_be_copy: publish.retain && !is_resend && self.may_resend_retained(to, message),
             });
         }
         Some(evidence)
@@ -194,10 +202,23 @@ impl Ledger {
     /// The first pending delivery with this content. The broker may not know a message that was cut
     /// before its acknowledgement and that the publisher does not repeat. Then the next equal one
     /// is taken, if the order allows it.
-    fn find_pending(&self, session: &Session, content: &Content) -> Option<DeliveryKey> {
-        let mut equal =
-            session.copies.get(content)?.pending.iter().copied().take(MAX_SEARCHED_DELIVERIES);
-        let first = equal.next()?;
+    fn find_pending(
+        &self,
+        session: &Session,
+        content: &Content,
+        retain: bool,
+    ) -> Option<DeliveryKey> {
+        let pending = &session.copies.get(content)?.pending;
+        let mut equal = pending
+            .iter()
+            .copied()
+            .take(MAX_SEARCHED_DELIVERIES)
+            .skip_while(|key| self.was_never_queued(session, *key));
+        let Some(first) = equal.next() else {
+            // A retained copy is that of the newest message.
+            let is_newest = retain || pending.len() > MAX_SEARCHED_DELIVERIES;
+            return if is_newest { pending.last() } else { pending.first() }.copied();
+        };
         let doubtful = self.messages.get(first.0).filter(|message| self.is_given_up(message));
         let Some(doubtful) = doubtful else { return Some(first) };
         let is_sure = |delivery: &DeliveryKey| {
@@ -213,6 +234,24 @@ impl Ledger {
             self.messages.get(delivery.0).is_some_and(|message| doubtful.is_ordered_with(message))
         });
         Some(if would_break_order { first } else { next })
+    }
+
+    /// Whether the broker has dropped a pending delivery without a report, because the session was
+    /// offline, its queue was full, or the message lost its connection before the PUBREL.
+    fn was_never_queued(&self, session: &Session, (key, index): DeliveryKey) -> bool {
+        let Some(message) = self.messages.get(key) else { return false };
+        let is_unreleased = message.qos_on_arrival() == QoS::ExactlyOnce
+            && !message.has_pubrel()
+            && !self.brokers.reports(&message.broker);
+        let connection = message.last_publish().map(|packet| packet.connection.number);
+        if is_unreleased && connection.is_some_and(|it| self.tracker().connection(it).is_none()) {
+            return true;
+        }
+        match self.journeys.log().delay_of(key, &message.deliveries[index].to.client) {
+            Some(HopState::BeyondQueueLimit) => session.queue.is_late(message.came_at(), self.now),
+            Some(state) => state.is_loss(),
+            None => false,
+        }
     }
 
     /// Whether a message has no acknowledgement, and its publisher will not repeat it.

@@ -11,7 +11,6 @@ mod matching;
 pub(super) mod wrong_delivery;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -28,6 +27,7 @@ use crate::mqtt::packet::Publish;
 use crate::mqtt::{QoS, Topic};
 use crate::program::count::CountMessage;
 use crate::trace::{Endpoint, Entry};
+use crate::verdict::quirks::Quirk;
 use crate::verdict::tracker::SessionKey;
 
 /// A PUBLISH as the trace has it.
@@ -172,6 +172,10 @@ impl Ledger {
         is_exact: bool,
     ) {
         if let Some(id) = sent.publish.packet_id {
+            // Such a broker resends under a new packet id, and gives the old one to another message.
+            if self.has_quirk(&to.broker, Quirk::ForgetsHandshakes) {
+                self.session(to).outgoing.retain(|_, open| *open != key);
+            }
             self.session(to).outgoing.insert(id, key);
         }
         if !sent.arrived {
@@ -232,7 +236,7 @@ impl Ledger {
     ) {
         let (message_key, index) = key;
         let Some(message) = self.messages.get_mut(message_key) else { return };
-        let received_at = message.incoming_packets.first().map(|entry| entry.at);
+        let received_at = message.came_at();
         let content = message.sent_content(index);
         let delivery = &mut message.deliveries[index];
         delivery.exact |= exact;
@@ -244,7 +248,7 @@ impl Ledger {
         session.copies.entry(content).or_default().last = Some(key);
         if let Some(id) = publish.packet_id {
             session.outgoing.insert(id, key);
-            session.queue.mark_sent(position, received_at.unwrap_or_default());
+            session.queue.mark_sent(position, received_at);
         }
     }
 
@@ -290,7 +294,7 @@ impl Ledger {
             return;
         }
         let order_key = message.order_key(sent.publish.qos);
-        let received_at = message.incoming_packets.first().map_or(Duration::ZERO, |entry| entry.at);
+        let received_at = message.came_at();
         let session = self.brokers.session(to);
         // With a full window, mosquitto 2.0 sends some new messages before waiting ones.
         let excused = !exact && session.queue.was_busy(received_at);

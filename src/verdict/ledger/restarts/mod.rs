@@ -70,6 +70,7 @@ impl Ledger {
         for listed in &inventory.sessions.items {
             let key = SessionKey { broker: broker.clone(), client: listed.client.clone() };
             self.adopt_session(&key, listed, entry.number);
+            self.interests_restored(&key, listed);
             // An older subscription may have queued a message.
             self.session(&key).seen_from_start = listed.subscriptions.is_complete()
                 && listed.queue.is_complete()
@@ -95,6 +96,7 @@ impl Ledger {
     pub(super) fn broker_stopped(&mut self, board: &HostName) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
         self.restarts.ended(&broker, self.entries.last_number());
+        self.protocol.broker_ended(board);
         if !self.restarts.stopped(board) {
             return;
         }
@@ -281,7 +283,6 @@ impl Ledger {
         }
         self.adopt_sessions(broker, inventory);
         self.lose_unacknowledged_copies();
-        self.note_unfetched_retained(broker);
     }
 
     fn adopt_sessions(&mut self, broker: &Endpoint, inventory: &Inventory) {
@@ -297,7 +298,8 @@ impl Ledger {
         let now = self.now;
         let is_connecting = self.tracker().connecting().any(|connecting| **connecting == *key);
         let session = self.session(key);
-        if !session.persistent {
+        // The settings of the broker's own bridge say whether its session is persistent.
+        if !session.persistent && session.rules.is_none() {
             // The CONNACK that calls this session new may still be in its cable.
             session.may_be_forgotten |= is_connecting;
             session.persistent = true;

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use crate::mqtt::{Packet, QoS};
-use crate::program::console;
+
 use crate::trace::{Connection, Endpoint, Entry, Event};
 use crate::verdict::journey::Loss;
 use crate::verdict::ledger::session::DeliveryKey;
@@ -37,8 +37,7 @@ impl Ledger {
         connection: &Connection,
         is_forgotten: bool,
     ) {
-        let needs_pubrel = self.system.is_users_client(connection)
-            && !console::is_client(connection.dialer.name());
+        let needs_pubrel = self.system.awaits_pubrel(connection);
         let unread_since = match &connection.dialer {
             Endpoint::Program(program) => self.unread.take_unread_since(program),
             _ => None,

@@ -1,6 +1,8 @@
 //! Records the events of native brokers. They say exactly which message a packet contains and why a
 //! message was dropped, which the ledger has to infer at other brokers.
 
+pub(super) mod assigned_ids;
+
 use std::sync::Arc;
 
 use super::journey_log::Recorder;
@@ -40,6 +42,9 @@ impl Ledger {
             {
                 self.causes.refused(&key_of(client), reason);
             }
+            // What a client without an id gets is found by its content.
+            BrokerEvent::Sent { client, .. } | BrokerEvent::Queued { client, .. }
+                if self.assigned_ids.get(board, client).is_some() => {}
             BrokerEvent::TakenOut { message, becomes, .. } => {
                 self.messages.add_number(board, *message, *becomes);
             }
@@ -113,6 +118,7 @@ impl Ledger {
     /// number), or does not give it to one session.
     fn record_drop(&mut self, board: &Endpoint, event: &BrokerEvent, entry: &Arc<Entry>) {
         let BrokerEvent::Dropped { message, client, topic, reason, .. } = event else { return };
+        let client = &self.assigned_ids.get(board, client).unwrap_or(client).clone();
         let session = SessionKey { broker: board.clone(), client: client.clone() };
         if message.is_none() && !is_brokers_own(topic) {
             self.causes.dropped(&session, topic, *reason);

@@ -1,0 +1,133 @@
+//! A sample of the [table](super) in real time, on brokers that do not report what they do.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use time::UtcOffset;
+
+use super::cell::Failure::{BreakAt, Cut, FullQueue, RestartWithoutDisk, StoppedSubscriber};
+use super::cell::{Cell, Example, Failure, MESSAGES, Source};
+use super::screen::{self, Received};
+use crate::system::{Command, NodeName, System};
+use crate::verdict::account::{Reason, Wait};
+use crate::world::Snapshot;
+use crate::world::live::data::Data;
+use crate::world::live::{self, Options};
+use crate::world::snapshot::{BridgeState, CableState};
+
+/// The program that starts the brokers. `cargo test --tests` builds it beside this test's folder.
+fn built_program() -> PathBuf {
+    let test = std::env::current_exe().expect("the test's own file");
+    let folder = test.ancestors().nth(2).expect("cargo's folder");
+    folder.join("twinboard").with_extension(std::env::consts::EXE_EXTENSION)
+}
+
+fn shown(snapshot: &Snapshot, program: &str, count: &str) -> u64 {
+    let (_, view) = snapshot.program(&NodeName::new(program)).expect("a program");
+    view.state.shown.number(count).unwrap_or_default()
+}
+
+/// Whether all is connected that can be, and this many messages have gone as far as they can.
+fn has_settled(snapshot: &Snapshot, published: u64) -> bool {
+    let mut bridges = snapshot.brokers().flat_map(|(_, broker)| &broker.bridges);
+    let mut running = snapshot.programs().filter(|(_, program)| program.run.is_alive());
+    let mut brokers = snapshot.brokers().map(|(_, broker)| broker);
+    bridges.all(|it| {
+        matches!(it.state, BridgeState::Connected { .. }) == (it.cable == CableState::Whole)
+    }) && brokers.all(|broker| broker.run.is_alive())
+        && running.all(|(_, it)| it.is_online() && it.state.shown.subscribed == it.state.is_tally())
+        && snapshot.cables.iter().all(|it| {
+            it.state != CableState::Whole || it.unfinished.is_empty() || published == MESSAGES
+        })
+        && shown(snapshot, "tally1", "received") == published
+        && snapshot.lab.live.as_ref().is_some_and(|live| !live.has_unjudged_entries)
+        && !snapshot.lab.account.has_reason(Reason::Wait(Wait::InFlight))
+}
+
+/// Plays a cell of `counting`, until its subscriber has got what is expected and the Lab says so.
+fn play(engine: &str, (qos, is_clean, failure, missed, extra): (u8, bool, Failure, u64, u64)) {
+    let cell = Cell { example: Example::Counting, qos, is_clean, failure, source: Source::Click };
+    let mut folder = cell.folder();
+    for text in folder.files.values_mut() {
+        // rumqttd has no such option.
+        *text = text.replace("\nmax_inflight_messages 100", "");
+    }
+    let opened = folder.open_with("host", &[engine.parse().expect("an engine")]);
+    let system = System::build("lab", opened.expect("valid files")).expect("a system");
+    let root = tempfile::tempdir().expect("a folder");
+    let options = Options {
+        data: Data::new(Some(root.path()), "lab").expect("a root is given"),
+        auto_ports: true,
+        offset: UtcOffset::UTC,
+        program_path: built_program(),
+        changed: Box::new(|| {}),
+        entries: None,
+    };
+    let world = live::start(system, options).expect("threads");
+    let deadline = Instant::now() + Duration::from_mins(2);
+    let mut snapshot: Arc<Snapshot> = world.snapshots.recv().expect("a first snapshot");
+    let mut wait_until_none = |faults: &dyn Fn(&Snapshot) -> Vec<String>| {
+        while let faults @ [_, ..] = &faults(&snapshot)[..] {
+            let next = world.snapshots.recv_deadline(deadline);
+            snapshot = next.unwrap_or_else(|_| panic!("{engine}, {cell:?}: {faults:?}"));
+        }
+    };
+    let mut published = 0;
+    for (done, command) in (0..).zip(cell.commands()) {
+        wait_until_none(&|snapshot| {
+            let is_ready = snapshot.commands_done == done && has_settled(snapshot, published);
+            if is_ready { Vec::new() } else { vec![format!("not ready for {command:?}")] }
+        });
+        published += u64::from(matches!(command, Command::Publish { .. }));
+        world.commands.send(command).expect("the world runs");
+    }
+    let steps = cell.commands().len() as u64;
+    wait_until_none(&|snapshot| {
+        let got = Received {
+            missed: MESSAGES - shown(snapshot, "tally2", "received"),
+            extra: shown(snapshot, "tally2", "doubled"),
+        };
+        if snapshot.commands_done < steps
+            || !has_settled(snapshot, MESSAGES)
+            || got != (Received { missed, extra })
+        {
+            return vec![format!("the subscriber has {got:?}: {:?}", snapshot.lab.account)];
+        }
+        screen::faults(cell, snapshot.clone(), &[(NodeName::new("tally2"), got)].into())
+    });
+    world.end();
+}
+
+// Each row has the QoS, whether the sessions are clean, the failure, and how many messages the
+// subscriber misses and gets twice.
+
+#[test]
+#[ignore = "needs mosquitto"]
+fn each_miss_and_duplicate_on_mosquitto_is_told() {
+    for row in [
+        (0, false, Cut, 3, 0),
+        (1, false, BreakAt("PUBACK"), 0, 1),
+        (1, false, FullQueue, 2, 0),
+        (2, false, BreakAt("PUBREL"), 0, 0),
+        (2, true, BreakAt("PUBREL"), 1, 0),
+        (2, true, StoppedSubscriber, 3, 0),
+        (2, false, RestartWithoutDisk, 3, 0),
+    ] {
+        play("mosquitto", row);
+    }
+}
+
+#[test]
+#[ignore = "needs the built program"]
+fn each_miss_and_duplicate_on_rumqttd_is_told() {
+    for row in [
+        (0, false, Cut, 0, 0),
+        (1, false, BreakAt("PUBACK"), 0, 1),
+        (2, true, Cut, 3, 0),
+        (2, false, BreakAt("PUBREL"), 1, 0),
+        (2, false, RestartWithoutDisk, 3, 0),
+    ] {
+        play("rumqttd", row);
+    }
+}

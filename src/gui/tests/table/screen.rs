@@ -1,0 +1,129 @@
+//! Reads the header, the cards, the label and the report at the end of an experiment, as a user
+//! does: only their words and colours.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::cell::{Cell, Example, Failure, Source};
+use crate::gui::context::view::ViewContext;
+use crate::gui::lab::verdict::Verdict as Header;
+use crate::gui::map::statements::statements;
+use crate::gui::texts::event_text::Level;
+use crate::report::export;
+use crate::run::slices::finish;
+use crate::run::story::{Fate, Subject, Tone};
+use crate::system::NodeName;
+use crate::world::Snapshot;
+use crate::world::reading::truth::{Tile, tiles};
+
+/// What one subscriber has really got.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Received {
+    pub missed: u64,
+    /// The copies beyond the first of each message.
+    pub extra: u64,
+}
+
+const MISSED: [&str; 4] = ["# missed", "missed #", "# missing", "# messages lost"];
+const DUPLICATED: [&str; 4] =
+    ["# duplicated", "# message twice", "# messages twice", "# message duplicated"];
+const RETAINED_AGAIN: [&str; 2] = ["# retained message again", "# retained messages again"];
+
+/// The sum of the numbers that a text has in the place of `#` in these phrases.
+fn sum(text: &str, phrases: &[&str]) -> u64 {
+    let words: Vec<_> = text.split([' ', ',', ';', ':', '.', '<', '>']).collect();
+    let mut sum = 0;
+    for phrase in phrases {
+        let phrase: Vec<_> = phrase.split(' ').collect();
+        for found in words.windows(phrase.len()) {
+            if phrase.iter().zip(found).all(|(wanted, word)| *wanted == "#" || wanted == word) {
+                sum += found.iter().filter_map(|word| word.parse::<u64>().ok()).sum::<u64>();
+            }
+        }
+    }
+    sum
+}
+
+fn counts(text: &str) -> (u64, u64) {
+    (sum(text, &MISSED), sum(text, &DUPLICATED))
+}
+
+/// Returns what is false or untold.
+pub(super) fn faults(
+    cell: Cell,
+    snapshot: Snapshot,
+    truth: &BTreeMap<NodeName, Received>,
+) -> Vec<String> {
+    let mut faults = Vec::new();
+    let report = finish(export::report(&snapshot));
+    let cx = ViewContext::new(Arc::new(snapshot));
+    let cards = statements(&cx);
+    let mut total = (0, 0);
+    for (name, received) in truth {
+        let is_subscriber = name.as_str() == cell.subscriber();
+        let told: String = report.lines().filter(|it| it.contains(&format!("`{name}` "))).collect();
+        // On the dual board, any other extra copy is a retained one, from a reconnected bridge.
+        let duplicated = match cell.example {
+            Example::Counting => received.extra,
+            Example::DualBoard => u64::from(
+                is_subscriber && !cell.is_clean && cell.failure == Failure::BreakAt("PUBACK"),
+            ),
+        };
+        let expected = (received.missed, duplicated);
+        total = (total.0 + expected.0, total.1 + expected.1);
+        if counts(&told) != expected || told.contains("unknown") || told.contains("still waits") {
+            faults.push(format!("report: {name} has {received:?}: {told}"));
+        } else if duplicated + sum(&told, &RETAINED_AGAIN) != received.extra {
+            faults.push(format!("retained: {name} has {received:?}: {told}"));
+        }
+        let has_cause = cell.causes_of_miss().iter().any(|cause| told.contains(cause));
+        if (is_subscriber && received.missed > 0 && !has_cause)
+            || (duplicated > 0 && cell.qos == 1 && !told.contains("PUBACK"))
+        {
+            faults.push(format!("cause: {told}"));
+        }
+        let card = cards.iter().find(|card| card.part.name() == name.as_str()).expect("a card");
+        if counts(&card.texts.join(", ")) != expected {
+            faults.push(format!("card: {name} has {received:?}: {:?}", card.texts));
+        }
+        if is_subscriber && cell.source == Source::Click {
+            faults.extend(check_label(cell, &cx, expected));
+        }
+    }
+    faults.extend(check_header(&cx, total));
+    faults
+}
+
+fn check_header(cx: &ViewContext, total: (u64, u64)) -> Option<String> {
+    let wrong: Vec<_> = tiles(cx).into_iter().filter(Tile::is_wrong).collect();
+    let header = Header::of(cx, &cx.lab.account, &wrong, &[], |_, holds| holds);
+    let level = if !cx.verdict.breaches.is_empty() || !wrong.is_empty() {
+        Level::Bad
+    } else if total == (0, 0) {
+        Level::Good
+    } else {
+        Level::Warn
+    };
+    // A red header names the broken promise or the wrong display.
+    if header.level == level
+        && (level == Level::Bad || counts(&header.text.replace("Tally 2", "Tally")) == total)
+    {
+        return None;
+    }
+    Some(format!("header: {total:?}: {:?} {}", header.level, header.text))
+}
+
+/// The label tells the fate of the last message. Each failure that hits a message hits that one.
+fn check_label(cell: Cell, cx: &ViewContext, (missed, duplicated): (u64, u64)) -> Option<String> {
+    let publisher = NodeName::new(cell.publisher());
+    let (subject, has_arrived) = match cell.example {
+        Example::Counting => (Subject::Message(publisher), missed == 0),
+        Example::DualBoard => {
+            (Subject::Sensor(publisher, 3.into()), cx.tiles().iter().all(|tile| !tile.is_wrong()))
+        }
+    };
+    let caption = Fate::of(cx.follower(), cx.tiles(), &subject).expect("a fate").caption;
+    let is_true = caption.tone == if has_arrived { Tone::Delivered } else { Tone::Lost }
+        && caption.why.contains("twice") == (duplicated > 0);
+    if is_true { None } else { Some(format!("label: {caption:?}")) }
+}

@@ -1,0 +1,293 @@
+//! Follows who wants which messages. An *interest* begins with a SUBACK or a restored session, and
+//! ends with an UNSUBSCRIBE. That of a built-in program also ends when the program is removed, and
+//! that of any other client when its session ends.
+
+use std::sync::Arc;
+
+use super::items::Item;
+use super::subscribers::{Gap, Identity, Login, Subscriber};
+use crate::broker::acl::Action;
+use crate::broker::http;
+use crate::broker::inventory::SessionInventory;
+use crate::mqtt::{ClientId, Filter};
+use crate::trace::Endpoint;
+use crate::trace::fact::SystemFacts;
+use crate::verdict::account::{SubscriberId, SubscriberName};
+use crate::verdict::journey::JourneyKey;
+use crate::verdict::ledger::{Ledger, SessionKey};
+use crate::verdict::tracker::TrackedConnection;
+
+impl Ledger {
+    /// Who a connection belongs to; `None` for a broker, and for an HTTP request.
+    fn identify(&self, connection: &TrackedConnection) -> Option<(Identity, SubscriberName)> {
+        if connection.ends.dialer.as_board().is_some() || http::is_for_http(&connection.connect) {
+            return None;
+        }
+        let by_session = Identity::Session(SessionKey::clone(&connection.session));
+        Some(match &connection.ends.dialer {
+            Endpoint::Program(name) if self.system.subscribers.contains_key(name) => {
+                (Identity::Program(name.clone()), SubscriberName::Program(name.clone()))
+            }
+            Endpoint::Program(name) => (by_session, SubscriberName::Program(name.clone())),
+            _ if connection.connect.client_id.as_str().is_empty() => {
+                (by_session, SubscriberName::WithoutId)
+            }
+            _ => (by_session, SubscriberName::Client(connection.session.client.clone())),
+        })
+    }
+
+    /// The identity of a shared subscription. A cluster serves it only once, at any of its nodes.
+    pub(super) fn group_identity(&self, broker: &Endpoint, filter: &Filter) -> Identity {
+        let nodes = &self.system.cluster_nodes;
+        let broker = match (broker.as_board(), nodes.first()) {
+            (Some(board), Some(first)) if nodes.contains(board) => Endpoint::Board(first.clone()),
+            _ => broker.clone(),
+        };
+        Identity::Session(SessionKey { broker, client: ClientId::new(filter.as_str()) })
+    }
+
+    /// Follows a CONNACK that accepts a client, which may be a known subscriber.
+    pub(in crate::verdict::ledger) fn subscriber_connected(&mut self, number: u64) {
+        let Some(connection) = self.protocol.tracker.connection(number) else { return };
+        if connection.bridge.is_some() {
+            return self.book.reaches.set_login(&connection.session, Login::of(connection));
+        }
+        let Some((identity, name)) = self.identify(connection) else { return };
+        let subscribers = &mut self.book.subscribers;
+        let mut known = subscribers.find(&identity);
+        if known.is_none() && connection.ends.balancer.is_some() {
+            // The balancer has chosen another broker than before.
+            let moved = subscribers.iter().find(|other| {
+                other.account.session.client == connection.session.client
+                    && other.login.as_ref().is_some_and(|old| old.cable == connection.ends.cable)
+            });
+            known = moved.map(|subscriber| subscriber.account.id);
+        }
+        if let Some(id) = known {
+            subscribers.attach(id, identity, name, connection);
+            self.book.reaches.invalidate();
+        }
+    }
+
+    /// Follows a filter of a SUBSCRIBE. If the client had it in its last session, its interest has
+    /// lasted through the gap.
+    pub(in crate::verdict::ledger) fn interest_requested(
+        &mut self,
+        number: u64,
+        filter: &Filter,
+        no_local: bool,
+    ) {
+        let Some(id) = self.subscriber_for(number, filter) else { return };
+        let gap = self.book.subscribers.get_mut(id).and_then(|subscriber| subscriber.gap.as_mut());
+        if let Some(gap) = gap
+            && gap.filters.remove(filter)
+        {
+            let first_message = gap.first_message;
+            self.add_interest(id, filter, no_local);
+            self.open_gap(id, filter, no_local, first_message);
+        }
+    }
+
+    /// The subscriber that asks for a filter on this connection. It is added if it is new.
+    fn subscriber_for(&mut self, number: u64, filter: &Filter) -> Option<SubscriberId> {
+        if let Some(id) = self.book.subscribers.on_connection(number) {
+            return Some(id);
+        }
+        let connection = self.protocol.tracker.connection(number)?;
+        // The ledger reads an earlier SUBSCRIBE again when CONNACK has begun the session.
+        if !connection.is_accepted {
+            return None;
+        }
+        let (identity, name) = self.identify(connection)?;
+        let subscribers = &mut self.book.subscribers;
+        // A program of the user may come back with another client id.
+        let was_here = |other: &&Subscriber| {
+            other.account.name == name
+                && other.filters.is_empty()
+                && other.gap.as_ref().is_some_and(|gap| gap.filters.contains(filter))
+        };
+        let earlier = match name {
+            SubscriberName::Program(_) => subscribers.iter().rfind(was_here),
+            _ => None,
+        };
+        let id = match earlier {
+            Some(subscriber) => subscriber.account.id,
+            None => subscribers.find_or_add(identity.clone(), name.clone(), &connection.session),
+        };
+        subscribers.attach(id, identity, name, connection);
+        Some(id)
+    }
+
+    /// Opens the items of the messages that were published while a client had no session.
+    fn open_gap(&mut self, id: SubscriberId, filter: &Filter, no_local: bool, first: JourneyKey) {
+        let Some(Subscriber { account, login, .. }) = self.book.subscribers.get(id) else { return };
+        let session = &account.session;
+        let mut wanted = Vec::new();
+        for (key, message) in self.book.items.since(first) {
+            for attempt in &message.attempts {
+                let stops = attempt.reach.stops.iter().filter(|stop| {
+                    stop.broker == session.broker
+                        && filter.matches(&stop.topic)
+                        && !(no_local && attempt.publisher == *session)
+                        && self.acl_allows(session, login.as_ref(), Action::Read, &stop.topic)
+                });
+                wanted.extend(stops.map(|stop| (key, stop.topic.clone())));
+            }
+        }
+        for (key, topic) in wanted {
+            self.book.items.add(key, id, &topic);
+        }
+    }
+
+    /// Follows a filter that a SUBACK has granted.
+    pub(in crate::verdict::ledger) fn interest_granted(
+        &mut self,
+        number: u64,
+        filter: &Filter,
+        no_local: bool,
+    ) {
+        if let Some(id) = self.subscriber_for(number, filter) {
+            self.add_interest(id, filter, no_local);
+        }
+    }
+
+    /// Takes over the subscriptions of a session from before the trace.
+    pub(in crate::verdict::ledger) fn interests_restored(
+        &mut self,
+        session: &SessionKey,
+        listed: &SessionInventory,
+    ) {
+        if listed.is_peer || self.behind_bridge(session).is_some() {
+            return;
+        }
+        let system = Arc::clone(&self.system);
+        let program = system.subscribers.iter().find(|(_, facts)| facts.client == session.client);
+        let (identity, name) = match program {
+            Some((name, _)) => {
+                (Identity::Program(name.clone()), SubscriberName::Program(name.clone()))
+            }
+            None => {
+                (Identity::Session(session.clone()), SubscriberName::Client(session.client.clone()))
+            }
+        };
+        let id = self.book.subscribers.find_or_add(identity, name, session);
+        for subscription in &listed.subscriptions.items {
+            // The program's settings may have changed since it subscribed.
+            if program.is_none_or(|(_, facts)| facts.filters.contains(&subscription.filter)) {
+                self.add_interest(id, &subscription.filter, subscription.no_local);
+            }
+        }
+    }
+
+    fn add_interest(&mut self, id: SubscriberId, filter: &Filter, no_local: bool) {
+        self.book.subscribers.add_filter(id, filter, no_local);
+        self.book.reaches.invalidate();
+        if filter.group().is_some()
+            && let Some(member) = self.book.subscribers.get(id)
+        {
+            let broker = member.account.session.broker.clone();
+            let identity = self.group_identity(&broker, filter);
+            let session = SessionKey { broker, client: ClientId::new(filter.as_str()) };
+            let name = SubscriberName::Group(filter.clone());
+            self.book.subscribers.find_or_add(identity, name, &session);
+        }
+    }
+
+    /// Follows an UNSUBSCRIBE.
+    pub(in crate::verdict::ledger) fn interests_ended(&mut self, number: u64, filters: &[Filter]) {
+        if let Some(id) = self.book.subscribers.on_connection(number) {
+            self.remove_interests(id, filters);
+        }
+    }
+
+    /// Follows the end of a session, before the ledger forgets it.
+    pub(in crate::verdict::ledger) fn subscriber_left(&mut self, session: &SessionKey) {
+        let subscribers = &self.book.subscribers;
+        let Some(id) = subscribers.find(&Identity::Session(session.clone())) else { return };
+        let Some(subscriber) = subscribers.get(id) else { return };
+        let filters: Vec<_> = subscriber.filters.keys().cloned().collect();
+        let has_gap = !subscriber.inbox.has_only_fetched_a_state();
+        if !filters.is_empty() {
+            let oldest = self.remove_interests(id, &filters);
+            let gap = Gap {
+                filters: filters.into_iter().filter(|filter| filter.group().is_none()).collect(),
+                first_message: oldest.unwrap_or(JourneyKey(self.entries.last_number())),
+            };
+            if let Some(subscriber) = self.book.subscribers.get_mut(id) {
+                subscriber.gap = if has_gap { Some(gap) } else { None };
+            }
+        }
+        self.book.subscribers.depart(id);
+    }
+
+    /// Ends the interests that the built-in programs no longer have in this system.
+    pub(in crate::verdict::ledger) fn follow_programs(&mut self, new: &SystemFacts) {
+        self.book.reaches.invalidate();
+        for (name, old) in &Arc::clone(&self.system).subscribers {
+            let subscribers = &self.book.subscribers;
+            let id = subscribers.find(&Identity::Program(name.clone()));
+            let Some(subscriber) = id.and_then(|id| subscribers.get(id)) else { continue };
+            let removed: Vec<_> = match new.subscribers.get(name) {
+                Some(facts) => old.filters.difference(&facts.filters).cloned().collect(),
+                None => subscriber.filters.keys().cloned().collect(),
+            };
+            if !removed.is_empty() {
+                self.remove_interests(subscriber.account.id, &removed);
+            }
+        }
+    }
+
+    /// An edit of a bridge restarts its broker. One that saves nothing then begins anew, as at the
+    /// first start, so the interests of its running programs begin with their next SUBACK.
+    pub(in crate::verdict::ledger) fn suspend_interests_for_edit(&mut self) {
+        let restarting = self.book.subscribers.iter().filter(|subscriber| {
+            let (Identity::Program(name), Some(login)) = (&subscriber.identity, &subscriber.login)
+            else {
+                return false;
+            };
+            let broker = &subscriber.account.session.broker;
+            self.saves_nothing(broker)
+                && self.has_ended_since(broker, login.entry)
+                && self.book.program_ends.get(name).is_none_or(|end| *end < login.at)
+        });
+        for id in restarting.map(|subscriber| subscriber.account.id).collect::<Vec<_>>() {
+            if let Some(subscriber) = self.book.subscribers.get_mut(id) {
+                subscriber.filters.clear();
+            }
+        }
+    }
+
+    /// A board or its broker is switched off. If it is a spare one, its programs leave with it.
+    pub(super) fn board_left(&mut self, board: &str) {
+        for (name, facts) in &Arc::clone(&self.system).subscribers {
+            if facts.spare_board.as_ref().is_some_and(|spare| spare.as_str() == board)
+                && let Some(id) = self.book.subscribers.find(&Identity::Program(name.clone()))
+            {
+                self.remove_interests(id, &facts.filters.iter().cloned().collect::<Vec<_>>());
+            }
+        }
+    }
+
+    /// Removes filters. What the subscriber has missed stays so, but it no longer waits for
+    /// anything. Returns the oldest message that it had waited for.
+    fn remove_interests(&mut self, id: SubscriberId, filters: &[Filter]) -> Option<JourneyKey> {
+        self.book.reaches.invalidate();
+        let items = &self.book.items;
+        let is_awaited = |item: &Item| item.subscriber == id && item.is_open();
+        let awaited: Vec<_> = items
+            .open()
+            .filter(|key| items.get(*key).is_some_and(|open| open.items.iter().any(is_awaited)))
+            .collect();
+        self.settle(&awaited);
+        let remaining = &mut self.book.subscribers.get_mut(id)?.filters;
+        for filter in filters {
+            remaining.remove(filter);
+        }
+        for key in &awaited {
+            self.book.items.withdraw(*key, |item| {
+                item.subscriber == id && !remaining.keys().any(|filter| filter.matches(&item.topic))
+            });
+        }
+        awaited.first().copied()
+    }
+}

@@ -1,0 +1,223 @@
+//! Stores the [items](super) of the messages that the ledger remembers, and keeps the accounts of
+//! their subscribers in step with them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use smallvec::{SmallVec, smallvec};
+
+use super::reach::Reach;
+use super::subscribers::Subscribers;
+
+use crate::mqtt::Topic;
+use crate::verdict::account::{Cause, Exception, SubscriberId};
+use crate::verdict::journey::JourneyKey;
+use crate::verdict::shared_map::SharedMap;
+use crate::verdict::tracker::SessionKey;
+
+/// At least this many messages are added between two prunings.
+const MIN_ROOM: usize = 64;
+/// A message that is published more often, or has a larger payload, counts as a new one each time.
+const MAX_ATTEMPTS: usize = 100;
+const MAX_PAYLOAD_BYTES: usize = 1_024;
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Items {
+    /// The key of a message is the journey of its first attempt.
+    messages: SharedMap<Arc<Published>>,
+    /// The messages that have an open item.
+    open: BTreeSet<JourneyKey>,
+    /// The newest message with each payload and topic.
+    by_content: BTreeMap<(Bytes, Topic), JourneyKey>,
+    /// The message of each attempt but the first.
+    later_attempts: BTreeMap<JourneyKey, JourneyKey>,
+    /// The sizes of `open` and of `messages` after they were last pruned.
+    pruned_open: usize,
+    pruned_messages: usize,
+}
+
+/// One message as its subscribers see it.
+#[derive(Debug, Clone)]
+pub(super) struct Published {
+    /// A publisher without a session publishes an unacknowledged message anew. That is a new
+    /// message for MQTT, but not for a subscriber.
+    pub attempts: SmallVec<[Attempt; 1]>,
+    /// They are sorted by subscriber and topic.
+    pub items: Vec<Item>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Attempt {
+    pub journey: JourneyKey,
+    pub publisher: SessionKey,
+    pub reach: Arc<Reach>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Item {
+    pub subscriber: SubscriberId,
+    /// The topic at the subscriber's broker. Bridges can bring one message under two topics.
+    pub topic: Topic,
+    pub has_arrived: bool,
+    /// Whether it has arrived other than as a retained copy.
+    pub has_arrived_live: bool,
+    pub extra_copies: u64,
+    pub retained_copies: u64,
+    /// Why it has not arrived, or has arrived again.
+    pub cause: Option<Arc<Cause>>,
+}
+
+impl Item {
+    pub(super) fn is_open(&self) -> bool {
+        !self.has_arrived && self.cause.is_none()
+    }
+
+    fn exception(&self, example: JourneyKey) -> Option<Exception> {
+        let cause = Cause::clone(self.cause.as_ref()?);
+        let Self { extra_copies, retained_copies, .. } = *self;
+        Some(Exception { cause, messages: 1, extra_copies, retained_copies, example })
+    }
+}
+
+impl Published {
+    fn position(&self, subscriber: SubscriberId, topic: &Topic) -> Result<usize, usize> {
+        self.items.binary_search_by(|item| (item.subscriber, &item.topic).cmp(&(subscriber, topic)))
+    }
+
+    pub(super) fn item(&self, subscriber: SubscriberId, topic: &Topic) -> Option<&Item> {
+        self.items.get(self.position(subscriber, topic).ok()?)
+    }
+}
+
+impl Items {
+    pub(super) fn get(&self, key: JourneyKey) -> Option<&Published> {
+        self.messages.get(key.0).map(Arc::as_ref)
+    }
+
+    /// The message to which a journey belongs.
+    pub(super) fn key_of(&self, journey: JourneyKey) -> JourneyKey {
+        self.later_attempts.get(&journey).copied().unwrap_or(journey)
+    }
+
+    pub(super) fn since(
+        &self,
+        first: JourneyKey,
+    ) -> impl Iterator<Item = (JourneyKey, &Published)> {
+        self.messages.since(first.0).map(|(key, message)| (JourneyKey(key), message.as_ref()))
+    }
+
+    /// The messages that have an open item, oldest first.
+    pub(super) fn open(&self) -> impl ExactSizeIterator<Item = JourneyKey> {
+        self.open.iter().copied()
+    }
+
+    pub(super) fn is_open(&self, key: JourneyKey) -> bool {
+        self.open.contains(&key)
+    }
+
+    /// The newest message with this payload and topic, if it has room for another attempt.
+    pub(super) fn last_with(&self, content: &(Bytes, Topic)) -> Option<JourneyKey> {
+        let key = *self.by_content.get(content)?;
+        if self.get(key)?.attempts.len() < MAX_ATTEMPTS { Some(key) } else { None }
+    }
+
+    /// Adds an attempt to the `earlier` message, or else a new message. Returns the message's key.
+    pub(super) fn add_attempt(
+        &mut self,
+        attempt: Attempt,
+        content: (Bytes, Topic),
+        earlier: Option<JourneyKey>,
+    ) -> JourneyKey {
+        let journey = attempt.journey;
+        if let Some(key) = earlier
+            && let Some(message) = self.messages.get_mut(key.0)
+        {
+            Arc::make_mut(message).attempts.push(attempt);
+            self.later_attempts.insert(journey, key);
+            return key;
+        }
+        if content.0.len() <= MAX_PAYLOAD_BYTES {
+            self.by_content.insert(content, journey);
+        }
+        let items = Vec::with_capacity(attempt.reach.targets.len());
+        self.messages
+            .insert(journey.0, Arc::new(Published { attempts: smallvec![attempt], items }));
+        journey
+    }
+
+    /// Adds an open item, unless the message has one for this subscriber and topic.
+    pub(super) fn add(&mut self, key: JourneyKey, subscriber: SubscriberId, topic: &Topic) {
+        let Some(message) = self.messages.get_mut(key.0).map(Arc::make_mut) else { return };
+        let Err(index) = message.position(subscriber, topic) else { return };
+        let item = Item {
+            subscriber,
+            topic: topic.clone(),
+            has_arrived: false,
+            has_arrived_live: false,
+            extra_copies: 0,
+            retained_copies: 0,
+            cause: None,
+        };
+        message.items.insert(index, item);
+        self.open.insert(key);
+    }
+
+    /// Replaces an item with its new, settled state.
+    pub(super) fn replace(&mut self, key: JourneyKey, new: Item, subscribers: &mut Subscribers) {
+        let Some(message) = self.messages.get_mut(key.0).map(Arc::make_mut) else { return };
+        let Ok(index) = message.position(new.subscriber, &new.topic) else { return };
+        if let Some(subscriber) = subscribers.get_mut(new.subscriber) {
+            let account = &mut subscriber.account;
+            let old = &message.items[index];
+            match old.exception(key) {
+                Some(exception) => account.subtract(&exception),
+                None => account.once -= u64::from(old.has_arrived),
+            }
+            match new.exception(key) {
+                Some(exception) => account.add(exception),
+                None => account.once += 1,
+            }
+        }
+        message.items[index] = new;
+        if !message.items.iter().rev().any(Item::is_open) {
+            self.open.remove(&key);
+        }
+    }
+
+    /// Removes the chosen open items of a message.
+    pub(super) fn withdraw(&mut self, key: JourneyKey, is_chosen: impl Fn(&Item) -> bool) {
+        let Some(message) = self.messages.get_mut(key.0).map(Arc::make_mut) else { return };
+        message.items.retain(|item| !(item.is_open() && is_chosen(item)));
+        if !message.items.iter().any(Item::is_open) {
+            self.open.remove(&key);
+        }
+    }
+
+    /// Whether enough has been added to pay for a visit of all open items.
+    pub(super) fn needs_pruning(&self) -> bool {
+        self.open.len() > 2 * self.pruned_open + MIN_ROOM || self.has_grown()
+    }
+
+    fn has_grown(&self) -> bool {
+        self.messages.len() > self.pruned_messages + self.pruned_messages / 2 + MIN_ROOM
+    }
+
+    /// Removes the messages of which no journey is remembered. Their items must be settled.
+    pub(super) fn prune(&mut self, is_remembered: impl Fn(JourneyKey) -> bool) {
+        self.pruned_open = self.open.len();
+        if !self.has_grown() {
+            return;
+        }
+        let forgotten = self.since(JourneyKey(0)).filter(|(_, message)| {
+            !message.attempts.iter().any(|attempt| is_remembered(attempt.journey))
+        });
+        let forgotten: Vec<_> = forgotten.map(|(key, _)| key).collect();
+        for key in &forgotten {
+            self.messages.remove(key.0);
+        }
+        self.by_content.retain(|_, key| forgotten.binary_search(key).is_err());
+        self.later_attempts.retain(|_, key| forgotten.binary_search(key).is_err());
+        self.pruned_messages = self.messages.len();
+    }
+}

@@ -1,0 +1,180 @@
+//! Counts the messages that reach subscribers. A PUBLISH at a client is not yet a *receipt*: the
+//! client's library discards a repeated one with QoS 2, most libraries wait for the PUBREL, and a
+//! frozen program reads nothing.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::mqtt::packet::Publish;
+use crate::mqtt::{Packet, PacketId, QoS};
+use crate::system::{Action, NodeName};
+use crate::trace::{Entry, Event, PacketEvent};
+use crate::verdict::account::{Reason, SubscriberId};
+use crate::verdict::journey::JourneyKey;
+use crate::verdict::ledger::session::DeliveryKey;
+use crate::verdict::ledger::{Delivery, Ledger};
+
+/// A frozen program is taken to have read the packets beyond this number.
+const MAX_UNREAD: usize = 20_000;
+
+/// A PUBLISH that has come to a client.
+#[derive(Debug, Clone)]
+pub(super) struct Arrival {
+    pub entry: Arc<Entry>,
+    pub journey: JourneyKey,
+    /// `None` for what the broker did not owe, such as a retained copy.
+    pub delivery: Option<DeliveryKey>,
+}
+
+impl Arrival {
+    pub(super) fn packet(&self) -> Option<(&PacketEvent, &Publish)> {
+        let Event::Packet(event) = &self.entry.event else { return None };
+        Some((event, event.publish()?))
+    }
+}
+
+/// The state of a subscriber's library.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Inbox {
+    /// The QoS 2 messages between PUBLISH and PUBREL.
+    unreleased: BTreeMap<PacketId, Arrival>,
+    /// What has come while its program is frozen.
+    unread: Vec<Arrival>,
+    /// What has happened on its last connection.
+    got_retained: bool,
+    got_live: bool,
+    has_sent_disconnect: bool,
+}
+
+impl Inbox {
+    pub(super) fn reconnect(&mut self, is_resumed: bool) {
+        let before = std::mem::take(self);
+        if is_resumed {
+            self.unreleased = before.unreleased;
+        }
+    }
+
+    pub(super) fn has_unread(&self) -> bool {
+        !self.unread.is_empty()
+    }
+
+    /// Whether the client has read retained messages, and has left before any other came.
+    pub(super) fn has_only_fetched_a_state(&self) -> bool {
+        self.got_retained && !self.got_live && self.has_sent_disconnect
+    }
+}
+
+impl Ledger {
+    /// Follows the PUBLISH in this entry, which has reached its client.
+    pub(in crate::verdict::ledger) fn publish_reached_client(
+        &mut self,
+        entry: &Arc<Entry>,
+        delivery: Option<DeliveryKey>,
+    ) {
+        let Event::Packet(event) = &entry.event else { return };
+        let Some(id) = self.book.subscribers.on_connection(event.connection.number) else { return };
+        let Some(journey) = self.journey_of(entry) else { return };
+        let arrival = Arrival { entry: Arc::clone(entry), journey, delivery };
+        if self.protocol.has_faults()
+            && self.protocol.is_frozen(event.receiver().name())
+            && let Some(subscriber) = self.book.subscribers.get_mut(id)
+            && subscriber.inbox.unread.len() < MAX_UNREAD
+        {
+            return subscriber.inbox.unread.push(arrival);
+        }
+        self.read(id, &arrival);
+    }
+
+    /// A program that is thawed reads what has come meanwhile. One that ends never does.
+    pub(super) fn follow_frozen_subscriber(&mut self, program: &NodeName, action: Action) {
+        if matches!(action, Action::Freeze | Action::Start) {
+            return;
+        }
+        let accounts = self.book.subscribers.iter().map(|subscriber| &subscriber.account);
+        let own = accounts.filter(|account| account.is_program(program));
+        for id in own.map(|account| account.id).collect::<Vec<_>>() {
+            let Some(subscriber) = self.book.subscribers.get_mut(id) else { continue };
+            for arrival in std::mem::take(&mut subscriber.inbox.unread) {
+                if action == Action::Thaw {
+                    self.read(id, &arrival);
+                }
+            }
+        }
+    }
+
+    /// Follows a PUBREL to a client, or the client's DISCONNECT.
+    pub(in crate::verdict::ledger) fn follow_library(&mut self, event: &PacketEvent) {
+        let Some(id) = self.book.subscribers.on_connection(event.connection.number) else { return };
+        let Some(subscriber) = self.book.subscribers.get_mut(id) else { return };
+        match event.packet() {
+            Some(Packet::PubRel(ack)) => {
+                if let Some(arrival) = subscriber.inbox.unreleased.remove(&ack.id)
+                    && self.system.awaits_pubrel(&event.connection)
+                {
+                    self.count_receipt(id, &arrival);
+                }
+            }
+            Some(Packet::Disconnect(_)) => subscriber.inbox.has_sent_disconnect = true,
+            _ => {}
+        }
+    }
+
+    fn read(&mut self, id: SubscriberId, arrival: &Arrival) {
+        let Some((event, publish)) = arrival.packet() else { return };
+        let Some(subscriber) = self.book.subscribers.get_mut(id) else { return };
+        let inbox = &mut subscriber.inbox;
+        inbox.got_retained |= publish.retain;
+        inbox.got_live |= !publish.retain;
+        if publish.qos == QoS::ExactlyOnce
+            && let Some(packet_id) = publish.packet_id
+        {
+            let before = inbox.unreleased.insert(packet_id, arrival.clone());
+            let is_repeat = before.is_some_and(|before| before.journey == arrival.journey);
+            if is_repeat || self.system.awaits_pubrel(&event.connection) {
+                return;
+            }
+        }
+        self.count_receipt(id, arrival);
+    }
+
+    fn count_receipt(&mut self, client: SubscriberId, arrival: &Arrival) {
+        let Some((event, publish)) = arrival.packet() else { return };
+        let key = self.book.items.key_of(arrival.journey);
+        let Some(message) = self.book.items.get(key) else { return };
+        let delivery = arrival.delivery.and_then(|(key, index)| {
+            let message = self.messages.get(key)?;
+            Some((message, message.deliveries.get(index)?))
+        });
+        let group = delivery.and_then(|(_, delivery)| self.group_of(delivery));
+        let topic = event.topic().unwrap_or(&publish.topic);
+        let Some(mut item) = message.item(group.unwrap_or(client), topic).cloned() else { return };
+
+        let is_for_subscribe =
+            publish.retain && delivery.is_none_or(|(_, delivery)| delivery.as_retained);
+        let retained_again =
+            delivery.and_then(|(message, delivery)| self.retained_by_bridge(message, delivery));
+        let is_live = !is_for_subscribe && retained_again.is_none();
+        if !item.has_arrived {
+            item.cause = None;
+        } else if !self.saw_all_packets() {
+            // It may be an equal message, whose PUBLISH the trace lacks.
+        } else if is_live && item.has_arrived_live {
+            if item.cause.as_ref().is_none_or(|cause| cause.reason == Reason::RetainedAgain) {
+                item.cause = Some(Arc::new(self.cause_of_duplicate(message, event, delivery)));
+            }
+            item.extra_copies += 1;
+        } else if let Some(cause) = retained_again
+            && !is_for_subscribe
+        {
+            item.cause.get_or_insert_with(|| Arc::new(cause));
+            item.retained_copies += 1;
+        }
+        item.has_arrived = true;
+        item.has_arrived_live |= is_live;
+        self.book.items.replace(key, item, &mut self.book.subscribers);
+    }
+
+    fn group_of(&self, delivery: &Delivery) -> Option<SubscriberId> {
+        self.book.subscribers.find(&self.group_identity(&delivery.to.broker, &delivery.group()?))
+    }
+}

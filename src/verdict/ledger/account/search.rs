@@ -1,0 +1,355 @@
+//! Searches for a message that a subscriber has not got. The search goes from the subscriber back
+//! along the message's reach, to the nearest brokers that have had it. There, `hop.rs` says what
+//! has become of it. It is missed only if it has ended on all its ways.
+
+use std::cell::OnceCell;
+
+use super::hop::Hop;
+use super::items::{Attempt, Item, Published};
+use super::subscribers::{Identity, Subscriber};
+use crate::broker::event::DropReason;
+use crate::mqtt::{self, QoS};
+use crate::program::console;
+use crate::trace::{Endpoint, Event, PacketEvent, PacketOutcome};
+use crate::verdict::LOST_AFTER;
+use crate::verdict::account::{Cause, Doubt, Miss, Outcome, Reason, SubscriberName, Via, Wait};
+use crate::verdict::journey::{JourneyKey, Journeys, Refusal};
+use crate::verdict::ledger::journey_log::JourneyRecord;
+use crate::verdict::ledger::{Ledger, Message, SessionKey, Transit};
+
+/// What has become of an open item. Of several ways, the one that comes first here decides.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Finding {
+    /// The subscriber has acknowledged it, although no receipt was seen.
+    Received,
+    Cause(Cause),
+    /// It does not count for now, because the subscriber is leaving.
+    NotCounted,
+    /// An ACL forbids it, so the subscriber should not get it after all.
+    Forbidden,
+}
+
+impl Finding {
+    fn is(&self, outcome: Outcome) -> bool {
+        matches!(self, Self::Cause(cause) if cause.reason.outcome() == outcome)
+    }
+
+    fn awaits_resend(&self) -> bool {
+        let Self::Cause(cause) = self else { return false };
+        matches!(cause.reason, Reason::Wait(Wait::Unacknowledged) | Reason::Miss(Miss::NotResent))
+    }
+}
+
+/// Searches one state of a ledger.
+pub(super) struct Search<'a> {
+    pub ledger: &'a Ledger,
+    /// It is set at the end of a run.
+    pub transit: Option<Transit<'a>>,
+    journeys: OnceCell<Journeys>,
+}
+
+/// The receiver of a hop.
+pub(super) struct Receiver<'a> {
+    pub session: &'a SessionKey,
+    pub via: &'a Via,
+    /// `None` before its first connection.
+    pub is_clean: Option<bool>,
+    /// `None` for a bridge.
+    pub subscriber: Option<&'a Subscriber>,
+}
+
+impl<'a> Search<'a> {
+    pub(super) fn new(ledger: &'a Ledger, transit: Option<Transit<'a>>) -> Self {
+        Self { ledger, transit, journeys: OnceCell::new() }
+    }
+
+    pub(super) fn journeys(&self) -> &Journeys {
+        self.journeys.get_or_init(|| self.ledger.journeys())
+    }
+
+    fn record(&self, attempt: &Attempt) -> Option<&'a JourneyRecord> {
+        self.ledger.journeys.log().records.get(attempt.journey.0).map(AsRef::as_ref)
+    }
+
+    pub(super) fn is_forgotten(&self, key: JourneyKey) -> bool {
+        let mut attempts = self.ledger.book.items.get(key).into_iter().flat_map(|it| &it.attempts);
+        attempts.all(|attempt| self.record(attempt).is_none())
+    }
+
+    /// The open items of a message, and what has become of each.
+    pub(super) fn open_items(&self, key: JourneyKey) -> impl Iterator<Item = (&'a Item, Finding)> {
+        self.ledger.book.items.get(key).into_iter().flat_map(move |message| {
+            let open = message.items.iter().filter(|item| item.is_open());
+            open.map(move |item| (item, self.find(message, item).unwrap_or(Finding::NotCounted)))
+        })
+    }
+
+    fn find(&self, message: &Published, item: &Item) -> Option<Finding> {
+        let subscriber = self.ledger.book.subscribers.get(item.subscriber)?;
+        let mut best = None;
+        for attempt in &message.attempts {
+            let Some(finding) = self.follow(attempt, item, subscriber) else { continue };
+            // This attempt is the resend that an earlier one has waited for.
+            best.take_if(|earlier: &mut Finding| earlier.awaits_resend());
+            best = best.into_iter().chain([finding]).min();
+        }
+        best
+    }
+
+    fn follow(&self, attempt: &Attempt, item: &Item, subscriber: &Subscriber) -> Option<Finding> {
+        let present = &subscriber.account.session;
+        let unknown = |doubt| {
+            let broker = present.broker.clone();
+            Finding::Cause(Cause { reason: Reason::Doubt(doubt), broker, via: Via::Subscriber })
+        };
+        if !self.ledger.saw_all_packets() {
+            return Some(unknown(Doubt::NotRecorded));
+        }
+        let Some(record) = self.record(attempt) else { return Some(unknown(Doubt::Forgotten)) };
+        let mut walk = Walk { search: self, attempt, record, visited: Vec::new() };
+        let reach = &attempt.reach;
+        // The subscriber may have moved to another broker since the message was published.
+        let targets = reach.targets.iter().filter(|target| target.subscriber == item.subscriber);
+        let mut stops: Vec<_> = targets.map(|target| target.stop).collect();
+        stops.extend(
+            reach.stops.iter().position(|at| at.broker == present.broker && at.topic == item.topic),
+        );
+        stops.retain(|stop| reach.stops[*stop].topic == item.topic);
+        stops.dedup();
+        // Only another attempt leads to this subscriber.
+        if stops.is_empty() {
+            return None;
+        }
+        let findings = stops.into_iter().filter_map(|stop| {
+            let broker = reach.stops[stop].broker.clone();
+            let receiver = Receiver {
+                session: &SessionKey { broker, client: present.client.clone() },
+                via: &Via::Subscriber,
+                is_clean: Some(subscriber.login.as_ref().is_some_and(|login| login.is_clean)),
+                subscriber: Some(subscriber),
+            };
+            walk.leaving(stop, &receiver)
+        });
+        findings.min().or_else(|| Some(unknown(Doubt::Forgotten)))
+    }
+}
+
+/// The search along one journey. Its methods return `None` for a way that tells nothing.
+struct Walk<'a> {
+    search: &'a Search<'a>,
+    attempt: &'a Attempt,
+    record: &'a JourneyRecord,
+    /// The stops whose incoming ways have been searched.
+    visited: Vec<usize>,
+}
+
+impl Walk<'_> {
+    /// What has become of the message on its way through a stop to a receiver.
+    fn leaving(&mut self, stop: usize, to: &Receiver<'_>) -> Option<Finding> {
+        let Self { search, attempt, record, .. } = *self;
+        let place = &attempt.reach.stops[stop];
+        let messages = record.messages.iter().filter_map(|key| search.ledger.messages.get(*key));
+        let mut here = messages
+            .filter(|message| message.broker == place.broker && message.topic == place.topic)
+            .peekable();
+        if here.peek().is_none() {
+            return self.arriving(stop);
+        }
+        let finding = here.filter_map(|message| self.at_broker(stop, message, to)).min()?;
+        // A second bridge may still bring it to this broker.
+        if finding.is(Outcome::Missed)
+            && place.legs.len() > 1
+            && let Some(other) = self.arriving(stop)
+            && other.is(Outcome::OnItsWay)
+        {
+            return Some(other);
+        }
+        Some(finding)
+    }
+
+    /// What has become of the message on the ways that lead to a stop.
+    fn arriving(&mut self, stop: usize) -> Option<Finding> {
+        if stop == 0 {
+            return self.before_first_broker();
+        }
+        if self.visited.contains(&stop) {
+            return None;
+        }
+        self.visited.push(stop);
+        let legs = self.attempt.reach.stops[stop].legs.iter();
+        let findings = legs.filter_map(|leg| {
+            let bridge = Receiver {
+                session: &leg.session,
+                via: &leg.via,
+                is_clean: leg.is_clean,
+                subscriber: None,
+            };
+            self.leaving(leg.from, &bridge)
+        });
+        findings.min()
+    }
+
+    fn on_first_hop(&self, reason: Reason) -> Finding {
+        let broker = self.attempt.publisher.broker.clone();
+        Finding::Cause(Cause { reason, broker, via: Via::Publisher })
+    }
+
+    /// The publisher's PUBLISH was lost.
+    fn before_first_broker(&self) -> Option<Finding> {
+        if !self.record.is_complete {
+            return None;
+        }
+        let entry = self.search.ledger.entries.get(*self.record.lost_attempts.last()?)?;
+        let Event::Packet(event) = &entry.event else { return None };
+        let is_dropped = event.outcome == PacketOutcome::Dropped;
+        let is_open = self.search.ledger.tracker().connection(event.connection.number).is_some();
+        Some(self.on_first_hop(match event.publish()?.qos {
+            QoS::AtMostOnce if is_dropped => Reason::Miss(Miss::Qos0Dropped),
+            QoS::AtMostOnce => Reason::Miss(Miss::Qos0Offline),
+            _ if is_dropped && is_open => Reason::Wait(Wait::Stalled),
+            _ if self.may_resend(event) => Reason::Wait(Wait::Unacknowledged),
+            _ => Reason::Miss(Miss::NotResent),
+        }))
+    }
+
+    fn at_broker(&mut self, stop: usize, message: &Message, to: &Receiver<'_>) -> Option<Finding> {
+        let ledger = self.search.ledger;
+        let hop = Hop::new(self.search, self.record, message, to);
+        if !hop.was_sent() {
+            let by_closing = ledger
+                .book
+                .refused
+                .get(&message.key)
+                .filter(|_| message.number.is_none() && !message.promised)
+                .copied();
+            if let Some(refusal) =
+                self.record.refusal_of(message).or(by_closing.map(Refusal::Reported))
+            {
+                return self.refused(stop, message, refusal);
+            }
+            if !is_taken_over(ledger, message) {
+                let with_sender = self.with_sender(stop, message);
+                // Only the acknowledgement may have been lost.
+                let may_have_it = message.number.is_some()
+                    || (!ledger.brokers.reports(&message.broker)
+                        && message.qos_on_arrival() == QoS::AtLeastOnce);
+                let here = if may_have_it { hop.finding() } else { None };
+                let here = here.filter(|finding| finding.is(Outcome::OnItsWay));
+                return here.into_iter().chain(with_sender).min();
+            }
+        }
+        let finding = hop.finding()?;
+        Some(if is_leaving(to, message, &finding) { Finding::NotCounted } else { finding })
+    }
+
+    fn refused(&mut self, stop: usize, message: &Message, refusal: Refusal) -> Option<Finding> {
+        if matches!(
+            refusal,
+            Refusal::Reported(DropReason::NotAllowed | DropReason::ReservedTopic)
+                | Refusal::Code(mqtt::Reason::NotAuthorized)
+        ) {
+            return Some(Finding::Forbidden);
+        }
+        // A broker may refuse a message by closing the connection, and accept its repeat.
+        if message.packet_id.is_some() && !message.promised {
+            let with_sender = self.with_sender(stop, message);
+            if with_sender.as_ref().is_some_and(|it| it.is(Outcome::OnItsWay)) {
+                return with_sender;
+            }
+        }
+        let reason = Reason::Miss(Miss::Refused(refusal));
+        let via = self.search.ledger.cause_before(message, reason).via;
+        Some(Finding::Cause(Cause { reason, broker: message.broker.clone(), via }))
+    }
+
+    /// What has become of a message for which its sender is still responsible.
+    fn with_sender(&mut self, stop: usize, message: &Message) -> Option<Finding> {
+        let ledger = self.search.ledger;
+        let connection = ledger.tracker().connection(message.last_publish()?.connection.number);
+        if let Some(connection) = connection
+            && message.refused.is_none()
+        {
+            let wait = if connection.dropped { Wait::Stalled } else { Wait::InFlight };
+            return Some(Finding::Cause(ledger.cause_before(message, Reason::Wait(wait))));
+        }
+        if is_frozen(ledger, message) {
+            return Some(Finding::Cause(
+                ledger.cause_before(message, Reason::Wait(Wait::InFlight)),
+            ));
+        }
+        if stop > 0 {
+            return self.arriving(stop);
+        }
+        Some(self.on_first_hop(
+            if message.refused.is_none() && self.may_resend(message.last_publish()?) {
+                Reason::Wait(Wait::Unacknowledged)
+            } else if message.promised {
+                Reason::Miss(Miss::BrokenHandshake)
+            } else {
+                Reason::Miss(Miss::NotResent)
+            },
+        ))
+    }
+
+    /// Whether the publisher may still finish the handshake of this PUBLISH, on a new connection.
+    fn may_resend(&self, publish: &PacketEvent) -> bool {
+        let ledger = self.search.ledger;
+        let sent_at = publish.received_at;
+        let mut is_kept =
+            ledger.find_session(&self.attempt.publisher).is_some_and(|session| session.persistent);
+        if let Endpoint::Program(name) = publish.sender() {
+            // A built-in program publishes again even without a session, but it has no disk.
+            is_kept |=
+                !ledger.system.own_programs.contains(name) && !console::is_client(name.as_str());
+            is_kept &= ledger.book.program_ends.get(name).is_none_or(|at| *at < sent_at);
+        }
+        let has_had_its_chance = ledger.tracker().connections().any(|later| {
+            later.ends.dialer == *publish.sender()
+                && later.is_accepted
+                && ledger
+                    .find_session(&later.session)
+                    .is_some_and(|session| session.queue.is_late(sent_at, ledger.now))
+        });
+        is_kept && !has_had_its_chance
+    }
+}
+
+/// Whether the broker of a message is frozen. It may still read the message when it is thawed.
+fn is_frozen(ledger: &Ledger, message: &Message) -> bool {
+    ledger.protocol.is_frozen(message.machine_name())
+}
+
+/// Whether a broker has chosen the receivers of a message, and its sender will not repeat it.
+fn is_taken_over(ledger: &Ledger, message: &Message) -> bool {
+    if message.promised && message.number.is_some() {
+        return true;
+    }
+    match message.qos_on_arrival() {
+        // A native broker reports when it reads the message.
+        QoS::AtMostOnce => {
+            message.number.is_some()
+                || !ledger.brokers.reports(&message.broker)
+                || (ledger.now >= message.came_at() + LOST_AFTER && !is_frozen(ledger, message))
+        }
+        QoS::AtLeastOnce => message.promised,
+        // Other brokers forward it only after its PUBREL.
+        QoS::ExactlyOnce => message.has_pubrel(),
+    }
+}
+
+/// Whether a client lacks a message only because its connection is ending, and with it its
+/// interest.
+fn is_leaving(to: &Receiver<'_>, message: &Message, finding: &Finding) -> bool {
+    let (Some(subscriber), Finding::Cause(cause)) = (to.subscriber, finding) else { return false };
+    let is_of_last_connection = match &subscriber.login {
+        Some(login) => {
+            login.is_clean
+                && to.session == &subscriber.account.session
+                && login.entry < message.first_entry()
+        }
+        None => matches!(subscriber.account.name, SubscriberName::Group(_)),
+    };
+    matches!(subscriber.identity, Identity::Session(_))
+        && is_of_last_connection
+        && matches!(cause.reason, Reason::Miss(Miss::CleanSession | Miss::Qos0Offline))
+}

@@ -1,0 +1,219 @@
+//! The table of the account's subscribers. A subscriber can outlast its sessions: a built-in
+//! program is one subscriber through all its restarts, at whichever broker.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::receipts::Inbox;
+use crate::mqtt::{Filter, Topic, TopicIndex, TopicSet};
+use crate::system::{CableName, NodeName};
+use crate::verdict::account::{SubscriberAccount, SubscriberId, SubscriberName};
+use crate::verdict::journey::JourneyKey;
+use crate::verdict::tracker::{SessionKey, TrackedConnection};
+
+/// So many clients that have left keep accounts of their own. Older ones are summed up.
+const MAX_DEPARTED: usize = 200;
+/// The number of filters that can be added to a new index in any case.
+const MIN_ROOM: usize = 64;
+/// The id of [`SubscriberName::Former`], which comes last.
+const FORMER: SubscriberId = SubscriberId(u64::MAX);
+
+/// By what a subscriber is recognized.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Identity {
+    /// A built-in program, which wants its messages even while it is stopped.
+    Program(NodeName),
+    /// Any other client, which wants them as long as it has a session; or a shared subscription.
+    Session(SessionKey),
+}
+
+/// What the last CONNECT of a client or a bridge has shown.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Login {
+    pub user: Option<String>,
+    pub is_clean: bool,
+    pub cable: CableName,
+    /// The number and the time of the entry with that CONNECT.
+    pub entry: u64,
+    pub at: Duration,
+}
+
+impl Login {
+    pub(super) fn of(connection: &TrackedConnection) -> Self {
+        Self {
+            user: connection.connect.username.clone(),
+            is_clean: !connection.connect.keeps_session(),
+            cable: connection.ends.cable.clone(),
+            entry: connection.connect_entry,
+            at: connection.began,
+        }
+    }
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Subscriber {
+    pub identity: Identity,
+    /// It has only the settled items.
+    pub account: SubscriberAccount,
+    /// `None` for a group, and for a restored session whose client has not connected yet.
+    pub login: Option<Login>,
+    /// Its filters, each with the option No Local.
+    pub filters: BTreeMap<Filter, bool>,
+    pub gap: Option<Gap>,
+    pub inbox: Inbox,
+    /// Its last two connections. A packet of the older one may still be on its way.
+    connections: [Option<u64>; 2],
+}
+
+/// The time since a client's session has ended. Its messages count only if the client comes back,
+/// and subscribes to one of these filters again.
+#[derive(Debug, Clone)]
+pub(super) struct Gap {
+    pub filters: BTreeSet<Filter>,
+    pub first_message: JourneyKey,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Subscribers {
+    all: BTreeMap<SubscriberId, Subscriber>,
+    by_identity: BTreeMap<Identity, SubscriberId>,
+    by_connection: BTreeMap<u64, SubscriberId>,
+    /// It keeps ended subscriptions until it is built again, after `room` further filters.
+    index: Arc<TopicIndex<SubscriberId>>,
+    room: usize,
+    /// Those whose sessions have ended, oldest first. Some may have come back.
+    departed: VecDeque<SubscriberId>,
+    former: Option<SubscriberAccount>,
+    next: u64,
+}
+
+impl Subscribers {
+    pub(super) fn get(&self, id: SubscriberId) -> Option<&Subscriber> {
+        self.all.get(&id)
+    }
+
+    pub(super) fn get_mut(&mut self, id: SubscriberId) -> Option<&mut Subscriber> {
+        self.all.get_mut(&id)
+    }
+
+    pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = &Subscriber> {
+        self.all.values()
+    }
+
+    pub(super) fn find(&self, identity: &Identity) -> Option<SubscriberId> {
+        self.by_identity.get(identity).copied()
+    }
+
+    pub(super) fn on_connection(&self, number: u64) -> Option<SubscriberId> {
+        self.by_connection.get(&number).copied()
+    }
+
+    pub(super) fn accounts(&self) -> BTreeMap<SubscriberId, SubscriberAccount> {
+        let accounts = self.iter().map(|subscriber| &subscriber.account).chain(&self.former);
+        accounts.map(|account| (account.id, account.clone())).collect()
+    }
+
+    pub(super) fn find_or_add(
+        &mut self,
+        identity: Identity,
+        name: SubscriberName,
+        session: &SessionKey,
+    ) -> SubscriberId {
+        if let Some(id) = self.find(&identity) {
+            return id;
+        }
+        self.next += 1;
+        let id = SubscriberId(self.next);
+        let session = session.clone();
+        self.by_identity.insert(identity.clone(), id);
+        let subscriber = Subscriber {
+            identity,
+            account: SubscriberAccount { id, name, session, once: 0, exceptions: Vec::new() },
+            login: None,
+            filters: BTreeMap::new(),
+            gap: None,
+            inbox: Inbox::default(),
+            connections: [None; 2],
+        };
+        self.all.insert(id, subscriber);
+        id
+    }
+
+    /// Notes that a subscriber has this connection and this identity from now on.
+    pub(super) fn attach(
+        &mut self,
+        id: SubscriberId,
+        identity: Identity,
+        name: SubscriberName,
+        connection: &TrackedConnection,
+    ) {
+        let Some(subscriber) = self.all.get_mut(&id) else { return };
+        self.by_identity.remove(&subscriber.identity);
+        self.by_identity.insert(identity.clone(), id);
+        let [older, newer] = subscriber.connections;
+        if let Some(number) = older {
+            self.by_connection.remove(&number);
+        }
+        subscriber.connections = [newer, Some(connection.ends.number)];
+        self.by_connection.insert(connection.ends.number, id);
+        let is_resumed =
+            connection.may_be_resumed() && subscriber.account.session == *connection.session;
+        subscriber.inbox.reconnect(is_resumed);
+        subscriber.identity = identity;
+        subscriber.account.name = name;
+        subscriber.account.session = SessionKey::clone(&connection.session);
+        subscriber.login = Some(Login::of(connection));
+    }
+
+    pub(super) fn add_filter(&mut self, id: SubscriberId, filter: &Filter, no_local: bool) {
+        let Some(subscriber) = self.all.get_mut(&id) else { return };
+        if subscriber.filters.insert(filter.clone(), no_local).is_some() {
+            return;
+        }
+        if self.room > 0 {
+            self.room -= 1;
+            return Arc::make_mut(&mut self.index).insert(&TopicSet::of(filter), id);
+        }
+        let mut index = TopicIndex::default();
+        self.room = MIN_ROOM + self.all.len();
+        for (id, subscriber) in &self.all {
+            for filter in subscriber.filters.keys() {
+                index.insert(&TopicSet::of(filter), *id);
+                self.room += 1;
+            }
+        }
+        self.index = Arc::new(index);
+    }
+
+    /// All subscribers with a filter that matches, at any broker, and possibly some that had one.
+    pub(super) fn candidates(&self, topic: &Topic) -> impl Iterator<Item = &Subscriber> + use<'_> {
+        let ids: BTreeSet<_> = self.index.covering(&TopicSet::only(topic)).into_iter().collect();
+        ids.into_iter().filter_map(|id| self.get(*id))
+    }
+
+    /// Notes that a subscriber has left, and sums up the one that has left longest ago.
+    pub(super) fn depart(&mut self, id: SubscriberId) {
+        self.departed.retain(|other| *other != id);
+        self.departed.push_back(id);
+        if self.departed.len() > MAX_DEPARTED
+            && let Some(oldest) = self.departed.pop_front()
+            && self.get(oldest).is_some_and(|subscriber| subscriber.filters.is_empty())
+            && let Some(Subscriber { identity, account, .. }) = self.all.remove(&oldest)
+        {
+            self.by_identity.remove(&identity);
+            self.by_connection.retain(|_, id| *id != oldest);
+            let former = self.former.get_or_insert_with(|| SubscriberAccount {
+                id: FORMER,
+                name: SubscriberName::Former,
+                session: SessionKey::of_whole_broker(&account.session.broker),
+                once: 0,
+                exceptions: Vec::new(),
+            });
+            former.once += account.once;
+            for exception in account.exceptions {
+                former.add(exception);
+            }
+        }
+    }
+}

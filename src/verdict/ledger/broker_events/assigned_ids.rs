@@ -1,0 +1,58 @@
+//! Recognizes the client ids that a native broker has made up. Before MQTT 5, no packet has such an
+//! id, so the broker's events and the packets would otherwise seem to be about two clients.
+
+use std::collections::BTreeMap;
+
+use crate::broker::Event as BrokerEvent;
+use crate::mqtt::ClientId;
+use crate::mqtt::packet::ProtocolLevel;
+use crate::trace::Endpoint;
+use crate::verdict::tracker::{SessionKey, Tracker};
+
+/// The ledger's name of each connected client without an id, by the broker's name for it. Two that
+/// connect at the same moment may be swapped, so no violation may follow from this table.
+#[derive(Debug, Clone, Default)]
+pub(in crate::verdict::ledger) struct AssignedIds(BTreeMap<SessionKey, ClientId>);
+
+impl AssignedIds {
+    pub(in crate::verdict::ledger) fn follow(
+        &mut self,
+        broker: &Endpoint,
+        event: &BrokerEvent,
+        tracker: &Tracker,
+    ) {
+        let key_of =
+            |client: &ClientId| SessionKey { broker: broker.clone(), client: client.clone() };
+        match event {
+            BrokerEvent::Connected { client, clean_session: true, .. } => {
+                let key = key_of(client);
+                if tracker.connecting().any(|connecting| **connecting == key) {
+                    return;
+                }
+                let unnamed = tracker.unanswered().find(|connection| {
+                    connection.session.broker == *broker
+                        && connection.ends.client.is_none()
+                        && connection.connect.level != ProtocolLevel::V5
+                        && self.0.values().all(|known| *known != connection.session.client)
+                });
+                if let Some(connection) = unnamed {
+                    self.0.insert(key, connection.session.client.clone());
+                }
+            }
+            BrokerEvent::Disconnected { client, .. } => drop(self.0.remove(&key_of(client))),
+            _ => {}
+        }
+    }
+
+    /// The ledger's name of the client to which a broker has given this id.
+    pub(in crate::verdict::ledger) fn get(
+        &self,
+        broker: &Endpoint,
+        client: &ClientId,
+    ) -> Option<&ClientId> {
+        if self.0.is_empty() {
+            return None;
+        }
+        self.0.get(&SessionKey { broker: broker.clone(), client: client.clone() })
+    }
+}
