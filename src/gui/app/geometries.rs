@@ -19,6 +19,8 @@ const SCREEN_KEY: &str = "screen";
 const PURPOSE_KEY: &str = "purpose";
 /// The key for whether the Lab is the only window. Settings that are stored already have this name.
 const ONE_WINDOW_KEY: &str = "docked";
+/// The key under which eframe saves the geometry of the Lab.
+const LAB_KEY: &str = "window";
 
 /// The geometries of all windows.
 #[derive(Debug)]
@@ -33,6 +35,9 @@ pub(crate) struct Geometries {
     last_known: BTreeMap<NodeName, Geometry>,
     /// What the last start saved.
     saved: Option<Saved>,
+    /// Whether eframe has restored the Lab. It saves that geometry only during a frame of the Lab,
+    /// so a killed start may have left all others without it.
+    pub is_lab_restored: bool,
     /// `None` until [`Self::restore`] has run.
     purpose: Option<Purpose>,
     /// Where the Lab was before it became the only window.
@@ -84,6 +89,7 @@ impl Geometries {
             initial: geometries.clone(),
             last_known: geometries,
             saved,
+            is_lab_restored: storage.is_some_and(|storage| storage.get_string(LAB_KEY).is_some()),
             purpose: None,
             beside_others: None,
             lab_target: None,
@@ -311,6 +317,7 @@ mod tests {
             let mut next = Geometries::load(Some(&storage));
             assert_eq!(next.restore(&snapshot, false), Some(true));
             assert_eq!(next.initial(program), geometry);
+            assert!(!next.is_lab_restored, "eframe has saved nothing");
         }
     }
 

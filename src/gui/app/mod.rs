@@ -274,7 +274,7 @@ impl App {
             self.is_one_window = was_one_window.unwrap_or_else(|| !can_separate());
             self.lab.hints.tells_of_one_window = self.is_one_window && was_one_window.is_none();
         }
-        if was_one_window != Some(self.is_one_window) {
+        if was_one_window != Some(self.is_one_window) || !self.geometries.is_lab_restored {
             self.geometries.place_lab(ctx, snapshot, self.is_one_window || is_lesson);
         }
     }
