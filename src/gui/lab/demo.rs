@@ -466,7 +466,8 @@ mod tests {
                 &[],
                 |_, holds| holds,
             );
-            // These two show on purpose how numbers are lost, and how a repeated request duplicates one.
+            // These two show on purpose how numbers are lost, and how a repeated request duplicates
+            // one.
             let shows =
                 |count| snapshot.programs().any(|(_, it)| it.state.shown.number(count) > Some(0));
             assert_eq!(shows("missing"), *name == "backup-by-programs");

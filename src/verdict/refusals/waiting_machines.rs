@@ -1,6 +1,6 @@
 //! Finds the machines of a pair that turn clients away while they wait for their partners. Such a
-//! machine closes each connection without a CONNACK and without an event, so `refusals` would find no
-//! reason, and would say so for each client.
+//! machine closes each connection without a CONNACK and without an event, so `refusals` would find
+//! no reason, and would say so for each client.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

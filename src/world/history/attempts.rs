@@ -1,5 +1,6 @@
 //! Remembers the failed attempts of each bridge and program since its last connection.
-//! `reading/disconnected.rs` tells from them whether a part cannot connect, or only has not tried yet.
+//! `reading/disconnected.rs` tells from them whether a part cannot connect, or only has not tried
+//! yet.
 //!
 //! The trace lacks the starts of nodes, and the attempts of a live cable that reach no broker. The
 //! worlds report these directly.

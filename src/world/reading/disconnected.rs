@@ -2,8 +2,8 @@
 //! explains it, and the pairs of which no machine serves clients. Neither breaks a promise of MQTT,
 //! so the verdict does not show them. `conduct.rs` judges the user's own programs.
 //!
-//! After a start or a repair, a part may pause for a long time before it tries again. So it is named
-//! only when new attempts have failed, or when even its longest pause is over.
+//! After a start or a repair, a part may pause for a long time before it tries again. So it is
+//! named only when new attempts have failed, or when even its longest pause is over.
 
 use std::time::Duration;
 
@@ -181,7 +181,8 @@ impl Snapshot {
         Some(WaitingMachine { host, partner })
     }
 
-    /// When a node or a cable last got a command, gained or lost its connection, or changed its role.
+    /// When a node or a cable last got a command, gained or lost its connection, or changed its
+    /// role.
     fn last_change(&self, part: &str) -> Duration {
         let last = self.lab.history.part(part).iter().rfind(|change| match &change.what {
             ChangeKind::Problem(Problem::Reported(entry)) => {

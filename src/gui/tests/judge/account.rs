@@ -29,7 +29,8 @@ pub(super) fn lacking(world: &World) -> BTreeSet<Item> {
     all.into_keys().map(|(item, _)| item).collect()
 }
 
-/// Each statement is true. `called_missed` collects the misses of all calls in one start of the lab.
+/// Each statement is true. `called_missed` collects the misses of all calls in one start of the
+/// lab.
 pub(super) fn check(
     world: &World,
     truth: &Truth,

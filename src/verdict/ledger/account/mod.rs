@@ -189,12 +189,10 @@ impl Ledger {
         let reach = self.reach(publisher, topic);
         let is_allowed = self.may(publisher, Action::Write, topic);
         let content = (publish.payload.clone(), topic.clone());
-        let earlier = self
-            .book
-            .items
-            .last_with(&content)
-            .filter(|key| // The numbers of a test publisher are unique.
-CountMessage::parse(&publish.payload).is_ok() || self.was_never_accepted(*key, event));
+        // The numbers of a test publisher are unique, so an equal one is another attempt.
+        let earlier = self.book.items.last_with(&content).filter(|key| {
+            CountMessage::parse(&publish.payload).is_ok() || self.was_never_accepted(*key, event)
+        });
         let Book { items, published, .. } = &mut self.book;
         let journey = JourneyKey(entry.number);
         let attempt = Attempt { journey, publisher: publisher.clone(), reach: Arc::clone(&reach) };

@@ -172,7 +172,8 @@ impl Ledger {
         is_exact: bool,
     ) {
         if let Some(id) = sent.publish.packet_id {
-            // Such a broker resends under a new packet id, and gives the old one to another message.
+            // Such a broker resends under a new packet id, and gives the old one to another
+            // message.
             if self.has_quirk(&to.broker, Quirk::ForgetsHandshakes) {
                 self.session(to).outgoing.retain(|_, open| *open != key);
             }
