@@ -139,7 +139,7 @@ impl<'a> Hop<'a> {
 
     fn before_arrival(&self, delivery: &Delivery) -> Reason {
         let delay = self.record.last_delay(Some(self.message.key), &delivery.to.client);
-        let undecided = match self.search.journeys().state(self.message, delivery, delay) {
+        let undecided = match self.search.hop_states().state(self.message, delivery, delay) {
             HopState::Lost(Loss::SetAside) => return Reason::Miss(Miss::SetAside),
             HopState::Lost(_) | HopState::Dropped(DropReason::Away) => {
                 return Reason::Miss(self.why_lost(delivery));

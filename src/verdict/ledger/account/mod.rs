@@ -301,9 +301,10 @@ impl Ledger {
         &self,
     ) -> Vec<(SessionKey, super::session::Content, Option<crate::verdict::account::Cause>)> {
         let search = Search::new(self, None);
+        let journeys = self.journeys();
         let mut all = Vec::new();
         for (key, message) in self.book.items.since(JourneyKey(0)) {
-            let Some(payload) = search.journeys().payload(key) else { continue };
+            let Some(payload) = journeys.payload(key) else { continue };
             let open = search.open_items(key).filter_map(|(item, finding)| match finding {
                 Finding::Received => Some((item, None)),
                 Finding::Cause(cause) => Some((item, Some(cause))),

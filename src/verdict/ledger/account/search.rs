@@ -13,8 +13,9 @@ use crate::program::console;
 use crate::trace::{Endpoint, Event, PacketEvent, PacketOutcome};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::account::{Cause, Doubt, Miss, Outcome, Reason, SubscriberName, Via, Wait};
-use crate::verdict::journey::{JourneyKey, Journeys, Refusal};
+use crate::verdict::journey::{JourneyKey, Refusal};
 use crate::verdict::ledger::journey_log::JourneyRecord;
+use crate::verdict::ledger::journeys::HopStates;
 use crate::verdict::ledger::{Ledger, Message, SessionKey, Transit};
 
 /// What has become of an open item. Of several ways, the one that comes first here decides.
@@ -45,7 +46,7 @@ pub(super) struct Search<'a> {
     pub ledger: &'a Ledger,
     /// It is set at the end of a run.
     pub transit: Option<Transit<'a>>,
-    journeys: OnceCell<Journeys>,
+    hop_states: OnceCell<HopStates>,
 }
 
 /// The receiver of a hop.
@@ -60,11 +61,11 @@ pub(super) struct Receiver<'a> {
 
 impl<'a> Search<'a> {
     pub(super) fn new(ledger: &'a Ledger, transit: Option<Transit<'a>>) -> Self {
-        Self { ledger, transit, journeys: OnceCell::new() }
+        Self { ledger, transit, hop_states: OnceCell::new() }
     }
 
-    pub(super) fn journeys(&self) -> &Journeys {
-        self.journeys.get_or_init(|| self.ledger.journeys())
+    pub(super) fn hop_states(&self) -> &HopStates {
+        self.hop_states.get_or_init(|| HopStates::of(self.ledger))
     }
 
     fn record(&self, attempt: &Attempt) -> Option<&'a JourneyRecord> {

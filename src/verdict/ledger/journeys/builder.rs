@@ -141,13 +141,15 @@ impl JourneyBuilder<'_> {
             return;
         }
         let is_open =
-            connection.is_some_and(|number| self.journeys.open_connections.contains(&number));
+            connection.is_some_and(|number| self.journeys.hops.open_connections.contains(&number));
         let state = match delay.clone() {
-            Some(HopState::Queued) if self.journeys.doubts.is_diverged(&delivery.to.broker) => {
+            Some(HopState::Queued)
+                if self.journeys.hops.doubts.is_diverged(&delivery.to.broker) =>
+            {
                 HopState::Diverged
             }
             Some(state) => state,
-            None if is_open => self.journeys.without_news(self.record.at),
+            None if is_open => self.journeys.hops.without_news(self.record.at),
             None if delivery.qos == QoS::AtMostOnce => HopState::Lost(Loss::OnCable),
             None => HopState::Interrupted,
         };
@@ -168,7 +170,7 @@ impl JourneyBuilder<'_> {
             at: first.at,
             hop: self.journey.hops.iter().rposition(brought),
             message: Some(Arc::clone(message)),
-            is_accepted: self.journeys.is_accepted(message),
+            is_accepted: self.journeys.hops.is_accepted(message),
             knows_subscribers: !message.is_restored()
                 && !self.record.uncertain.contains(&message.broker),
         });
@@ -182,7 +184,8 @@ impl JourneyBuilder<'_> {
         };
         for delivery in message.deliveries.iter().filter(is_begun) {
             let delay = self.delay(Some(message.key), &delivery.to);
-            let hop = self.hop(delivery, self.journeys.state(message, delivery, delay.as_ref()));
+            let hop =
+                self.hop(delivery, self.journeys.hops.state(message, delivery, delay.as_ref()));
             // A bridge gets the retain flag with live messages, too. But what was not queued can
             // only come as retained.
             let was_missed = message.retain && delay.as_ref().is_some_and(HopState::is_loss);
@@ -252,7 +255,7 @@ impl JourneyBuilder<'_> {
                 HopState::Delivered
             } else if publish.qos == QoS::AtMostOnce {
                 HopState::Lost(Loss::OnCable)
-            } else if let Some(cable) = self.journeys.stalled.get(&event.connection.number) {
+            } else if let Some(cable) = self.journeys.hops.stalled.get(&event.connection.number) {
                 HopState::Stalled(cable.clone())
             } else {
                 HopState::Interrupted
@@ -296,11 +299,11 @@ impl JourneyBuilder<'_> {
                 .map(|client| SessionKey { broker: connection.target.clone(), client });
             let is_kept = hop.qos > QoS::AtMostOnce
                 && session
-                    .and_then(|key| self.journeys.sessions.get(&key))
+                    .and_then(|key| self.journeys.hops.sessions.get(&key))
                     .is_some_and(|session| session.persistent);
-            hop.state = match self.journeys.stalled.get(&connection.number) {
+            hop.state = match self.journeys.hops.stalled.get(&connection.number) {
                 Some(cable) => HopState::Stalled(cable.clone()),
-                None if self.journeys.open_connections.contains(&connection.number) => {
+                None if self.journeys.hops.open_connections.contains(&connection.number) => {
                     HopState::InFlight
                 }
                 None if is_kept => HopState::Queued,

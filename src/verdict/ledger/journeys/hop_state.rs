@@ -1,16 +1,92 @@
 //! Decides the present state of a [`Delivery`], for its journey and for the account.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Journeys, packet};
+use super::packet;
 use crate::broker::event::DropReason;
 use crate::mqtt::QoS;
 use crate::system::name::CableName;
+use crate::trace::Endpoint;
 use crate::verdict::LOST_AFTER;
 use crate::verdict::journey::{HopState, Loss};
-use crate::verdict::ledger::{Delivery, DeliveryProgress, DeliveryStatus, Message, Session};
+use crate::verdict::ledger::doubts::Doubts;
+use crate::verdict::ledger::{
+    Delivery, DeliveryProgress, DeliveryStatus, Ledger, Message, Session, SessionKey,
+};
 
-impl Journeys {
+/// What the states of deliveries depend on at one moment. Its cost does not grow with the number
+/// of messages, so the account can take one for each message that the ledger forgets.
+#[derive(Debug, Clone, Default)]
+pub(in crate::verdict::ledger) struct HopStates {
+    /// The sessions with open deliveries, as far as the status of these depends on them.
+    pub(super) sessions: Arc<BTreeMap<SessionKey, Session>>,
+    /// How many messages each of these sessions has not been sent yet.
+    pub(super) queue_lengths: Arc<BTreeMap<SessionKey, usize>>,
+    /// The open connections on which a packet was dropped.
+    pub(super) stalled: BTreeMap<u64, CableName>,
+    pub(super) doubts: Doubts,
+    /// The brokers that report each message that they accept.
+    reporting: BTreeSet<Endpoint>,
+    /// The brokers whose packets may wait for a standby that does not answer.
+    awaiting_standby: BTreeSet<Endpoint>,
+    pub(super) open_connections: BTreeSet<u64>,
+    /// The sessions whose CONNECT has no answer yet, each with its cable.
+    pub(super) connecting: BTreeMap<Arc<SessionKey>, CableName>,
+    /// Those of them that their brokers have accepted.
+    awaiting_connack: BTreeSet<Arc<SessionKey>>,
+    now: Duration,
+}
+
+impl HopStates {
+    pub(in crate::verdict::ledger) fn of(ledger: &Ledger) -> Self {
+        let mut sessions = BTreeMap::new();
+        let mut queue_lengths = BTreeMap::new();
+        for (broker, state) in ledger.brokers.iter() {
+            for (client, session) in &state.sessions {
+                if !session.pending.is_empty() || !session.outgoing.is_empty() {
+                    let key = SessionKey { broker: broker.clone(), client: client.clone() };
+                    queue_lengths.insert(key.clone(), session.pending.len());
+                    sessions.insert(key, session.outline());
+                }
+            }
+        }
+        Self {
+            sessions: Arc::new(sessions),
+            queue_lengths: Arc::new(queue_lengths),
+            stalled: ledger.stalled().map(|(number, cable)| (number, cable.clone())).collect(),
+            doubts: ledger.doubts.clone(),
+            reporting: ledger
+                .brokers
+                .iter()
+                .map(|(broker, _)| broker)
+                .filter(|broker| ledger.brokers.reports(broker))
+                .cloned()
+                .collect(),
+            open_connections: ledger.tracker().connections().map(|open| open.ends.number).collect(),
+            connecting: ledger
+                .tracker()
+                .unanswered()
+                .map(|open| (Arc::clone(&open.session), open.ends.cable.clone()))
+                .collect(),
+            awaiting_connack: ledger
+                .tracker()
+                .connecting()
+                .filter(|key| ledger.unread.awaiting_connack.contains(&***key))
+                .cloned()
+                .collect(),
+            awaiting_standby: ledger
+                .pairs
+                .iter()
+                .map(|(broker, _)| broker)
+                .filter(|broker| ledger.awaits_standby(broker))
+                .cloned()
+                .collect(),
+            now: ledger.now,
+        }
+    }
+
     /// The present state of a delivery. `delay` is the last note on why it was not sent at once.
     pub(in crate::verdict::ledger) fn state(
         &self,

@@ -5,13 +5,13 @@
 mod builder;
 mod hop_state;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::doubts::Doubts;
+pub(super) use self::hop_state::HopStates;
 use super::journey_log::{JourneyLog, JourneyRecord};
-use super::{Ledger, Message, MessageKey, Session, SessionKey};
+use super::{Ledger, Message, MessageKey, SessionKey};
 use crate::mqtt::{ClientId, Topic};
 use crate::program::fence::is_internal;
 use crate::system::name::{CableName, HostName};
@@ -25,25 +25,9 @@ pub(crate) struct Journeys {
     messages: SharedMap<Arc<Message>>,
     log: JourneyLog,
     entries: EntryLog,
-    /// The sessions with open deliveries, as far as the status of these depends on them.
-    sessions: Arc<BTreeMap<SessionKey, Session>>,
-    /// How many messages each of these sessions has not been sent yet.
-    queue_lengths: Arc<BTreeMap<SessionKey, usize>>,
-    /// The open connections on which a packet was dropped.
-    stalled: BTreeMap<u64, CableName>,
-    doubts: Doubts,
-    /// The brokers that report each message that they accept.
-    reporting: BTreeSet<Endpoint>,
-    /// The brokers whose packets may wait for a standby that does not answer.
-    awaiting_standby: BTreeSet<Endpoint>,
-    open_connections: BTreeSet<u64>,
-    /// The sessions whose CONNECT has no answer yet, each with its cable.
-    connecting: BTreeMap<Arc<SessionKey>, CableName>,
-    /// Those of them that their brokers have accepted.
-    awaiting_connack: BTreeSet<Arc<SessionKey>>,
+    hops: HopStates,
     /// For each broker with a standby, the machine that serves its clients.
     active_machines: BTreeMap<Endpoint, Endpoint>,
-    now: Duration,
 }
 
 /// The start of a journey.
@@ -110,59 +94,19 @@ impl JourneyLog {
 
 impl Journeys {
     pub(super) fn of(ledger: &Ledger) -> Self {
-        let mut sessions = BTreeMap::new();
-        let mut queue_lengths = BTreeMap::new();
-        for (broker, state) in ledger.brokers.iter() {
-            for (client, session) in &state.sessions {
-                if !session.pending.is_empty() || !session.outgoing.is_empty() {
-                    let key = SessionKey { broker: broker.clone(), client: client.clone() };
-                    queue_lengths.insert(key.clone(), session.pending.len());
-                    sessions.insert(key, session.outline());
-                }
-            }
-        }
         Self {
             messages: ledger.messages.shared(),
             log: ledger.journeys.log().clone(),
             entries: ledger.entries.clone(),
-            sessions: Arc::new(sessions),
-            queue_lengths: Arc::new(queue_lengths),
-            stalled: ledger.stalled().map(|(number, cable)| (number, cable.clone())).collect(),
-            doubts: ledger.doubts.clone(),
-            reporting: ledger
-                .brokers
-                .iter()
-                .map(|(broker, _)| broker)
-                .filter(|broker| ledger.brokers.reports(broker))
-                .cloned()
-                .collect(),
-            open_connections: ledger.tracker().connections().map(|open| open.ends.number).collect(),
-            connecting: ledger
-                .tracker()
-                .unanswered()
-                .map(|open| (Arc::clone(&open.session), open.ends.cable.clone()))
-                .collect(),
-            awaiting_connack: ledger
-                .tracker()
-                .connecting()
-                .filter(|key| ledger.unread.awaiting_connack.contains(&***key))
-                .cloned()
-                .collect(),
-            awaiting_standby: ledger
-                .pairs
-                .iter()
-                .map(|(broker, _)| broker)
-                .filter(|broker| ledger.awaits_standby(broker))
-                .cloned()
-                .collect(),
+            hops: HopStates::of(ledger),
             active_machines: ledger.active_machines(),
-            now: ledger.now,
         }
     }
 
     /// The cable through which a client waits for its CONNACK.
     pub(crate) fn cable_of_connecting(&self, client: &ClientId) -> Option<&CableName> {
-        self.connecting
+        self.hops
+            .connecting
             .iter()
             .find(|(session, _)| session.client == *client)
             .map(|(_, cable)| cable)
@@ -173,7 +117,7 @@ impl Journeys {
     pub(crate) fn queued_for(&self, board: &str, client: &ClientId) -> usize {
         let broker = Endpoint::Board(HostName::new(board));
         let key = SessionKey { broker, client: client.clone() };
-        self.queue_lengths.get(&key).copied().unwrap_or_default()
+        self.hops.queue_lengths.get(&key).copied().unwrap_or_default()
     }
 
     /// The journey of a PUBLISH, or of a native broker's report that it has published or dropped a
