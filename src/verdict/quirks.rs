@@ -19,15 +19,18 @@ pub(super) enum Quirk {
     LimitsRetained,
     /// It queues QoS 0 messages for a persistent session, whatever its config file says.
     QueuesQos0,
+    /// It sends a message with the QoS of the subscription, even if that is higher.
+    RaisesQos,
 }
 
-const OF_RUMQTTD: [Quirk; 6] = [
+const OF_RUMQTTD: [Quirk; 7] = [
     Quirk::ReusesPacketIds,
     Quirk::ForgetsHandshakes,
     Quirk::NoDisk,
     Quirk::RetainedOnlyOnce,
     Quirk::LimitsRetained,
     Quirk::QueuesQos0,
+    Quirk::RaisesQos,
 ];
 
 impl SystemFacts {

@@ -135,11 +135,14 @@ impl Ledger {
                 && publish.qos == QoS::AtLeastOnce
                 && session.persistent
                 && session.outgoing.values().any(|open| *open == (message, index));
+            let is_raised_repeat = self.has_quirk(&to.broker, Quirk::RaisesQos)
+                && self.messages.get(message).is_some_and(|message| message.passed_on > 1);
             evidence.is_retained_for_bridge &= !is_resend;
             evidence.sent_before = Some(SentBefore {
                 key: (message, index),
-                // Only the copy for another subscription may have another QoS.
-                has_fitting_qos: qos.is_none_or(|qos| qos == publish.qos)
+                // Otherwise, only the copy for another subscription may have another QoS.
+                has_fitting_qos: is_raised_repeat
+                    || qos.is_none_or(|qos| qos == publish.qos)
                     || session.count_matching(topic) > 1,
                 equals_will: broker.wills.contains_key(&content),
                 may_be_copy: publish.retain && !is_resend && self.may_resend_retained(to, message),

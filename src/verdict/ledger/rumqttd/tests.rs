@@ -6,6 +6,7 @@ use crate::mqtt::packet::{Publish, Subscribe};
 use crate::mqtt::{Filter, Message, Packet, QoS, Topic};
 use crate::system::name::HostName;
 use crate::verdict::BreachKind;
+use crate::verdict::account::Outcome;
 use crate::verdict::causes::{Cause, RumqttdLimit};
 use crate::verdict::tests::{ConnectionNumber, TestTrace, id, message, qos2_publish};
 
@@ -71,4 +72,17 @@ fn a_refused_filter_and_a_refused_topic_each_have_their_cause() {
     for refused in ["$SYS/#", "été/x"] {
         assert!(causes.iter().any(|cause| cause.what.contains(refused)), "{causes:?}");
     }
+}
+
+#[test]
+fn a_duplicate_of_qos_1_is_counted_although_it_is_delivered_with_qos_2() {
+    let (mut trace, subscriber, publisher) = rumqttd_trace().with_clients();
+    let publish = Publish::of(&Message { qos: QoS::AtLeastOnce, ..message("a") }, Some(id(1)));
+    for (packet_id, dup) in [(1, false), (2, true)] {
+        trace.client_sends(publisher, &Packet::Publish(Publish { dup, ..publish.clone() }));
+        trace.broker_sends(subscriber, &qos2_publish(packet_id, "a"));
+        trace.finish_delivery(subscriber, packet_id);
+    }
+    assert_eq!(trace.ledger.account().count(Outcome::Duplicated), 1);
+    assert!(!trace.breach_kinds().contains(&BreachKind::Doubled), "QoS 1 allows it");
 }
