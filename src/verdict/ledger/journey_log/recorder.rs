@@ -234,7 +234,11 @@ impl<'a> Recorder<'a> {
     ) {
         let entry = packet.entry;
         let message = match number {
-            Some(number) => self.messages.key_by_number(&to.broker, number),
+            // A message that a simulated mosquitto has passed on at its PUBREL has no number here.
+            Some(number) => self.messages.key_by_number(&to.broker, number).or_else(|| {
+                let like = self.messages.get(self.message_like(to, packet)?)?;
+                (like.number.is_none() && like.has_pubrel()).then_some(like.key)
+            }),
             None => self.message_like(to, packet),
         };
         let journey = message
