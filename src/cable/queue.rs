@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::fault::is_of_message;
 use super::frame::{self, Frame};
 use super::state::{Cable, Decision, PacketOutcome};
 use crate::cable::connection::ConnectionTracker;
@@ -101,7 +102,7 @@ impl PacketQueue {
         tracker: &ConnectionTracker,
         cable: &mut Cable,
     ) -> QueueOutput {
-        let Some(index) = self.next_index(cable) else {
+        let Some(index) = self.next_index(tracker, cable) else {
             return if self.waiting.is_empty() {
                 self.poll_close(now, cable)
             } else {
@@ -110,7 +111,7 @@ impl PacketQueue {
         };
         if index > 0 {
             // Only a ping can overtake held packets.
-            return self.remove(index, Decision::default(), cable);
+            return self.remove(index, Decision::default(), tracker, cable);
         }
         let decision = match self.head_decision.take() {
             Some(decision) => decision,
@@ -122,15 +123,31 @@ impl PacketQueue {
             return QueueOutput::WaitUntil(until);
         }
         self.last_removed_at = now;
-        self.remove(0, decision, cable)
+        self.remove(0, decision, tracker, cable)
     }
 
     /// The index of the first packet that no fault holds.
-    fn next_index(&self, cable: &Cable) -> Option<usize> {
+    fn next_index(&self, tracker: &ConnectionTracker, cable: &Cable) -> Option<usize> {
+        if self.is_exempt_from_hold(self.waiting.front()?, tracker, cable) {
+            return Some(0);
+        }
         self.waiting.iter().position(|packet| {
             let frame = as_frame(&packet.bytes);
             frame.is_none_or(|frame| !cable.holds(self.direction, frame))
         })
+    }
+
+    /// Such a packet needs no release, and uses none up. It still overtakes no other packet.
+    fn is_exempt_from_hold(
+        &self,
+        packet: &QueuedPacket,
+        tracker: &ConnectionTracker,
+        cable: &Cable,
+    ) -> bool {
+        cable.holds_only_messages(self.direction)
+            && as_frame(&packet.bytes).is_some_and(|frame| {
+                !is_of_message(frame.kind(), packet.topic.as_ref(), tracker.client())
+            })
     }
 
     fn decide(
@@ -158,10 +175,18 @@ impl PacketQueue {
         decision
     }
 
-    fn remove(&mut self, index: usize, decision: Decision, cable: &mut Cable) -> QueueOutput {
+    fn remove(
+        &mut self,
+        index: usize,
+        decision: Decision,
+        tracker: &ConnectionTracker,
+        cable: &mut Cable,
+    ) -> QueueOutput {
         let packet = self.waiting.remove(index).expect("the index is valid");
         self.waiting_bytes -= packet.bytes.len();
-        if let Some(frame) = as_frame(&packet.bytes) {
+        if !self.is_exempt_from_hold(&packet, tracker, cable)
+            && let Some(frame) = as_frame(&packet.bytes)
+        {
             cable.packet_removed(self.direction, frame);
         }
         QueueOutput::Packet { bytes: packet.bytes, arrived: packet.arrived, decision }

@@ -159,6 +159,19 @@ impl Cable {
         self.kinds_for(direction).any(|kind| kind.effect().holds(direction, frame))
     }
 
+    /// Whether packets are held in this direction, but only those of messages.
+    pub(super) fn holds_only_messages(&self, direction: Direction) -> bool {
+        let mut holds_messages = false;
+        for kind in self.kinds_for(direction) {
+            match kind {
+                FaultKind::Hold(hold) if hold.only_messages => holds_messages = true,
+                FaultKind::Hold(_) | FaultKind::Silent(_) => return false,
+                _ => {}
+            }
+        }
+        holds_messages
+    }
+
     /// Whether the begin and the end of a TCP connection pass.
     pub fn passes_tcp_control(&self, direction: Direction) -> bool {
         !self.kinds_for(direction).any(|kind| matches!(kind, FaultKind::Silent(_)))

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::cable::effect::{Direction, FaultEffect, PacketAction, PacketContext};
 use crate::cable::frame::Frame;
 use crate::cable::selector::PacketSelector;
+use crate::mqtt::{ClientId, PacketKind, Topic};
 use crate::random::Random;
 
 /// For how many connections and directions packets are remembered. The newest connections count.
@@ -151,12 +152,30 @@ impl FaultEffect for Repeat {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Hold {
+    /// Whether other packets than [those of messages](is_of_message) pass when it is their turn.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) only_messages: bool,
     /// How many packets may still leave: out, in.
     #[serde(skip)]
     released: [u64; 2],
 }
 
+/// Whether a packet is a PUBLISH or one of its acknowledgements, and not on a broker's own `$` topic.
+/// The second connection on which a relay reads retained messages counts as part of its subscribing.
+pub(crate) fn is_of_message(
+    kind: PacketKind,
+    topic: Option<&Topic>,
+    client: Option<&ClientId>,
+) -> bool {
+    (PacketKind::PUBLISH..=PacketKind::PUBCOMP).contains(&kind)
+        && !topic.is_some_and(Topic::is_dollar)
+        && !client.is_some_and(|id| id.as_str().ends_with(ClientId::RETAINED_SUFFIX))
+}
+
 impl Hold {
+    /// The hold of the Lab's *slow motion*, in which a client connects and subscribes by itself.
+    pub(crate) const SLOW_MOTION: Self = Self { only_messages: true, released: [0; 2] };
+
     /// Lets `packets` more packets pass.
     pub fn release(&mut self, direction: Direction, packets: u64) {
         let released = &mut self.released[direction as usize];

@@ -277,3 +277,21 @@ fn exhausted_faults_are_removed() {
         [(0, PUBLISH[0], PacketOutcome::Dropped), (0, PUBLISH[0], PacketOutcome::Dropped)]
     );
 }
+
+#[test]
+fn slow_motion_holds_only_messages_and_keeps_the_order() {
+    const SUBSCRIBE: &[u8] = &[0x82, 6, 0, 2, 0, 1, b'a', 2];
+    const NOTIFICATION: &[u8] = &[0x32, 6, 0, 2, b'$', b'a', 0, 3];
+    let passed = |packet: &[u8]| (0, packet[0], PacketOutcome::Arrived);
+    let written: Fault = toml::from_str("hold = { only_messages = true }").expect("a fault");
+    let mut rig = Rig::new([written]);
+    rig.push(&[(0, NOTIFICATION), (0, PUBLISH), (0, SUBSCRIBE), (0, PUBREL), (0, PUBREC)]);
+    assert_eq!(rig.run_until(1), [passed(NOTIFICATION)]);
+    rig.cable.apply(CableCommand::Release { direction: None, packets: 2 });
+    assert_eq!(rig.run_until(1), [PUBLISH, SUBSCRIBE, PUBREL].map(passed));
+
+    let mut rig = Rig::new([Fault::both(Hold::SLOW_MOTION)]);
+    rig.cable.apply(CableCommand::cut_silently());
+    rig.push(&[(0, SUBSCRIBE)]);
+    assert_eq!(rig.poll(1), QueueOutput::Held);
+}
