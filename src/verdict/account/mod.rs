@@ -64,6 +64,15 @@ pub(crate) struct Exception {
     pub example: JourneyKey,
 }
 
+/// How often one subscriber has got one message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Receipts {
+    pub subscriber: SubscriberId,
+    pub live: u64,
+    /// The retained copies that came in its place, or that bridges have brought besides.
+    pub retained: u64,
+}
+
 impl Exception {
     pub(crate) fn outcome(&self) -> Outcome {
         self.cause.reason.outcome()

@@ -9,6 +9,7 @@ pub(crate) mod disconnected;
 #[cfg(test)]
 mod disconnected_tests;
 pub(crate) mod follower;
+pub(crate) mod handshake;
 pub(crate) mod lost_states;
 pub(crate) mod pending;
 mod stale_states;

@@ -11,7 +11,7 @@ use super::reach::Reach;
 use super::subscribers::Subscribers;
 
 use crate::mqtt::Topic;
-use crate::verdict::account::{Cause, Exception, SubscriberId};
+use crate::verdict::account::{Cause, Exception, Receipts, SubscriberId};
 use crate::verdict::journey::JourneyKey;
 use crate::verdict::shared_map::SharedMap;
 use crate::verdict::tracker::SessionKey;
@@ -62,6 +62,8 @@ pub(super) struct Item {
     pub has_arrived: bool,
     /// Whether it has arrived other than as a retained copy.
     pub has_arrived_live: bool,
+    /// Whether a retained copy has arrived first.
+    pub began_retained: bool,
     pub extra_copies: u64,
     pub retained_copies: u64,
     /// Why it has not arrived, or has arrived again.
@@ -90,7 +92,28 @@ impl Published {
     }
 }
 
+/// A cheap copy of all items, for a snapshot.
+#[derive(Debug, Clone, Default)]
+pub(in crate::verdict::ledger) struct SharedItems(SharedMap<Arc<Published>>);
+
+impl SharedItems {
+    pub(in crate::verdict::ledger) fn receipts(&self, key: JourneyKey) -> Vec<Receipts> {
+        let items = self.0.get(key.0).into_iter().flat_map(|message| &message.items);
+        let receipts = items.map(|item| Receipts {
+            subscriber: item.subscriber,
+            live: u64::from(item.has_arrived_live || item.has_arrived && !item.began_retained)
+                + item.extra_copies,
+            retained: u64::from(item.began_retained) + item.retained_copies,
+        });
+        receipts.collect()
+    }
+}
+
 impl Items {
+    pub(super) fn shared(&self) -> SharedItems {
+        SharedItems(self.messages.clone())
+    }
+
     pub(super) fn get(&self, key: JourneyKey) -> Option<&Published> {
         self.messages.get(key.0).map(Arc::as_ref)
     }
@@ -155,6 +178,7 @@ impl Items {
             topic: topic.clone(),
             has_arrived: false,
             has_arrived_live: false,
+            began_retained: false,
             extra_copies: 0,
             retained_copies: 0,
             cause: None,

@@ -24,6 +24,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(super) use self::items::SharedItems;
 use self::items::{Attempt, Items};
 use self::reach::Reaches;
 use self::search::{Finding, Search};
@@ -59,6 +60,12 @@ pub(super) struct Book {
     program_ends: BTreeMap<NodeName, Duration>,
     /// The time of the last entry that may have moved a message.
     last_activity: Duration,
+}
+
+impl Book {
+    pub(super) fn shared_items(&self) -> SharedItems {
+        self.items.shared()
+    }
 }
 
 fn is_counted(topic: &Topic) -> bool {

@@ -156,6 +156,7 @@ impl Ledger {
         let is_live = !is_for_subscribe && retained_again.is_none();
         if !item.has_arrived {
             item.cause = None;
+            item.began_retained = !is_live;
         } else if !self.saw_all_packets() {
             // It may be an equal message, whose PUBLISH the trace lacks.
         } else if is_live && item.has_arrived_live {

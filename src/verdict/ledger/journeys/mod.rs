@@ -10,12 +10,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(super) use self::hop_state::HopStates;
+use super::account::SharedItems;
 use super::journey_log::{JourneyLog, JourneyRecord};
+use super::message::RECENT;
 use super::{Ledger, Message, MessageKey, SessionKey};
 use crate::mqtt::{ClientId, Topic};
 use crate::program::fence::is_internal;
 use crate::system::name::{CableName, HostName};
 use crate::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
+use crate::verdict::account::Receipts;
 use crate::verdict::journey::{JourneyKey, Origin};
 use crate::verdict::shared_map::SharedMap;
 
@@ -26,6 +29,7 @@ pub(crate) struct Journeys {
     log: JourneyLog,
     entries: EntryLog,
     hops: HopStates,
+    items: SharedItems,
     /// For each broker with a standby, the machine that serves its clients.
     active_machines: BTreeMap<Endpoint, Endpoint>,
 }
@@ -99,8 +103,15 @@ impl Journeys {
             log: ledger.journeys.log().clone(),
             entries: ledger.entries.clone(),
             hops: HopStates::of(ledger),
+            items: ledger.book.shared_items(),
             active_machines: ledger.active_machines(),
         }
+    }
+
+    /// How often each subscriber that should get a message has got it. The list is empty for what
+    /// the account does not count, such as a will message.
+    pub(crate) fn receipts(&self, key: JourneyKey) -> Vec<Receipts> {
+        self.items.receipts(key)
     }
 
     /// The cable through which a client waits for its CONNACK.
@@ -171,6 +182,20 @@ impl Journeys {
         {
             return Some(JourneyKey(key));
         }
+        self.key_of_message(message?.key)
+    }
+
+    /// The newest of a broker's recent messages with this topic and payload.
+    pub(crate) fn last_with(
+        &self,
+        broker: &Endpoint,
+        topic: &Topic,
+        payload: &[u8],
+    ) -> Option<JourneyKey> {
+        let mut recent = self.messages.values().rev().take(RECENT);
+        let message = recent.find(|message| {
+            message.payload == payload && message.topic == *topic && message.broker == *broker
+        });
         self.key_of_message(message?.key)
     }
 
