@@ -3,6 +3,7 @@
 
 pub(super) mod clients;
 pub(super) mod event_text;
+pub(super) mod handshake_text;
 pub(super) mod part_text;
 pub(super) mod restore_text;
 pub(super) mod scene_text;

@@ -5,6 +5,7 @@ pub(super) mod comparison;
 pub(super) mod controls;
 pub(super) mod dialog;
 pub(super) mod findings;
+pub(super) mod handshake;
 pub(super) mod job;
 pub(super) mod rule_switch;
 pub(super) mod symbol;

@@ -1,0 +1,257 @@
+//! Puts the steps and the outcome of a [`Handshake`] into words.
+
+use std::collections::BTreeMap;
+
+use super::event_text::Level;
+use super::names;
+use crate::mqtt::{PacketKind, QoS};
+use crate::run::story::payload_text;
+use crate::system::System;
+use crate::text::{capitalized, joined, listed, shortened, visible};
+use crate::trace::PacketEvent;
+use crate::world::reading::handshake::{
+    Explanation, Handshake, Passage, ReceiverAction, Step, Summary,
+};
+
+/// So many subscribers with the same outcome are named.
+const MAX_NAMES: usize = 2;
+const MAX_TOPIC_CHARS: usize = 40;
+
+/// What stands beside an arrow.
+#[derive(Debug, Default)]
+pub(crate) struct Note {
+    pub text: String,
+    /// The last words, which are highlighted: what becomes of the message.
+    pub highlight: Option<(&'static str, Level)>,
+}
+
+impl Note {
+    fn plain(text: impl Into<String>) -> Self {
+        Self { text: text.into(), highlight: None }
+    }
+
+    fn with(text: impl Into<String>, highlight: &'static str, level: Level) -> Self {
+        Self { text: text.into(), highlight: Some((highlight, level)) }
+    }
+}
+
+/// The names of a packet's sender and receiver.
+pub(crate) fn ends(system: &System, packet: &PacketEvent) -> [String; 2] {
+    [packet.sender(), packet.receiver()].map(|end| visible(names::endpoint(system, end)))
+}
+
+pub(crate) fn topic(packet: &PacketEvent) -> String {
+    visible(shortened(packet.topic().map_or("", |topic| topic.as_str()), MAX_TOPIC_CHARS))
+}
+
+/// "sensors/card1: sensor 2 KO".
+pub(crate) fn message(packet: &PacketEvent) -> String {
+    let payload = packet.publish().map(|publish| payload_text(&publish.payload));
+    format!("{}: {}", topic(packet), visible(payload.unwrap_or_default()))
+}
+
+/// The text on an arrow, in ever fewer words.
+pub(crate) fn arrow(handshake: &Handshake, step: &Step) -> [String; 2] {
+    let name = format!("{} {}", handshake.number_of(step.kind), step.kind);
+    let again = if step.is_resend { " again" } else { "" };
+    let id = match step.id {
+        Some(id) if step.kind == PacketKind::PUBLISH => format!(", id {id}"),
+        _ => String::new(),
+    };
+    match step.passage {
+        Passage::Broken => [format!("{name}: connection broke"), format!("{name} lost")],
+        Passage::Dropped => [format!("{name}: dropped"), format!("{name} lost")],
+        _ => [format!("{name}{again}{id}"), name],
+    }
+}
+
+fn id_text(step: &Step) -> String {
+    step.id.map(|id| format!("id {id}")).unwrap_or_default()
+}
+
+/// What the sender of the message must remember after a step.
+pub(crate) fn sender_note(step: &Step) -> Note {
+    let id = id_text(step);
+    let is_lost = matches!(step.passage, Passage::Broken | Passage::Dropped);
+    Note::plain(match step.kind {
+        PacketKind::PUBLISH if step.id.is_none() => "keeps nothing for a resend".to_owned(),
+        PacketKind::PUBLISH if step.is_resend => "has no answer, so it resends".to_owned(),
+        PacketKind::PUBLISH => "keeps the message for a resend".to_owned(),
+        PacketKind::PUBREL if step.is_resend => "resends only the PUBREL".to_owned(),
+        PacketKind::PUBREL => "will never resend the message".to_owned(),
+        PacketKind::PUBCOMP if is_lost => format!("must still keep {id}"),
+        PacketKind::PUBCOMP => format!("may use {id} for a new message"),
+        _ if is_lost => "does not know that it has arrived".to_owned(),
+        PacketKind::PUBREC => format!("needs only {id} from now on"),
+        _ => format!("forgets the message and {id}"),
+    })
+}
+
+/// What the receiver of the message does at a step.
+pub(crate) fn receiver_note(step: &Step) -> Note {
+    use ReceiverAction as A;
+    let id = id_text(step);
+    let Some(action) = step.action else {
+        return match step.passage {
+            Passage::Broken | Passage::Dropped if step.kind == PacketKind::PUBLISH => {
+                Note::plain("does not get this packet")
+            }
+            Passage::Broken | Passage::Dropped => Note::default(),
+            _ if step.kind == PacketKind::PUBREC => {
+                Note::plain(format!("must keep {id}: a resend may come"))
+            }
+            _ => Note::default(),
+        };
+    };
+    match action {
+        A::Delivers => Note::with("remembers no id, and ", "delivers it", Level::Good),
+        A::DeliversAgain => Note::with("takes it for new, and ", "delivers it again", Level::Warn),
+        A::NotesIdAndDelivers => {
+            Note::with(format!("notes {id}, and "), "delivers it", Level::Good)
+        }
+        A::NotesId => Note::plain(format!("notes {id}; may deliver now or at PUBREL")),
+        A::Stores => Note::plain(format!("stores the message under {id}")),
+        A::StoresWithConnection => Note::plain("stores it, but only for this connection"),
+        A::SkipsDelivery => {
+            Note::with(format!("knows {id}, and "), "does not deliver it again", Level::Good)
+        }
+        A::KeepsOneCopy => {
+            Note::with(format!("knows {id}, and "), "keeps only one copy", Level::Good)
+        }
+        A::ForgetsId => Note::plain(format!("forgets {id}: no resend can come")),
+        A::DeliversAndForgetsId => {
+            Note::with(format!("forgets {id}, and "), "delivers it", Level::Good)
+        }
+        A::HasFinished => Note::plain("has nothing left to do but answer"),
+        A::HasLostMessage => Note::with("", "no longer has the message", Level::Bad),
+        A::DependsOnRestart => Note::plain(format!("knows {id} only if it had saved it")),
+        A::Refuses => Note::with("", "refuses the message", Level::Bad),
+    }
+}
+
+/// What a packet says to its receiver, in one sentence.
+pub(crate) fn meaning(system: &System, packet: &PacketEvent, kind: PacketKind) -> String {
+    let [from, to] = ends(system, packet);
+    match kind {
+        PacketKind::PUBLISH => format!("{from} sends the message to {to}."),
+        PacketKind::PUBACK => {
+            format!("{from} says that it has the message, so {to} may forget it.")
+        }
+        PacketKind::PUBREC => format!("{from} says that it has the message, and has noted its id."),
+        PacketKind::PUBREL => format!("{from} says that it will not send the message again."),
+        PacketKind::PUBCOMP => format!("{from} says that it has forgotten the id."),
+        _ => format!("From {from} to {to}."),
+    }
+}
+
+fn times(count: u64) -> String {
+    match count {
+        1 => "once".to_owned(),
+        2 => "twice".to_owned(),
+        _ => format!("{count} times"),
+    }
+}
+
+/// How often the subscribers got the message, and how good that is. The text may be empty.
+pub(crate) fn outcome(
+    system: &System,
+    handshake: &Handshake,
+    told: &Explanation,
+) -> (String, Level) {
+    let mut actions = told.steps.iter().filter_map(|step| step.action);
+    let may_deliver = actions.any(|action| {
+        action.delivers()
+            || matches!(action, ReceiverAction::NotesId | ReceiverAction::DependsOnRestart)
+    });
+    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (name, receipts) in &told.receipts {
+        groups.entry((receipts.live, receipts.retained)).or_default().push(name);
+    }
+    let mut sentences = Vec::new();
+    for (counts, group) in &groups {
+        let has = if group.len() == 1 { "has" } else { "have" };
+        let got = match *counts {
+            (0, 0) if may_deliver => format!("{has} not got it so far"),
+            (0, 0) => "did not get it".to_owned(),
+            (0, copies) => format!("got it only as a retained copy, {}", times(copies)),
+            (live, 0) => format!("got it {}", times(live)),
+            (live, copies) => {
+                format!("got it {}, and a retained copy {}", times(live), times(copies))
+            }
+        };
+        let who =
+            if group.len() > MAX_NAMES { listed(group, MAX_NAMES) } else { joined(group, "and") };
+        let sentence = capitalized(&format!("{who} {got}."));
+        sentences.push(visible(names::unquoted(system, &sentence)));
+    }
+    let is_missing = groups.contains_key(&(0, 0));
+    let level = if is_missing && !may_deliver {
+        Level::Bad
+    } else if groups.keys().any(|(live, retained)| *live > 1 || *live == 0 && *retained > 0) {
+        Level::Warn
+    } else if is_missing || groups.is_empty() || handshake.is_open() {
+        Level::Normal
+    } else {
+        Level::Good
+    };
+    (sentences.join(" "), level)
+}
+
+/// Why the handshake delivers its message so often.
+pub(crate) fn reason(system: &System, handshake: &Handshake, told: &Explanation) -> String {
+    let [sender, receiver] = ends(system, &handshake.first);
+    let qos = handshake.publish.qos;
+    let reason = match told.summary {
+        Summary::Undisturbed if told.is_retained_copy => format!(
+            "{sender} retains the message, and sends a copy for a new connection or subscription. No QoS forbids that."
+        ),
+        Summary::Undisturbed => purpose(qos).to_owned(),
+        Summary::NeverResent => {
+            format!("QoS 0 has no acknowledgement, so {sender} never resends a lost PUBLISH.")
+        }
+        Summary::PublishResent => format!(
+            "{sender} resends an unanswered PUBLISH, and {receiver} has nothing of the earlier one."
+        ),
+        Summary::ResendRecognized => {
+            format!(
+                "{receiver} keeps the id until the PUBREL, and so recognizes the resent PUBLISH."
+            )
+        }
+        Summary::ResendNotRecognized if qos == QoS::ExactlyOnce => {
+            format!(
+                "{receiver} has lost the id with the session, and takes the resend for a new message."
+            )
+        }
+        Summary::ResendNotRecognized => format!(
+            "Without a PUBACK, {sender} must resend. With QoS 1, {receiver} cannot tell that from a new message."
+        ),
+        Summary::PubrelResent => {
+            format!("After the PUBREC, {sender} resends only the PUBREL, which carries no message.")
+        }
+        Summary::LostByReceiver => format!(
+            "{receiver} has lost the message that it had acknowledged, and {sender} resends only the PUBREL."
+        ),
+        Summary::SessionLost => {
+            "The next connection has a new session, so the handshake is not resumed.".to_owned()
+        }
+        Summary::ReceiverRestarted => {
+            format!("Through a restart, QoS 2 holds only if {receiver} has saved its session.")
+        }
+        Summary::Refused => format!("{receiver} has not accepted the message."),
+    };
+    if told.is_copy_pending { reason + " A retained copy of it is on its way." } else { reason }
+}
+
+/// What the packets of a QoS are for.
+fn purpose(qos: QoS) -> &'static str {
+    match qos {
+        QoS::AtMostOnce => "QoS 0 has one packet. Nobody notices if it is lost.",
+        QoS::AtLeastOnce => {
+            "The PUBLISH is resent after each break, until a PUBACK arrives. So it may arrive twice."
+        }
+        QoS::ExactlyOnce => {
+            "Packets 1 and 2 hand the message over, with an id that reveals a resend. \
+             Packets 3 and 4 let both sides forget that id."
+        }
+    }
+}
