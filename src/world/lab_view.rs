@@ -40,7 +40,7 @@ pub struct LabView {
     pub(crate) account: Arc<Account>,
     /// The bridges that are cut because of a loop, each with the note that says so.
     pub(crate) loop_cuts: BTreeMap<CableName, Arc<str>>,
-    /// The first packet that a cable holds, for each connection and direction.
+    /// The first packets that wait in the cables, in order for each connection and direction.
     pub(crate) held: Vec<PacketEvent>,
     /// What a final verdict would find besides the packets: wrong states of programs, and wrong
     /// retained messages.

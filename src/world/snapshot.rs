@@ -359,6 +359,11 @@ impl CableView {
         self.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Hold(_)))
     }
 
+    pub(crate) fn is_in_slow_motion(&self) -> bool {
+        let mut faults = self.faults.iter();
+        faults.any(|fault| matches!(fault.kind, FaultKind::Hold(hold) if hold.only_messages))
+    }
+
     /// All faults in one line.
     pub fn faults_text(&self) -> String {
         let faults: Vec<_> = self.faults.iter().map(ToString::to_string).collect();

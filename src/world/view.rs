@@ -203,7 +203,10 @@ pub(super) fn topics(system: &System, hosts: &[HostInfo]) -> BTreeMap<HostName, 
     tables
 }
 
-/// The views of the cables, and the first packet that waits in each connection and direction.
+/// So many of the packets that wait in one direction of a connection are in a snapshot.
+const MAX_HELD: usize = 64;
+
+/// The views of the cables, and the first packets that wait in each connection and direction.
 pub(super) type Cables = (Vec<CableView>, Vec<PacketEvent>);
 
 /// The views of these cables, each with the packets that wait there.
@@ -218,7 +221,7 @@ pub(super) fn cables<'a>(
         let mut held = Vec::new();
         for ((connection, direction), waiting) in packets {
             let packets = record.trace_builder.waiting_packets(connection, direction, &waiting);
-            first_held.extend(packets.first().cloned());
+            first_held.extend(packets.iter().take(MAX_HELD).cloned());
             for packet in packets {
                 // The trace does not have it yet, but its sender waits already.
                 if let Some(message) = UnfinishedMessage::from_publish(&packet)

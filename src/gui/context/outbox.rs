@@ -6,7 +6,7 @@
 //!        --- AppRequest -> application: this window was closed, show only one window
 //! ```
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -48,6 +48,8 @@ pub(crate) struct Outbox {
     ctx: Context,
     /// See [`Self::sent`].
     sent: Arc<AtomicU64>,
+    /// See [`Self::has_just_published`].
+    has_just_published: Arc<AtomicBool>,
     /// See [`Self::publisher`].
     publisher: Arc<Mutex<Option<NodeName>>>,
 }
@@ -58,7 +60,17 @@ impl Outbox {
         let (app, receiver) = crossbeam_channel::unbounded();
         let sent = Arc::default();
         let publisher = Arc::default();
-        (Self { world, app, ctx: ctx.clone(), sent, publisher }, receiver)
+        (
+            Self {
+                world,
+                app,
+                ctx: ctx.clone(),
+                sent,
+                has_just_published: Arc::default(),
+                publisher,
+            },
+            receiver,
+        )
     }
 
     /// Sends a request to the world without waiting. If the channel is full, the Lab shows an error.
@@ -66,6 +78,14 @@ impl Outbox {
         let request = request.into();
         self.sent.fetch_add(1, Ordering::Relaxed);
         if let Request::Command(command) = &request {
+            let publishes = matches!(
+                command,
+                Command::Publish { .. }
+                    | Command::Message { .. }
+                    | Command::Toggle { .. }
+                    | Command::Set { .. }
+            );
+            self.has_just_published.store(publishes, Ordering::Relaxed);
             match command {
                 Command::Publish { program, .. } | Command::Message { program, .. } => {
                     *self.publisher() = Some(program.clone());
@@ -87,6 +107,11 @@ impl Outbox {
     /// The program that the user has last told to publish, unless a sensor was clicked since.
     pub(crate) fn publisher(&self) -> MutexGuard<'_, Option<NodeName>> {
         self.publisher.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether the last command has told a program to publish, or has changed a sensor.
+    pub(crate) fn has_just_published(&self) -> bool {
+        self.has_just_published.load(Ordering::Relaxed)
     }
 
     /// How many requests all windows have sent to the world.

@@ -79,7 +79,7 @@ impl Lab {
                 self.map.selected = None;
             }
             next = inspector::show(ui, cx, part, Section::Main, outbox);
-            self.slow_motion(ui, part, frame);
+            self.slow_motion_button(ui, part, frame);
             self.testing.show(ui, part, frame);
             next = inspector::show(ui, cx, part, Section::More, outbox).or(next);
         } else {
@@ -96,12 +96,12 @@ impl Lab {
     }
 
     /// Shows the button *Slow motion* of a bridge that the map draws as a plain wire, which has no room for it.
-    fn slow_motion(&mut self, ui: &mut Ui, part: &Selection, frame: FrameContext<'_>) {
+    fn slow_motion_button(&mut self, ui: &mut Ui, part: &Selection, frame: FrameContext<'_>) {
         let Selection::Cable(cable) = part else { return };
-        let is_slow = self.map.is_slow(cable);
+        let is_slow = frame.cx.cables.iter().any(|view| view.name == *cable && view.is_holding());
         let button =
             Button::choice("Slow motion", is_slow).icon(Icon::Snail).of(&format!("on {cable}"));
-        let button = button.hint("Show each packet on its way, so that you can click it");
+        let button = button.hint("Step through the handshake of each message");
         if self.map.is_too_full_for_cable_cards()
             && frame.cx.bridge_of(cable).is_some()
             && button.clicked(ui)

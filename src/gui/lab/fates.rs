@@ -131,7 +131,8 @@ impl Lab {
             // The callout of a delivered message stays until the next command.
             let is_shown =
                 if is_undelivered { is_lasting } else { last_command <= Some(fate.since) };
-            if !is_shown {
+            // The diagram of slow motion says where the message is.
+            if !is_shown || self.slow_motion.is_stepping(cx) {
                 continue;
             }
             let mut callout = callout(fate);
@@ -208,10 +209,14 @@ impl Lab {
         request: Request,
         FrameContext { cx, outbox, .. }: FrameContext<'_>,
     ) {
-        match self.map.carry_out(ui, request, outbox) {
+        match self.map.carry_out(request, outbox) {
             Some(Request::Switch(bridge, index, switch)) => {
                 self.line.failure =
                     self.editor.switch_rule(bridge.as_str(), index, switch, outbox).err();
+            }
+            Some(Request::ShowHandshake) => {
+                self.slow_motion.shows_rows = false;
+                self.show_packets();
             }
             Some(Request::ReplayLoop) => self.map.traffic.replay(ui, cx, None),
             Some(Request::Close(began)) => self.fates.closed.push(began),

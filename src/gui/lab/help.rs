@@ -6,11 +6,12 @@ use crate::gui::style::theme;
 use crate::gui::widgets::{IN_BROWSER, dialog};
 use crate::system::System;
 
-const KEYS: [(&str, &str); 9] = [
+const KEYS: [(&str, &str); 10] = [
     ("1 to 6", "Click a sensor"),
     ("C", "Cut or mend the selected bridge, or else the first one"),
     ("R", "Restart the selected part, or the program of a window"),
     ("S", "Replay the last message slowly"),
+    ("N, B", "In slow motion: pass the next packet, or break the connection at it"),
     ("Ctrl+Z, Y", "Undo the last change of the system, or redo it"),
     ("Ctrl+S", "Save the system"),
     ("Ctrl+C, V", "Copy the selected board, or add the copy"),

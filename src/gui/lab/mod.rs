@@ -19,6 +19,7 @@ mod notice;
 mod notice_line;
 mod regions;
 mod reset;
+mod stepping;
 mod tabs;
 mod teaching;
 mod testing;
@@ -56,6 +57,7 @@ use super::lesson::{Answers, LessonPage};
 use super::map::{Arranged, Grid, Map, Selection};
 use super::panels::console::Console;
 use super::panels::ladder::LadderView;
+use super::panels::slow_motion::SlowMotion;
 use super::panels::timeline::Timeline;
 use super::panels::topics::Topics;
 use super::style::theme;
@@ -83,6 +85,7 @@ pub(crate) struct Lab {
     fates: Fates,
     /// The tab *Packets*.
     ladder: LadderView,
+    slow_motion: SlowMotion,
     console: Console,
     pub editor: SystemEditor,
     map: Map,
@@ -211,6 +214,7 @@ impl Lab {
         // These are the places where a display shows another state than its sensor has.
         let wrong = truth::wrong_tiles(ui, cx);
         if !self.is_teaching() {
+            self.follow_slow_motion(ui, frame);
             self.follow_fates(ui, frame, &wrong);
         }
         self.update_verdict(ui, cx, &wrong);

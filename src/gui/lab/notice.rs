@@ -91,7 +91,7 @@ impl Notice {
         let pinned: Vec<_> = self
             .pinned
             .iter()
-            .map(|(button, action)| fitted(button).enabled(action.is_some()))
+            .map(|(button, action)| button.clone().enabled(action.is_some()))
             .collect();
         let pinned_width =
             if pinned.is_empty() { 0.0 } else { button::row_width(ui, &pinned) + space::S };

@@ -16,6 +16,7 @@ use super::demo::DemoAction;
 use super::hints::Hint;
 use super::lost_state::{self, KnownLosses};
 use super::notice::Notice;
+use super::stepping::StepAction;
 use super::{FrameContext, Lab, missing_rule};
 use crate::gui::context::outbox::AppRequest;
 use crate::gui::context::view::ViewContext;
@@ -36,7 +37,7 @@ use crate::verdict::account::Outcome;
 use crate::verdict::ledger::SessionKey;
 use crate::verdict::{Cause, Diagnosis};
 use crate::world::Snapshot;
-use crate::world::snapshot::RunState;
+use crate::world::snapshot::{CableView, RunState};
 use crate::world::stored_data::Unassigned;
 
 /// How long the line confirms what the user has done, in seconds.
@@ -136,6 +137,7 @@ pub(super) enum Action {
     CloseEarlierWork,
     ToggleWindows,
     Close(Hint),
+    Step(StepAction),
     /// A button of a callout.
     Map(Request),
 }
@@ -282,9 +284,7 @@ impl Lab {
     /// What the line shows now, with the buttons for held packets.
     pub(super) fn notice(&mut self, ui: &Ui, frame: FrameContext<'_>) -> Option<Notice> {
         let notice = self.choose_notice(ui, frame)?;
-        let buttons = self.map.packet_buttons(frame.cx).into_iter();
-        let pinned = buttons.map(|(button, request)| (button, request.map(Action::Map))).collect();
-        Some(Notice { pinned, ..notice })
+        Some(Notice { pinned: self.step_buttons(frame.cx), ..notice })
     }
 
     /// Chooses an urgent notice and what earlier starts have left, or
@@ -322,9 +322,9 @@ impl Lab {
         // below what the user does.
         let new_ports =
             if snapshot.commands_done == 0 { self.line.first_error(&ports) } else { None };
-        // In slow motion, the commands are those of the map.
-        let command = if self.map.has_slow_motion() {
-            Some("Slow motion: each packet waits for \"Next\".".to_owned())
+        let is_slow = snapshot.cables.iter().any(CableView::is_in_slow_motion);
+        let command = if is_slow {
+            Some("Slow motion: click a sensor, or publish a message.".to_owned())
         } else {
             command
         };
@@ -339,7 +339,7 @@ impl Lab {
             .or(hint)
             .or_else(|| self.unplaced_callout(Callouts::All))
             .unwrap_or_default();
-        if map::can_replay(snapshot, self.line.start.as_deref()) {
+        if !is_slow && map::can_replay(snapshot, self.line.start.as_deref()) {
             let hint = "Show the packets of the last start, click, message or loop again (S)";
             let replay = Button::quiet("Replay slowly").icon(Icon::Repeat).hint(hint);
             notice.buttons.insert(0, (replay, Action::Replay));
@@ -392,6 +392,7 @@ impl Lab {
         self.line
             .confirmation(ui, frame.outbox.sent())
             .or_else(|| self.lost_state_notice(snapshot))
+            .or_else(|| self.step_notice(snapshot).filter(|_| !self.demos.is_open()))
             .or_else(|| self.line.mistake(snapshot))
             .or_else(|| self.unplaced_callout(Callouts::OnlyUrgent))
             .or_else(|| self.line.stopped(snapshot))
@@ -505,6 +506,7 @@ impl Lab {
             Action::CloseEarlierWork => self.earlier_work.decline(),
             Action::ToggleWindows => outbox.request(AppRequest::ToggleWindows),
             Action::Close(hint) => self.hints.close(hint),
+            Action::Step(action) => self.step_slowly(ui, action, frame),
             Action::Map(request) => self.handle_map_request(ui, request, frame),
         }
         ui.ctx().request_repaint();

@@ -52,7 +52,6 @@ use self::cards::{Cards, FEW_BOARDS, Style};
 use self::cluster::network;
 use self::drag::Drag;
 pub(crate) use self::grid::Grid;
-use self::held::Held;
 pub(crate) use self::layout::Room;
 use self::layout::{Conditions, Layout, Places};
 use self::link::Condition;
@@ -66,10 +65,11 @@ use self::wires::Wire;
 use super::context::outbox::Outbox;
 use super::style::theme;
 use super::style::tokens::space;
-use super::widgets::button::Button;
 use super::widgets::rule_switch::Switch;
-use crate::cable::CableCommand;
+use crate::cable::fault::{CutBefore, Hold};
+use crate::cable::{CableCommand, Fault, PacketSelector};
 use crate::gui::context::view::ViewContext;
+use crate::mqtt::Packet;
 use crate::system::Command;
 use crate::system::run_control::RunControl;
 use crate::system::{CableName, HostName, NodeName};
@@ -113,20 +113,14 @@ pub(crate) enum Request {
     SlowMotion(CableName, bool),
     /// Ends the connections of a cable once.
     Reconnect(CableName),
-    /// Lets a held packet stand still in slow motion.
-    Choose(Box<PacketEvent>),
-    /// Lets all packets in slow motion go on by themselves.
-    PlaySlowly,
-    /// Lets a packet pass that a cable holds.
-    Release(Box<PacketEvent>),
-    /// Discards a packet that a cable holds.
-    Drop(Box<PacketEvent>),
+    /// Brings the diagram of slow motion into view.
+    ShowHandshake,
     /// Replays the first rounds of a message in a loop of bridges.
     ReplayLoop,
     /// Pauses a replay at this packet. `None` resumes the replay.
     StopReplay(Option<Box<PacketEvent>>),
-    /// Takes a simulated run back to a packet, and drops it.
-    DropEarlier(Box<PacketEvent>),
+    /// Takes a simulated run back to a packet, and breaks its connection there.
+    BreakEarlier(Box<PacketEvent>),
     /// Hides the callout about what began at this time.
     Close(Duration),
 }
@@ -146,7 +140,6 @@ pub(crate) struct Map {
     pub new_bridge: NewBridge,
     pub layout: Layout,
     pub traffic: Traffic,
-    held: Held,
     pub callouts: Callouts,
     /// `None` outside a lesson.
     pub lesson: Option<LessonOverlay>,
@@ -165,7 +158,7 @@ impl Map {
     /// Reads the snapshot, and finds the places of the cards in `room`.
     pub(crate) fn arrange(&mut self, ui: &Ui, cx: &ViewContext, mut room: Room) -> Arranged {
         self.layout.forget_grid_unless_for(&cx.system.name);
-        self.traffic.update(ui, cx, &self.held.slow_cables());
+        self.traffic.update(ui, cx);
         // While a scene plays, messages are still on their way, so no sensor is marked as wrong.
         let is_playing = self.lesson.as_ref().is_some_and(LessonOverlay::is_playing);
         let accuracies = if is_playing { None } else { Some(cx.accuracies()) };
@@ -231,7 +224,12 @@ impl Map {
                 has_buttons: !self.is_of_lesson(),
                 clicked: None,
                 request: None,
-                slow: self.held.slow_cables(),
+                slow: cx
+                    .cables
+                    .iter()
+                    .filter(|cable| cable.is_in_slow_motion())
+                    .map(|cable| cable.name.clone())
+                    .collect(),
                 taken: Vec::new(),
                 followed: None,
             };
@@ -277,35 +275,38 @@ impl Map {
     }
 
     /// Carries out a request about packets and cables. Returns any other one.
-    pub(crate) fn carry_out(
-        &mut self,
-        ui: &Ui,
-        request: Request,
-        outbox: &Outbox,
-    ) -> Option<Request> {
+    pub(crate) fn carry_out(&mut self, request: Request, outbox: &Outbox) -> Option<Request> {
         match request {
             Request::SlowMotion(cable, is_on) => {
-                self.held.set_slow_motion(cable, is_on, ui.input(|input| input.time), outbox);
+                let hold = Fault::both(Hold::SLOW_MOTION);
+                let command = if is_on {
+                    CableCommand::Set(hold)
+                } else {
+                    CableCommand::Clear(hold.kind.name().to_owned())
+                };
+                outbox.send(Command::Cable { cable, command });
             }
             Request::Reconnect(cable) => {
                 outbox.send(Command::Cable { cable, command: CableCommand::Reset });
             }
-            Request::Choose(packet) => self.held.choose(&packet),
-            Request::PlaySlowly => self.held.play(),
-            Request::Release(packet) => held::release(&packet, outbox),
-            Request::Drop(packet) => {
-                held::drop_next(&packet, outbox);
-                held::release(&packet, outbox);
-            }
             Request::StopReplay(packet) => self.traffic.stop_at(packet.map(|packet| *packet)),
-            Request::DropEarlier(packet) => {
+            Request::BreakEarlier(packet) => {
                 let before = packet.received_at.saturating_sub(Duration::from_nanos(1));
                 outbox.send(Command::RunControl(RunControl::Jump(before)));
-                held::drop_next(&packet, outbox);
+                let selector = PacketSelector {
+                    packet: packet.packet().map(Packet::kind),
+                    ..PacketSelector::default()
+                };
+                let command =
+                    CableCommand::Set(Fault::one_way(packet.direction, CutBefore(selector)));
+                outbox.send(Command::Cable { cable: packet.connection.cable.clone(), command });
                 outbox.send(Command::RunControl(RunControl::Play));
                 self.traffic.stop();
             }
-            Request::Switch(..) | Request::ReplayLoop | Request::Close(_) => return Some(request),
+            Request::Switch(..)
+            | Request::ShowHandshake
+            | Request::ReplayLoop
+            | Request::Close(_) => return Some(request),
         }
         None
     }
@@ -313,23 +314,6 @@ impl Map {
     /// Whether the last frame had too many boards to show each cable as a card.
     pub(crate) fn is_too_full_for_cable_cards(&self) -> bool {
         self.shown_boards > FEW_BOARDS
-    }
-
-    pub(crate) fn is_slow(&self, cable: &CableName) -> bool {
-        self.held.slow_cables().contains(cable)
-    }
-
-    pub(crate) fn has_slow_motion(&self) -> bool {
-        !self.held.slow_cables().is_empty()
-    }
-
-    /// The buttons for held packets, which the line at the bottom shows. A lesson has them in its
-    /// callouts.
-    pub(crate) fn packet_buttons(
-        &self,
-        snapshot: &Snapshot,
-    ) -> Vec<(Button<'static>, Option<Request>)> {
-        if self.is_of_lesson() { Vec::new() } else { self.held.buttons(snapshot) }
     }
 
     fn is_of_lesson(&self) -> bool {
@@ -413,7 +397,8 @@ impl Map {
             // A lesson jumps in time.
             self.traffic.hide_new();
         }
-        let packet = self.traffic.show(canvas, routes).or(self.held.show(canvas, routes));
+        let packet = self.traffic.show(canvas, routes);
+        held::show(canvas, routes);
         let scene_callouts = self.lesson.as_ref().map(|lesson| lesson.show_packets(canvas, routes));
         for ((cable, wire), place) in cards.cables.iter().zip(wires).zip(&places.cables) {
             cable.show_label(canvas, *place, &wire.text);

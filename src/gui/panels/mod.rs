@@ -4,5 +4,6 @@
 pub(super) mod console;
 pub(super) mod inspector;
 pub(super) mod ladder;
+pub(super) mod slow_motion;
 pub(super) mod timeline;
 pub(super) mod topics;

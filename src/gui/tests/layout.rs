@@ -248,7 +248,7 @@ fn all_dialogs_and_menus() {
 fn callouts_and_marks_after_faults() {
     Walk::on_all_screens(|walk| {
         let mut app = TestApp::playing("dual-board", walk.screen);
-        let steps: [&[&str]; 6] = [
+        let steps: [&[&str]; 7] = [
             &["Click sensor 2*"],
             &["Cut cable*", "Click sensor 1*"],
             &[
@@ -263,7 +263,8 @@ fn callouts_and_marks_after_faults() {
                 "Slow motion on*",
                 "Click sensor 2*",
             ],
-            &["Drop this packet", "Slow motion on*"],
+            &["Next packet", "Break here", "Next packet"],
+            &["Slow motion on*"],
             &["Timeline", "Timeline of Sensor 2 at*"],
         ];
         app.frames(30);

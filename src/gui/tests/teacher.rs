@@ -92,7 +92,7 @@ fn a_state_that_was_dropped_is_corrected_with_one_click() {
     let mut app = dual_board();
     app.click_all(&["QoS 0 for sensors/card1 on the map", "Slow motion on bridge_to_broker1"]);
     app.frames(100);
-    app.click_all(&["Click sensor 2 of *", "Drop this packet", "Slow motion on bridge_to_broker1"]);
+    app.click_all(&["Click sensor 2 of *", "Break here", "Slow motion on bridge_to_broker1"]);
     app.frames(100);
     app.click("Publish again");
     app.frames(20);

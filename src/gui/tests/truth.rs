@@ -10,6 +10,7 @@ use crate::gui::app::test_app::{LAPTOP, PHONE, TestApp};
 use crate::gui::fixtures::SimLab;
 use crate::gui::widgets::job::Runner;
 use crate::system::Action;
+use crate::trace::{Event, PacketOutcome};
 use crate::world::reading::truth;
 
 const GREEN_HEADER: &str = "The displays show the truth";
@@ -220,48 +221,16 @@ fn an_older_message_overwrites_the_click_and_the_command_line_agrees() {
 }
 
 #[test]
-fn a_packet_in_slow_motion_is_read_dropped_and_sent_again() {
+fn a_dropped_packet_is_sent_again_on_a_new_connection() {
     let mut app = lab();
-    app.click("Slow motion on bridge_to_broker1");
-    app.click("Click sensor 2 of *");
-    let place = app.place("Drop this packet");
-    wait(&mut app, 10);
-    assert_eq!(app.place("Drop this packet"), place);
-    app.expect(&[
-        "PUBLISH sensors/card1 \"sensor 2 KO\", QoS 2",
-        "\"sensor_2\": false",
-        "Next packet",
-        "The displays are behind",
-    ]);
-    assert!(app.find("Publish again").is_none());
-    app.click("Drop this packet");
-    app.click("Slow motion on bridge_to_broker1");
+    app.select("bridge_to_broker1");
+    app.click_all(&["More faults", "drop it the cable of bridge_to_broker1"]);
+    click_sensor(&mut app, 2);
     app.expect(&["Sensor 2 = KO: dropped on the cable of the bridge."]);
     app.click("Reconnect");
     wait(&mut app, 10);
     app.expect(&[GREEN_HEADER, "It was sent again, and arrived after"]);
     assert!(app.painted().iter().any(|text| text.ends_with("1 packet dropped")));
-}
-
-#[test]
-fn slow_motion_steps_from_packet_to_packet() {
-    let mut app = lab();
-    app.click_all(&["Slow motion on bridge_to_broker1", "Click sensor 2 of *"]);
-    let mut kinds = Vec::new();
-    let places = |app: &TestApp| ["Next packet", "Drop this packet"].map(|name| app.place(name));
-    let first_places = places(&app);
-    while app.shows_part("If you drop it") {
-        let names = app.names();
-        let callout = names.iter().find(|text| text.contains("If you drop it")).expect("a label");
-        kinds.extend(callout.split([' ', '.']).next().map(str::to_owned));
-        app.click("Next packet");
-        assert_eq!(places(&app), first_places);
-        wait(&mut app, 3);
-    }
-    // One handshake of QoS 2 for `sensors/card1`, and one for `sensors/all`.
-    kinds.sort();
-    assert_eq!(kinds, ["PUBCOMP", "PUBLISH", "PUBREC", "PUBREL"].map(|kind| [kind; 2]).concat());
-    app.expect(&[GREEN_HEADER]);
 }
 
 #[test]
@@ -288,16 +257,18 @@ fn slow_motion_delivers_by_itself() {
 }
 
 #[test]
-fn a_replayed_packet_is_dropped_by_going_back() {
+fn a_replayed_packet_is_lost_by_going_back() {
     let mut app = lab();
     click_sensor(&mut app, 2);
     app.click("Replay slowly");
     app.target("Read this packet").click_accesskit();
     app.frames(20);
     app.expect(&["This is a replay."]);
-    app.click("Drop this packet");
-    wait(&mut app, 1);
-    app.expect(&["The displays are behind", "Sensor 2 = KO: dropped on the cable of"]);
+    app.click("Break here in the replay");
+    wait(&mut app, 6);
+    app.expect(&[GREEN_HEADER]);
+    let is_broken = |event: &Event| matches!(event, Event::Packet(packet) if packet.outcome == PacketOutcome::Cut);
+    assert!(app.snapshot().entries.iter().any(|entry| is_broken(&entry.event)));
 }
 
 #[test]

@@ -9,7 +9,7 @@
 
 mod replay;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -163,8 +163,8 @@ struct Dot {
 }
 
 impl Traffic {
-    /// Reads the new entries of the trace. The packets of the `slow` cables were shown before they arrived.
-    pub(crate) fn update(&mut self, ui: &Ui, cx: &ViewContext, slow: &BTreeSet<CableName>) {
+    /// Reads the new entries of the trace.
+    pub(crate) fn update(&mut self, ui: &Ui, cx: &ViewContext) {
         let time = ui.input(|input| input.time);
         if let Some((_, at)) = self.stopped {
             self.paused = time - at;
@@ -212,10 +212,7 @@ impl Traffic {
                         self.last_connection = Some(entry.at);
                     }
                     let is_caused = self.has_cause(entry.at, is_steady, cx);
-                    if is_new
-                        && (is_caused || !event.outcome.arrived())
-                        && !slow.contains(&event.connection.cable)
-                    {
+                    if is_new && (is_caused || !event.outcome.arrived()) {
                         self.add_dot(event, now);
                     }
                 }

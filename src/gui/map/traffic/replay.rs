@@ -9,21 +9,26 @@ use lucide_icons::Icon;
 use super::{Dot, Traffic, message_text};
 use crate::cable::Direction;
 use crate::gui::context::view::ViewContext;
+use crate::gui::map::Request;
 use crate::gui::map::callout::Callout;
-use crate::gui::map::{Request, held};
+use crate::gui::texts::names;
 use crate::gui::texts::restore_text;
 use crate::gui::widgets::button::Button;
-use crate::mqtt::PacketKind;
+use crate::mqtt::{Packet, PacketKind};
 use crate::program;
 use crate::program::count::CountMessage;
 use crate::program::fence::is_internal;
 use crate::program::sensor::Kept;
 use crate::program::{SensorName, SensorState};
+use crate::run::story::{Tone, payload_text};
 use crate::system::{Action, CableName, NodeName};
+use crate::text::{shortened, visible};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::world::Snapshot;
 use crate::world::reading::lost_states::{REORDERED_ENTRIES, REORDERED_TIME};
 
+/// So much of a payload is shown in a callout.
+const MAX_PAYLOAD_CHARS: usize = 160;
 /// How long a message moves when it is shown again, in seconds.
 const SLOW_REPLAY_TIME: f64 = 1.5;
 /// How long any other packet, or one hop of a lit way, moves when it is shown again; in seconds.
@@ -255,23 +260,47 @@ impl Traffic {
     }
 }
 
-/// The content of a packet that has passed its cable already. Only a simulated run can go back and drop it.
+/// The content of a packet that has passed its cable already. Only a simulated run can go back to it.
 pub(super) fn stopped_callout(snapshot: &Snapshot, packet: &PacketEvent) -> Callout {
-    let can_drop = snapshot.run_status.is_some() && packet.outcome.arrived();
-    let more = if can_drop {
-        "This is a replay. Dropping the packet takes the run back to that moment."
+    let can_break = snapshot.run_status.is_some() && packet.outcome.arrived();
+    let more = if can_break {
+        "This is a replay. Breaking the connection takes the run back to that moment."
     } else {
-        "This is a replay. To drop a packet, switch on the slow motion of its bridge first."
+        "This is a replay. To break a bridge at a packet, switch on its slow motion first."
     };
-    let callout = held::describe(snapshot, packet, more);
-    let callout = callout
+    let callout = describe(snapshot, packet, more)
         .with(Button::new("Continue").icon(Icon::Play).of("the replay"), Request::StopReplay(None));
-    let drop = Button::new("Drop").icon(Icon::Trash2).of("this packet");
-    if can_drop {
-        callout.with(drop, Request::DropEarlier(Box::new(packet.clone())))
-    } else {
-        callout
+    if !can_break {
+        return callout;
     }
+    let button = Button::new("Break here").icon(Icon::Unplug).of("in the replay");
+    callout.with(button, Request::BreakEarlier(Box::new(packet.clone())))
+}
+
+/// A callout with the content of a packet, and then `more`.
+fn describe(snapshot: &Snapshot, packet: &PacketEvent, more: &str) -> Callout {
+    let [from, to] =
+        [packet.sender(), packet.receiver()].map(|end| names::endpoint(&snapshot.system, end));
+    let name = packet.packet().map_or("A packet", Packet::name);
+    let (title, payload) = match packet.message().zip(packet.topic()) {
+        Some((publish, topic)) => {
+            let short = payload_text(&publish.payload);
+            let whole = String::from_utf8_lossy(&publish.payload);
+            let payload = if short == whole {
+                String::new()
+            } else {
+                visible(shortened(&whole, MAX_PAYLOAD_CHARS)) + "\n"
+            };
+            (format!("{name} {topic} \"{short}\", {}", publish.qos), payload)
+        }
+        None => (name.to_owned(), String::new()),
+    };
+    Callout::new(
+        packet.connection.cable.as_str(),
+        Tone::Normal,
+        title,
+        format!("{payload}From {from} to {to}. {more}"),
+    )
 }
 
 fn is_count_message(event: &PacketEvent) -> bool {

@@ -1,0 +1,112 @@
+//! Fits [slow motion](crate::gui::panels::slow_motion) into the Lab: brings its diagram into view,
+//! and gives the notice line its sentence and its buttons.
+
+use egui::Ui;
+use lucide_icons::Icon;
+
+use super::notice::Notice;
+use super::notice_line::Action;
+use super::tabs::Tab;
+use super::{FrameContext, Lab};
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::handshake_text;
+use crate::gui::widgets::button::Button;
+use crate::world::Snapshot;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum StepAction {
+    Next,
+    Break,
+    PlayOrPause,
+    /// Switches the tab *Packets* between the diagram and its rows.
+    ShowRows(bool),
+}
+
+impl Lab {
+    pub(super) fn follow_slow_motion(&mut self, ui: &Ui, frame: FrameContext<'_>) {
+        let has_new_message = self.slow_motion.update(ui, frame.cx, frame.outbox);
+        // A hold of a script or of the inspector leaves the view as it is.
+        if has_new_message && frame.cx.cables.iter().any(|cable| cable.is_in_slow_motion()) {
+            self.show_packets();
+        }
+    }
+
+    pub(super) fn show_packets(&mut self) {
+        self.tab = Tab::Packets;
+        self.covers_map = true;
+        self.map.selected = None;
+    }
+
+    pub(super) fn step_slowly(&mut self, ui: &Ui, action: StepAction, frame: FrameContext<'_>) {
+        match action {
+            StepAction::Next => self.slow_motion.release(frame.cx, frame.outbox),
+            StepAction::Break => self.slow_motion.break_connection(frame.cx, frame.outbox),
+            StepAction::PlayOrPause => self.slow_motion.play_or_pause(ui),
+            StepAction::ShowRows(shows_rows) => {
+                self.slow_motion.shows_rows = shows_rows;
+                self.show_packets();
+            }
+        }
+    }
+
+    /// What the next packet says, or why none waits.
+    pub(super) fn step_notice(&self, snapshot: &Snapshot) -> Option<Notice> {
+        let slow = &self.slow_motion;
+        let notice = if let Some(next) = slow.next_packet(snapshot) {
+            let mut text = handshake_text::meaning(&snapshot.system, next.packet, next.kind);
+            if next.ahead > 0 && slow.shows(&next) {
+                text += " Other packets are ahead of it, and pass first.";
+            }
+            let title = if slow.shows(&next) {
+                format!("{}:", next.kind)
+            } else {
+                format!("Then another handshake, {}:", next.kind)
+            };
+            Notice::new(Level::Normal, text).titled(title)
+        } else if slow.shown().filter(|shown| shown.is_open())?.is_interrupted() {
+            Notice::new(Level::Normal, "Waiting for a new connection…")
+        } else {
+            Notice::new(Level::Normal, "Waiting for the answer…")
+        };
+        Some(notice)
+    }
+
+    /// The same buttons as long as a cable holds packets. One without an action is disabled.
+    pub(super) fn step_buttons(
+        &self,
+        snapshot: &Snapshot,
+    ) -> Vec<(Button<'static>, Option<Action>)> {
+        let slow = &self.slow_motion;
+        if !slow.is_on() {
+            return Vec::new();
+        }
+        // A button that was disabled between two packets would lose the keyboard's focus.
+        let can_step = slow.is_stepping(snapshot);
+        let shows_diagram = self.tab == Tab::Packets && !slow.shows_rows;
+        let view = if shows_diagram {
+            Button::symbol(Icon::List, "Show the packets of all connections")
+        } else {
+            Button::symbol(Icon::ArrowRightLeft, "Show the handshake")
+        };
+        let play = if slow.is_playing() {
+            Button::symbol(Icon::Pause, "Hold this packet")
+        } else {
+            Button::symbol(Icon::Play, "Play all packets slowly")
+        };
+        let next = Button::primary("Next").icon(Icon::StepForward).of("packet");
+        let break_here = Button::new("Break here")
+            .icon(Icon::Unplug)
+            .hint("End the connection, so that this packet is lost (B)");
+        let buttons = [
+            (view, StepAction::ShowRows(shows_diagram), true),
+            (play, StepAction::PlayOrPause, true),
+            (next, StepAction::Next, can_step),
+            (break_here, StepAction::Break, can_step),
+        ];
+        buttons
+            .map(|(button, action, is_enabled)| {
+                (button, is_enabled.then_some(Action::Step(action)))
+            })
+            .into()
+    }
+}
