@@ -136,7 +136,7 @@ pub(crate) async fn play(folder: &Folder, tasks: &[&Task]) -> Result<Story, Stri
 
 /// What the story of a task concentrates on: the programs that its answers are about, and the cable
 /// of the packet that decides it, if that is a CONNACK or part of a QoS handshake.
-fn focus(task: &Task) -> Focus {
+pub(crate) fn focus(task: &Task) -> Focus {
     let expectations = task.expectations.iter().chain(&task.wrong_answers);
     let readers = expectations.filter_map(|expected| match &expected.condition {
         Condition::Received { program, .. }

@@ -227,7 +227,9 @@ impl Lab {
         let mut bars = regions::bars(ui, notice.as_ref(), has_time_bar);
         let request = self.header(ui, bars.header, frame);
         self.show_lesson(ui, &mut bars, frame);
-        self.show_body(ui, &bars, frame);
+        if !self.show_walkthrough(ui, bars.body, cx) {
+            self.show_body(ui, &bars, frame);
+        }
         if has_time_bar && let Some(status) = &cx.run_status {
             match time_bar::show(ui, bars.time, status, outbox) {
                 None => {}

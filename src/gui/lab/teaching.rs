@@ -1,7 +1,7 @@
 //! Fits a [`LessonPage`] into the Lab: gives it room beside or below the map, carries out what it
 //! asks of the map and the editor, and keeps the learner's answers for the next start.
 
-use egui::{Ui, vec2};
+use egui::{Rect, Ui, vec2};
 
 use super::regions::{Bars, MIN_MAP};
 use super::tabs::Tab;
@@ -14,7 +14,7 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::{NARROW, space};
 use crate::gui::widgets::controls;
 use crate::run::loaded_lesson::LoadedLesson;
-use crate::run::story::HANDSHAKE;
+use crate::world::Snapshot;
 
 /// From this width on, the lesson stays beside the map while its messages move; in points.
 const WIDE: f32 = 1150.0;
@@ -22,12 +22,6 @@ const WIDE: f32 = 1150.0;
 impl Lab {
     /// Shows a lesson about the files of [`Self::edit_rules`] beside the map. It replaces the hints.
     pub(crate) fn teach(&mut self, lesson: Lesson) {
-        // A task can name the packet that decides it. If that is part of a QoS handshake, the tab
-        // *Packets* (`ladder`) must show each packet by itself.
-        let packets = || lesson.tasks().filter_map(|task| task.packet.as_ref());
-        if packets().any(|decisive| HANDSHAKE.contains(&decisive.packet)) {
-            self.ladder.show_each_packet();
-        }
         if let Some((folder, _)) = self.editor.folder() {
             let loaded = crate::run::lesson::load(folder);
             let mut extras = loaded.map(|loaded| loaded.extras).unwrap_or_default();
@@ -75,6 +69,17 @@ impl Lab {
         };
         files.clone_from(&page.loaded.folder);
         *page = LessonPage::new(LoadedLesson::clone(&page.loaded), Answers::default());
+    }
+
+    /// Shows the handshake of the lesson in `body`. Returns false if the learner steps through none.
+    pub(super) fn show_walkthrough(&self, ui: &mut Ui, body: Rect, snapshot: &Snapshot) -> bool {
+        let Some(walkthrough) = self.lesson.as_ref().and_then(LessonPage::walkthrough) else {
+            return false;
+        };
+        ui.painter().rect_filled(body.shrink(0.5), 0.0, theme::palette(ui).card);
+        let room = body.shrink2(vec2(space::M, space::L));
+        controls::show_in(ui, "walkthrough", room, |ui| walkthrough.show(ui, snapshot));
+        true
     }
 
     /// Shows the lesson in a part of the body, and leaves the rest to the map.

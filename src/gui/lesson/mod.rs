@@ -19,6 +19,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 mod text;
+mod walkthrough;
 
 use std::sync::Arc;
 
@@ -28,6 +29,7 @@ use lucide_icons::Icon;
 use self::answers::Tries;
 use self::playback::Playback;
 use self::text::show_text;
+use self::walkthrough::Walkthrough;
 use super::context::outbox::Outbox;
 use super::style::theme;
 use super::style::tokens::{bold_family, space};
@@ -39,7 +41,7 @@ use super::widgets::job::{self, Job};
 use crate::conf::scenario::lesson::{Answer, Part, Solution, Task};
 use crate::files::folder::Folder;
 use crate::run::lesson;
-use crate::run::loaded_lesson::LoadedLesson;
+use crate::run::loaded_lesson::{LoadedLesson, focus};
 use crate::run::story::{Scene, Story};
 use crate::system::Command;
 use crate::system::run_control::RunControl;
@@ -151,6 +153,11 @@ impl LessonPage {
         self.page.playback.is_some()
     }
 
+    /// The handshakes through which the learner is stepping. Their diagram takes the map's place.
+    pub(crate) fn walkthrough(&self) -> Option<&Walkthrough> {
+        self.page.playback.as_ref()?.walkthrough.as_ref()
+    }
+
     /// The scenes that the map shows, each with how far its packet has come, from 0 to 1. After the
     /// story, the scenes of its result stay marked, and have `None`.
     pub(crate) fn scenes(&self, snapshot: &Snapshot) -> Vec<(Scene, Option<f32>)> {
@@ -205,7 +212,10 @@ impl LessonPage {
         let page = self.answers.page;
         let part = page.checked_sub(1).and_then(|index| loaded.lesson.parts.get(index));
         if let Some((scene, _)) = self.page.playback.as_ref().and_then(Playback::scene) {
-            show_scene(ui, part, scene);
+            show_question(ui, part);
+            show_sentence(ui, scene, theme::palette(ui).accent_fill);
+        } else if self.walkthrough().is_some() {
+            show_question(ui, part);
         } else if self.is_simulating_task() {
             // The page would tell the result before the story does.
             job::show_progress(ui, "Simulating…");
@@ -308,7 +318,8 @@ impl LessonPage {
         outbox.send(Command::RunControl(RunControl::Pause));
         self.requests.push(PageRequest::ShowMap(None));
         self.page.commands_of_story = Some(story.end.commands_done);
-        self.page.playback.insert(Playback::new(Arc::clone(story)))
+        let handshakes = self.task().and_then(|task| focus(task).handshakes);
+        self.page.playback.insert(Playback::new(Arc::clone(story), handshakes.as_deref()))
     }
 
     /// Lets the story go on. When it is over, its decisive packet is selected.
@@ -316,7 +327,7 @@ impl LessonPage {
         if let Some(playback) = &mut self.page.playback {
             playback.advance(ui, outbox);
         }
-        let over = self.page.playback.take_if(|playback| playback.scene().is_none());
+        let over = self.page.playback.take_if(|playback| playback.is_over());
         let Some(Playback { story, .. }) = over else { return };
         let Some(run) = self.page.run.clone() else { return };
         if !Arc::ptr_eq(&story, &run.story) {
@@ -400,8 +411,19 @@ impl LessonPage {
     }
 }
 
-/// The number of the scene, and the buttons that skip and pause the story.
+/// How far the story has come, and the buttons that set its pace.
 fn show_playback_buttons(ui: &mut Ui, playback: &mut Playback) {
+    if let Some(walkthrough) = &mut playback.walkthrough {
+        ui.weak(walkthrough.position());
+        let is_over = at_right(ui, |ui| {
+            let next = Button::primary("Next").icon(Icon::StepForward).of("packet").clicked(ui);
+            Button::quiet("Skip").clicked(ui) || next && !walkthrough.step()
+        });
+        if is_over {
+            playback.skip();
+        }
+        return;
+    }
     let count = playback.story.played.len();
     ui.weak(format!("Scene {} of {count}", count.min(playback.at + 1)));
     at_right(ui, |ui| {
@@ -427,15 +449,14 @@ async fn lesson_run(loaded: Arc<LoadedLesson>, parts: usize) -> Result<Run, Stri
     Ok(Run { story, files: Arc::new(loaded.folder.clone()) })
 }
 
-/// Says what the map shows now, below the question.
-fn show_scene(ui: &mut Ui, part: Option<&Part>, scene: &Scene) {
+/// Repeats the question while its story plays.
+fn show_question(ui: &mut Ui, part: Option<&Part>) {
     if let Some(part) = part {
         if ui.available_height() > ROOM_FOR_TITLE {
             ui.heading(&part.title);
         }
         show_text(ui, part.task.as_ref().map_or(&part.text, |task| &task.text));
     }
-    show_sentence(ui, scene, theme::palette(ui).accent_fill);
 }
 
 fn show_sentence(ui: &mut Ui, scene: &Scene, fill: Color32) {

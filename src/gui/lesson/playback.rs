@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use egui::Ui;
 
+use super::walkthrough::Walkthrough;
 use crate::gui::context::outbox::Outbox;
 use crate::run::story::{Scene, Story, Tone};
 use crate::system::Command;
@@ -31,14 +32,23 @@ pub(crate) struct Playback {
     pub at: usize,
     /// How much of that scene is over, from 0 to 1.
     done: f32,
+    /// It takes the place of the scenes in a task about a handshake.
+    pub walkthrough: Option<Walkthrough>,
     pub is_paused: bool,
     /// The simulated time that the map shows; `None` before the first frame.
     shown: Option<Duration>,
 }
 
 impl Playback {
-    pub(crate) fn new(story: Arc<Story>) -> Self {
-        Self { story, at: 0, done: 0.0, is_paused: false, shown: None }
+    /// With the name of a cable in `handshakes`, the learner steps through the handshakes there.
+    pub(crate) fn new(story: Arc<Story>, handshakes: Option<&str>) -> Self {
+        let walkthrough = handshakes.and_then(|cable| Walkthrough::of(&story, cable));
+        let at = if walkthrough.is_some() { story.played.len() } else { 0 };
+        Self { story, at, done: 0.0, walkthrough, is_paused: false, shown: None }
+    }
+
+    pub(crate) fn is_over(&self) -> bool {
+        self.scene().is_none() && self.walkthrough.is_none()
     }
 
     /// The scene, and how far its packet has come; none at the end.
@@ -48,6 +58,7 @@ impl Playback {
 
     pub(crate) fn skip(&mut self) {
         self.at = self.story.played.len();
+        self.walkthrough = None;
     }
 
     /// Lets the time of one frame pass, and moves the simulated run along.
@@ -76,7 +87,7 @@ impl Playback {
                 scene.at.saturating_sub(Duration::from_nanos(1))
             }
             Some((scene, _)) => scene.until,
-            None => self.story.end.now,
+            None => self.walkthrough.as_ref().map_or(self.story.end.now, Walkthrough::time),
         };
         if self.shown < Some(time) {
             self.shown = Some(time);
