@@ -35,7 +35,7 @@ fn the_message_comes_before_the_result() {
             && learner.shows_part("Anna does not know")
     );
     learner.click_all(&["Packets"]);
-    assert!(learner.shows_part("door QoS 2 \"open\""), "the decisive packet");
+    assert!(learner.shows_part("door: open, QoS 2 to Ben"), "the decisive packet");
     learner.click_all(&["Next", "It discards the message", "Skip"]);
     learner
         .expect(&["garden \"wet\": not delivered by the broker. No client subscribes to garden."]);

@@ -269,7 +269,7 @@ fn a_click_on_the_verdict_opens_the_missing_message_field_by_field() {
     app.click(&verdict.expect("a verdict"));
     assert!(app.shows_part("Payload: {\"n\": 2,") && app.shows_part("QoS: 2  Exactly once"));
     for (packet, step) in [("PUBREC", 2), ("PUBREL", 3), ("PUBCOMP", 4)] {
-        app.click(packet);
+        app.click("Later packet of the handshake");
         assert!(app.shows_part(&format!("Type: {packet}  QoS 2, step {step} of 4")));
     }
 }

@@ -1,24 +1,29 @@
 //! Shows the details of the row that is selected in the tab *Packets*: the fields of its packet,
-//! the other packets of its handshake, and the journey of its message.
+//! buttons for the other packets of its handshake, and the journey of its message.
 
 use egui::text::LayoutJob;
-use egui::{Label, RichText, ScrollArea, TextFormat, Ui};
+use egui::{Id, Label, RichText, ScrollArea, TextFormat, Ui};
 use lucide_icons::Icon;
 
 use super::fields;
 use super::message::MessagePackets;
-use super::wording::row_text;
+use super::wording::{remark, row_text};
 use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
 use crate::system::System;
 use crate::text::visible;
-use crate::trace::{Entry, Event, remark};
+use crate::trace::{Entry, Event};
 use crate::verdict::journey::{self, Journey};
+use crate::world::reading::handshake::Handshake;
 
 const WILL: &str = "This is a will message: the broker published it for a client whose \
                     connection had ended without DISCONNECT.";
+
+pub(super) fn close_id() -> Id {
+    Id::unique("close the packet's details")
+}
 
 /// Shows the whole packet or event. Returns the entry that is selected then; none if the user closes it.
 pub(super) fn show(
@@ -26,21 +31,26 @@ pub(super) fn show(
     cx: &ViewContext,
     entry: &Entry,
     message: Option<&MessagePackets>,
+    handshake: Option<&Handshake>,
 ) -> Option<u64> {
-    let log = &cx.entries;
     let system = &*cx.system;
     let mut selected = Some(entry.number);
     ui.horizontal_wrapped(|ui| {
         ui.spacing_mut().item_spacing.x = 4.0;
-        if Button::symbol(Icon::X, "Close details").clicked(ui) {
+        let close = Button::quiet("Close").icon(Icon::X).of("details");
+        let (_, place) = ui.allocate_space(close.size(ui));
+        if close.show_at(ui, close_id(), place).clicked() {
             selected = None;
         }
-        for (number, name) in message.iter().flat_map(|message| message.handshake_of(log, entry)) {
-            if Button::choice(name, number == entry.number)
-                .hint("A packet of the same handshake")
-                .clicked(ui)
-            {
-                selected = Some(number);
+        let Some(handshake) = handshake else { return };
+        let before = handshake.entries().take_while(|number| *number < entry.number).last();
+        let after = handshake.entries().find(|number| *number > entry.number);
+        for (icon, text, number) in [
+            (Icon::ChevronUp, "Earlier packet of the handshake", before),
+            (Icon::ChevronDown, "Later packet of the handshake", after),
+        ] {
+            if Button::symbol(icon, text).enabled(number.is_some()).clicked(ui) {
+                selected = number;
             }
         }
     });

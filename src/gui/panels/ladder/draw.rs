@@ -8,7 +8,7 @@ use egui::{
 
 use super::fence::without_fence;
 use super::http::Arrow;
-use super::wording::{packet_text, row_text};
+use super::wording::{hop_texts, packet_text, remark, row_text};
 use crate::gui::style::text::times;
 use crate::gui::style::theme::packet_colour;
 use crate::gui::style::tokens::{NARROW, Palette, space};
@@ -19,7 +19,7 @@ use crate::gui::widgets::symbol;
 use crate::mqtt::Packet;
 use crate::system::System;
 use crate::text::visible;
-use crate::trace::{Endpoint, Entry, Event};
+use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::ladder::{Row, RowContent};
 use crate::world::Snapshot;
 use egui::text::{LayoutJob, TextFormat};
@@ -54,6 +54,17 @@ pub(super) struct ShownRow<'a> {
     /// The request or answer that is drawn in place of the entry's packet.
     pub http: Option<&'a Arrow>,
     pub is_will: bool,
+    /// The hops that are drawn in place of the entry's packet, which is the first of them.
+    pub hops: &'a [Hop<'a>],
+    /// How many packets are folded into the row.
+    pub folded: usize,
+}
+
+/// A PUBLISH in a row that is not unfolded.
+pub(super) struct Hop<'a> {
+    pub packet: &'a PacketEvent,
+    /// Whether its receiver had already got the message.
+    pub is_repeat: bool,
 }
 
 impl<'a> Diagram<'a> {
@@ -76,6 +87,32 @@ impl<'a> Diagram<'a> {
     /// The place of a column. `left` is where the scrolled content begins.
     fn x(&self, left: f32, column: usize) -> f32 {
         left + TIME_WIDTH + self.gap * (times(column) + 0.5)
+    }
+
+    /// Whether the rows are only text.
+    pub(super) fn is_list(&self) -> bool {
+        self.list_width.is_some()
+    }
+
+    /// The places of a packet's sender and receiver.
+    fn ends(&self, left: f32, packet: &PacketEvent) -> Option<(f32, f32)> {
+        let x = |end| Some(self.x(left, self.columns.iter().position(|column| column == end)?));
+        x(packet.sender()).zip(x(packet.receiver()))
+    }
+
+    /// The part of a row that belongs to each of the entries that are drawn in it.
+    pub(super) fn parts(&self, left: f32, row: Rect, drawn: &[&Entry]) -> Vec<Rect> {
+        let part = |entry: &&Entry| match &entry.event {
+            Event::Packet(packet) if drawn.len() > 1 => {
+                let (from, to) = self.ends(left, packet)?;
+                Some(
+                    Rect::from_x_y_ranges(Rangef::new(from, to).as_positive(), row.y_range())
+                        .intersect(row),
+                )
+            }
+            _ => None,
+        };
+        drawn.iter().map(|entry| part(entry).unwrap_or(row)).collect()
     }
 
     /// Shows the names in `rect`.
@@ -121,7 +158,7 @@ impl<'a> Diagram<'a> {
 
     /// Draws the time of an entry and its arrow, ring or line; on a phone, its text instead.
     pub(super) fn draw_row(&self, ui: &Ui, system: &System, row: &ShownRow<'_>) {
-        let ShownRow { rect, left, fill, time, entry, http, is_will } = *row;
+        let ShownRow { rect, left, fill, time, entry, http, is_will, hops, folded } = *row;
         let painter = ui.painter();
         let palette = theme::palette(ui);
         let small = theme::sizes(ui).small;
@@ -159,15 +196,21 @@ impl<'a> Diagram<'a> {
             }
             return;
         }
+        if !hops.is_empty() {
+            return self.draw_hops(&canvas, palette, left, hops, will);
+        }
         let Some(row) = Row::of(self.columns, entry, entry.at) else { return };
         match &row.what {
-            RowContent::Arrow { from, to, text, remark, passage } => {
+            RowContent::Arrow { from, to, passage, .. } => {
+                let Event::Packet(packet) = &entry.event else { return };
                 let ends = (self.x(left, *from), self.x(left, *to));
-                let text = match &entry.event {
-                    Event::Packet(packet) => &packet_text(packet),
-                    _ => text,
+                let text = &if folded > 1 && matches!(packet.packet(), Some(Packet::PubRel(_))) {
+                    "PUBRELs for ids that may still be open".to_owned()
+                } else if remark(packet).is_empty() {
+                    packet_text(packet)
+                } else {
+                    format!("{}: {}", packet_text(packet), remark(packet))
                 };
-                let text = if remark.is_empty() { text } else { &format!("{remark}: {text}") };
                 canvas.arrow(ends, passage.arrived(), colour);
                 canvas.label_above(f32::midpoint(ends.0, ends.1), whole, &marked(text), colour);
             }
@@ -181,6 +224,40 @@ impl<'a> Diagram<'a> {
                     &row_text(system, &entry.event),
                     if *is_fault { palette.bad } else { palette.text },
                 );
+            }
+        }
+    }
+
+    /// Draws the arrows of a row. The label of the first may use the room that the others leave.
+    fn draw_hops(
+        &self,
+        canvas: &RowPainter<'_>,
+        palette: &Palette,
+        left: f32,
+        hops: &[Hop<'_>],
+        will: &str,
+    ) {
+        let first = hops[0].packet;
+        let Some((start, end)) = self.ends(left, first) else { return };
+        let mut free = Rangef::new(left + TIME_WIDTH, left + self.width());
+        for (index, hop) in hops.iter().enumerate().rev() {
+            let Some((from, to)) = self.ends(left, hop.packet) else { continue };
+            let colour = if hop.is_repeat { palette.warn } else { palette.accent };
+            canvas.arrow((from, to), true, colour);
+            let mut texts = hop_texts(hop.packet, first, hop.is_repeat);
+            if index == 0 {
+                texts.iter_mut().for_each(|text| text.push_str(will));
+            }
+            let room = if index == 0 { free } else { Rangef::new(from, to).as_positive() };
+            let label =
+                text::longest(canvas.painter, &texts, canvas.font.clone(), room.span() - 8.0);
+            let centre = f32::midpoint(from, to);
+            canvas.label_above(centre, room, label.text(), colour);
+            let half = label.size().x / 2.0 + space::S;
+            if centre > f32::midpoint(start, end) {
+                free.max = free.max.min(centre - half);
+            } else {
+                free.min = free.min.max(centre + half);
             }
         }
     }

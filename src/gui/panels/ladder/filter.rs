@@ -6,18 +6,21 @@
 use std::collections::BTreeSet;
 
 use crate::broker;
+use crate::cable::CableCommand;
 use crate::mqtt::{Filter, Packet};
-use crate::trace::{Event, PacketEvent};
+use crate::trace::{Endpoint, Event, PacketEvent};
 
 /// What the user wants to see.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a switch of its own")]
 pub(crate) struct RowFilter {
     words: Vec<Word>,
-    /// Whether all packets of a message are shown. Otherwise only its first one is, unless it is unfolded.
+    /// Whether each packet has a row. Otherwise they [share rows](super::folds).
     pub each_packet: bool,
-    /// The first packets of the messages that are unfolded.
+    /// The first packets of the rows that are unfolded.
     pub unfolded: BTreeSet<u64>,
+    /// The columns between which hops may share a row; none if the rows are only text.
+    pub columns: Vec<Endpoint>,
     /// Whether PINGREQ and PINGRESP are shown.
     pub pings: bool,
     /// Whether the commits of brokers are marked.
@@ -59,8 +62,9 @@ impl RowFilter {
     /// Whether an entry has a row.
     pub(crate) fn matches(&self, event: &Event) -> bool {
         let is_shown = match event {
-            // Commits are marks between the rows.
+            // Commits are marks between the rows, and a release shows in the packet that follows.
             Event::Program { .. }
+            | Event::Cable { command: CableCommand::Release { .. }, .. }
             | Event::Bridges(_)
             | Event::SameBrokers(_)
             | Event::AccessLists(_)

@@ -1,63 +1,125 @@
-//! Groups the packets of one message, so that they fold into one row of the tab *Packets*: its
-//! PUBLISH packets on all connections, and their acknowledgements.
+//! Decides which packets share a row of the tab *Packets*.
 //!
-//! Packets are known by their entry numbers in the trace. PUBLISH packets belong together if they
-//! have the same journey. An acknowledgement joins the group by its [`Handshake`].
+//! Each hop of a message is an arrow. It continues the row in which the message came to its sender,
+//! unless it would lie over another arrow there. The acknowledgements, and a message's echo to its
+//! own publisher, are folded into that row. Packets are known by their entry numbers in the trace.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
-use super::message::{Handshake, handshake};
-use crate::trace::{Entry, Event};
-use crate::verdict::journey::{JourneyKey, Journeys};
+use super::message::{HandshakeId, handshake_id};
+use crate::mqtt::Packet;
+use crate::trace::{Endpoint, Entry, Event, PacketEvent};
+use crate::verdict::journey::{JourneyKey, Journeys, Origin};
 
-/// A message that goes on after a longer pause, from a queue or as a retained message, begins another group.
+/// A message that goes on after a longer pause, from a queue or as a retained message, gets a new row.
 const MAX_PAUSE: Duration = Duration::from_secs(1);
 
-/// All groups so far. A group is known by the number of its first entry, its head.
+/// All rows with packets so far. A row is known by the number of its first entry, its head.
 #[derive(Debug, Default)]
 pub(super) struct Folds {
+    /// The columns whose order is fixed. An arrow to any other column has a row of its own.
+    columns: Vec<Endpoint>,
     /// The head of each packet that is not a head itself.
     heads: BTreeMap<u64, u64>,
-    /// How many packets follow each head.
-    sizes: BTreeMap<u64, usize>,
-    /// The last group of each message, with the time of its last PUBLISH.
-    of_journey: BTreeMap<JourneyKey, (u64, Duration)>,
-    /// The group to which the acknowledgements of each handshake belong.
-    of_handshake: BTreeMap<Handshake, u64>,
+    rows: BTreeMap<u64, FoldedRow>,
+    /// For each message, the row in which it has last come to each endpoint.
+    arrivals: BTreeMap<JourneyKey, BTreeMap<Endpoint, u64>>,
+    /// The PUBLISH packets whose receiver had already got their message.
+    repeats: BTreeSet<u64>,
+    /// The row to which the acknowledgements of each open handshake belong.
+    of_handshake: BTreeMap<HandshakeId, u64>,
+    /// The row of each connection's PUBRELs for which the trace has no PUBLISH.
+    of_unknown_ids: BTreeMap<u64, u64>,
+    /// The last command or subscription. No later arrow is drawn above it.
+    last_change: u64,
+}
+
+#[derive(Debug, Default)]
+struct FoldedRow {
+    at: Duration,
+    /// How many packets follow its head.
+    size: usize,
+    /// Those of them that are drawn as arrows.
+    arrows: Vec<u64>,
+    /// The indexes of the columns between which its arrows are.
+    span: Option<Range<usize>>,
 }
 
 impl Folds {
-    /// Adds the next packet that passes the filter. Returns the head of its group; none if it needs a row of its own.
+    pub(super) fn new(columns: &[Endpoint]) -> Self {
+        Self { columns: columns.to_vec(), ..Self::default() }
+    }
+
+    /// Adds the next entry that passes the filter. Returns the head of its row; none if it needs a row of its own.
     pub(super) fn add(&mut self, entry: &Entry, journeys: &Journeys) -> Option<u64> {
+        if entry.event.is_command() {
+            self.last_change = entry.number;
+        }
         let Event::Packet(packet) = &entry.event else { return None };
-        let head = if packet.publish().is_some() {
-            let head = journeys.key_of(entry).map_or(entry.number, |key| self.head_for(key, entry));
-            if let Some(handshake) = handshake(packet) {
-                self.of_handshake.insert(handshake, head);
-            }
-            head
-        } else {
-            *self.of_handshake.get(&handshake(packet)?)?
-        };
         // A packet that did not arrive is never hidden.
-        if head == entry.number || !packet.outcome.arrived() {
+        if !packet.outcome.arrived() {
+            return None;
+        }
+        let id = handshake_id(packet);
+        let head = match packet.packet()? {
+            Packet::Publish(_) => {
+                let head = self.add_publish(entry, packet, journeys);
+                self.of_handshake.extend(id.map(|id| (id, head)));
+                head
+            }
+            // A restarted program releases each packet id that its last process may have left open.
+            Packet::PubRel(_) if packet.topic().is_none() => {
+                *self.of_handshake.entry(id?).or_insert_with(|| {
+                    *self.of_unknown_ids.entry(packet.connection.number).or_insert(entry.number)
+                })
+            }
+            Packet::PubAck(_) | Packet::PubComp(_) => self.of_handshake.remove(&id?)?,
+            Packet::Subscribe(_) => {
+                self.last_change = entry.number;
+                return None;
+            }
+            _ => *self.of_handshake.get(&id?)?,
+        };
+        if head == entry.number {
             return None;
         }
         self.heads.insert(entry.number, head);
-        *self.sizes.entry(head).or_default() += 1;
+        self.rows.entry(head).or_default().size += 1;
         Some(head)
     }
 
-    /// The head of the group for a PUBLISH of this journey. After a pause, it is the PUBLISH
-    /// itself.
-    fn head_for(&mut self, key: JourneyKey, publish: &Entry) -> u64 {
-        let (head, last_at) = self.of_journey.entry(key).or_insert((publish.number, publish.at));
-        if publish.at > *last_at + MAX_PAUSE {
-            *head = publish.number;
+    /// Returns the head of its row, which may be the PUBLISH itself.
+    fn add_publish(&mut self, entry: &Entry, packet: &PacketEvent, journeys: &Journeys) -> u64 {
+        let Some(key) = journeys.key_of(entry) else { return entry.number };
+        let span = self.span_of(packet);
+        let arrivals = self.arrivals.entry(key).or_default();
+        let is_repeat = arrivals.contains_key(packet.receiver());
+        let is_echo = matches!(journeys.origin(key), Some(Origin::Client(publisher)) if publisher == packet.receiver());
+        let mut head = entry.number;
+        if let Some(&earlier) = arrivals.get(packet.sender())
+            && earlier > self.last_change
+            && let Some(row) = self.rows.get_mut(&earlier)
+            && entry.at <= row.at + MAX_PAUSE
+            && (is_echo && !is_repeat || row.add_arrow(entry.number, span.as_ref()))
+        {
+            head = earlier;
+        } else {
+            self.rows.insert(head, FoldedRow { at: entry.at, span, ..FoldedRow::default() });
         }
-        *last_at = publish.at;
-        *head
+        arrivals.insert(packet.receiver().clone(), head);
+        if is_repeat {
+            self.repeats.insert(entry.number);
+        }
+        head
+    }
+
+    fn span_of(&self, packet: &PacketEvent) -> Option<Range<usize>> {
+        let column = |end| self.columns.iter().position(|column| column == end);
+        let from = column(packet.sender())?;
+        let to = column(packet.receiver())?;
+        Some(from.min(to)..from.max(to))
     }
 
     /// The head of a packet that is not one itself.
@@ -65,21 +127,43 @@ impl Folds {
         self.heads.get(&number).copied()
     }
 
-    /// How many packets follow this entry in its group; 0 if it is no head.
+    /// How many packets follow this entry in its row; 0 if it is no head.
     pub(super) fn size_of(&self, head: u64) -> usize {
-        self.sizes.get(&head).copied().unwrap_or_default()
+        self.rows.get(&head).map_or(0, |row| row.size)
     }
 
-    /// Forgets the groups that began before this entry.
+    /// The further arrows in the row of this entry.
+    pub(super) fn arrows_after(&self, head: u64) -> &[u64] {
+        self.rows.get(&head).map_or(&[], |row| &row.arrows)
+    }
+
+    pub(super) fn is_repeat(&self, number: u64) -> bool {
+        self.repeats.contains(&number)
+    }
+
+    /// Forgets the rows that began before this entry.
     pub(super) fn forget_before(&mut self, first: u64) {
-        if self.sizes.first_key_value().is_none_or(|(head, _)| *head >= first)
-            && self.of_journey.first_key_value().is_none_or(|(key, _)| key.0 >= first)
-        {
+        if self.rows.first_key_value().is_none_or(|(head, _)| *head >= first) {
             return;
         }
         self.heads = self.heads.split_off(&first);
-        self.sizes = self.sizes.split_off(&first);
-        self.of_journey = self.of_journey.split_off(&JourneyKey(first));
+        self.rows = self.rows.split_off(&first);
+        self.repeats = self.repeats.split_off(&first);
+        self.arrivals = self.arrivals.split_off(&JourneyKey(first));
         self.of_handshake.retain(|_, head| *head >= first);
+        self.of_unknown_ids.retain(|_, head| *head >= first);
+    }
+}
+
+impl FoldedRow {
+    /// Returns false if the arrow has no room here.
+    fn add_arrow(&mut self, number: u64, span: Option<&Range<usize>>) -> bool {
+        let Some((taken, new)) = self.span.as_mut().zip(span) else { return false };
+        if new.start < taken.end && taken.start < new.end {
+            return false;
+        }
+        *taken = taken.start.min(new.start)..taken.end.max(new.end);
+        self.arrows.push(number);
+        true
     }
 }

@@ -11,13 +11,11 @@ use crate::mqtt::{Packet, PacketId};
 use crate::system::CableName;
 use crate::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
 use crate::verdict::journey::{Journey, JourneyKey};
+use crate::world::reading::handshake::Reader;
 
 /// The sender and the receiver of a PUBLISH, and its packet id. A handshake can continue on a new
 /// connection, so the connection is not part of it.
-pub(super) type Handshake = (Endpoint, Endpoint, PacketId);
-
-/// So many packets of one handshake are listed. With repetitions, it can have more than four.
-const MAX_HANDSHAKE_PACKETS: usize = 8;
+pub(super) type HandshakeId = (Endpoint, Endpoint, PacketId);
 
 /// The packets of one message that the trace has so far.
 #[derive(Debug)]
@@ -26,7 +24,7 @@ pub(crate) struct MessagePackets {
     /// The way of the message. This copy stays when the ledger forgets the journey.
     pub journey: Option<Journey>,
     /// The handshakes that are not finished.
-    open: BTreeSet<Handshake>,
+    open: BTreeSet<HandshakeId>,
     /// The numbers of the entries with its packets.
     numbers: BTreeSet<u64>,
     /// The cables that it passed.
@@ -38,16 +36,7 @@ pub(crate) struct MessagePackets {
 impl MessagePackets {
     /// Finds the message that an entry belongs to; none if the entry is no PUBLISH and no part of a handshake.
     pub(crate) fn find(cx: &ViewContext, number: u64) -> Option<Self> {
-        let entry = cx.entries.get(number)?;
-        let Event::Packet(selected) = &entry.event else { return None };
-        let is_its_publish = |entry: &&Entry| {
-            let Event::Packet(event) = &entry.event else { return false };
-            event.publish().is_some() && handshake(event) == handshake(selected)
-        };
-        let newest_first = cx.entries.iter().rev().map(|entry| &**entry);
-        let mut earlier = newest_first.skip_while(|entry| entry.number > number);
-        let publish =
-            if handshake(selected).is_some() { earlier.find(is_its_publish)? } else { entry };
+        let (publish, _) = publish_of(&cx.entries, number)?;
         let key = cx.lab.journeys.key_of(publish)?;
         let mut message = Self {
             key,
@@ -64,23 +53,6 @@ impl MessagePackets {
 
     pub(crate) fn cables(&self) -> &BTreeSet<CableName> {
         &self.cables
-    }
-
-    /// The numbers and names of the first packets of the handshake that `entry` is part of.
-    pub(crate) fn handshake_of(&self, log: &EntryLog, entry: &Entry) -> Vec<(u64, &'static str)> {
-        let handshake_and_name = |entry: &Entry| match &entry.event {
-            Event::Packet(event) => Some((handshake(event)?, event.packet()?.name())),
-            _ => None,
-        };
-        let Some((wanted, _)) = handshake_and_name(entry) else { return Vec::new() };
-        let all = self
-            .numbers
-            .iter()
-            .filter_map(|number| Some((*number, handshake_and_name(log.get(*number)?)?)));
-        all.filter(|(_, (handshake, _))| *handshake == wanted)
-            .map(|(number, (_, name))| (number, name))
-            .take(MAX_HANDSHAKE_PACKETS)
-            .collect()
     }
 
     pub(crate) fn contains(&self, number: u64) -> bool {
@@ -115,7 +87,7 @@ impl MessagePackets {
         if !belongs && self.open.is_empty() {
             return false;
         }
-        let Some(handshake) = handshake(event) else { return belongs };
+        let Some(handshake) = handshake_id(event) else { return belongs };
         match event.packet() {
             _ if belongs => {
                 self.open.insert(handshake);
@@ -134,8 +106,33 @@ impl MessagePackets {
     }
 }
 
+/// The PUBLISH in the entry with this number, or the one that its packet acknowledges.
+fn publish_of(log: &EntryLog, number: u64) -> Option<(&Entry, &PacketEvent)> {
+    let entry = log.get(number)?;
+    let Event::Packet(selected) = &entry.event else { return None };
+    if selected.publish().is_some() {
+        return Some((entry, selected));
+    }
+    let id = Some(handshake_id(selected)?);
+    let mut earlier = log.iter().rev().skip_while(|entry| entry.number > number);
+    earlier.find_map(|entry| match &entry.event {
+        Event::Packet(event) if event.publish().is_some() && handshake_id(event) == id => {
+            Some((&**entry, event))
+        }
+        _ => None,
+    })
+}
+
+/// A reader for the handshake that has the entry with this number.
+pub(super) fn handshake_reader(cx: &ViewContext, number: u64) -> Option<Reader> {
+    let (entry, publish) = publish_of(&cx.entries, number)?;
+    // The PUBLISH may repeat an earlier one.
+    let since = cx.lab.journeys.key_of(entry).map_or(entry.number, |key| key.0);
+    Some(Reader::of_message(publish, since))
+}
+
 /// The handshake that a packet belongs to; none for a PUBLISH with QoS 0 and for other packets.
-pub(super) fn handshake(event: &PacketEvent) -> Option<Handshake> {
+pub(super) fn handshake_id(event: &PacketEvent) -> Option<HandshakeId> {
     let (sender, receiver, id) = match event.packet()? {
         Packet::Publish(publish) => (event.sender(), event.receiver(), publish.packet_id?),
         Packet::PubRel(ack) => (event.sender(), event.receiver(), ack.id),

@@ -1,5 +1,5 @@
-//! The tab *Packets*: a ladder with an arrow for each message, which unfolds to all its packets.
-//! Each row is an entry of the trace. This file does the scrolling and the selection.
+//! The tab *Packets*: a ladder with an arrow for each hop of a message. A row unfolds to all its
+//! packets, each of which is an entry of the trace. This file does the scrolling and the selection.
 //!
 //! ```text
 //! EntryLog --- RowFilter ---> RowList ---> the visible rows ---> Diagram
@@ -10,6 +10,7 @@
 //! Only new entries are filtered, and only visible rows are drawn, so a frame costs the same with
 //! ten and with 100,000 entries.
 
+mod columns;
 mod details;
 mod draw;
 mod fence;
@@ -19,6 +20,7 @@ mod folds;
 mod http;
 pub(crate) mod message;
 mod rows;
+mod selected;
 #[cfg(test)]
 mod tests;
 mod wording;
@@ -27,11 +29,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use egui::{
-    Align2, EventFilter, Id, Key, Margin, Panel, Rect, Role, ScrollArea, Sense, Ui, WidgetInfo,
-    vec2,
+    Align2, Color32, EventFilter, Id, Key, Modifiers, Rect, Role, ScrollArea, Sense, Ui,
+    WidgetInfo, vec2,
 };
 
-use self::draw::{Diagram, HEADER_HEIGHT, ShownRow};
+use self::draw::{Diagram, HEADER_HEIGHT, Hop, ShownRow};
 use self::filter::RowFilter;
 use self::message::MessagePackets;
 use self::rows::RowList;
@@ -45,17 +47,10 @@ use crate::gui::style::tokens::{NARROW, Palette, Sizes, space};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 use crate::system::CableName;
-use crate::trace::{Endpoint, Entry};
-use crate::verdict::ladder::Columns;
+use crate::trace::{Endpoint, Entry, Event};
 use crate::world::Snapshot;
+use crate::world::reading::handshake::{Handshake, Reader};
 use lucide_icons::Icon;
-
-/// From this width on, the details are beside the rows; in points.
-const WIDE: f32 = 800.0;
-/// The width of the details beside the rows, in points.
-const DETAILS_WIDTH: f32 = 380.0;
-/// The least height of the details below the rows, in points: two lines.
-const DETAILS_MIN_HEIGHT: f32 = 42.0;
 
 /// The width of the column for the buttons that unfold messages, in heights of a button.
 const FOLD_COLUMN: f32 = 3.0;
@@ -89,6 +84,11 @@ pub(crate) struct LadderView {
     is_new_selection: bool,
     /// The message that the selected packet belongs to.
     message: Option<MessagePackets>,
+    /// Finds the selected packet's handshake.
+    reader: Option<Reader>,
+    handshake: Option<Handshake>,
+    /// Whether new rows moved the view before something was selected.
+    was_following: bool,
     /// Whether to scroll to the selected row.
     scrolls_to_selected: bool,
 }
@@ -101,49 +101,36 @@ enum RowClick {
 }
 
 impl LadderView {
-    /// Unfolds all messages, for a lesson about handshakes.
-    pub(crate) fn show_each_packet(&mut self) {
-        self.filter.each_packet = true;
-    }
-
     /// Shows the ladder in all of `ui`.
     pub(crate) fn show(&mut self, ui: &mut Ui, cx: &ViewContext) {
         let palette = theme::palette(ui);
         let sizes = theme::sizes(ui);
-        // In a narrow pane, a row has two lines of text in place of an arrow.
-        self.row_height = (sizes.target + space::XS).max((sizes.small * 2.5).ceil());
-        self.show_controls(ui, cx);
+        let fixed = columns::of_system(cx);
+        let all = if self.columns.len() > fixed.len() { &self.columns } else { &fixed };
+        // In a narrow pane, a row has two lines of text in place of its arrows.
+        if Diagram::new(all, ui.available_width() - self.fold_column_width(ui)).is_list() {
+            self.row_height = (sizes.target + space::XS).max((sizes.small * 2.5).ceil());
+            self.filter.columns.clear();
+        } else {
+            self.row_height = sizes.target;
+            self.filter.columns.clone_from(&fixed);
+        }
         self.update(cx);
         if self.rows.is_behind() {
             ui.ctx().request_repaint();
         }
+        if !self.show_handshake(ui, cx) {
+            return;
+        }
+        self.show_controls(ui, cx);
         if self.is_finding_place() {
             controls::remark(ui, "Reading the packets…");
             return;
         }
-        if let Some(entry) = self.selected().and_then(|number| cx.entries.get(number)) {
-            let (panel, margin) = if ui.available_width() >= WIDE {
-                let panel = Panel::right("ladder details beside").exact_size(DETAILS_WIDTH);
-                (panel, Margin { left: 8, ..Margin::ZERO })
-            } else {
-                let height = (ui.available_height() * 0.45).max(DETAILS_MIN_HEIGHT);
-                let panel = Panel::bottom("ladder details below").exact_size(height);
-                (panel, Margin { top: 6, ..Margin::ZERO })
-            };
-            let selected = panel
-                .frame(egui::Frame::new().inner_margin(margin))
-                .show_separator_line(false)
-                .resizable(false)
-                .show(ui, |ui| details::show(ui, cx, entry, self.message.as_ref()))
-                .inner;
-            match selected {
-                None => {
-                    self.selected = None;
-                    self.message = None;
-                }
-                Some(number) if number != entry.number => self.show_entry(number),
-                Some(_) => {}
-            }
+        if self.handshake.is_none()
+            && let Some(entry) = self.selected().and_then(|number| cx.entries.get(number))
+        {
+            self.show_fields(ui, cx, entry);
         }
         if self.rows.len() == 0 {
             let is_empty = cx.entries.last_number() == 0;
@@ -152,7 +139,7 @@ impl LadderView {
                 if is_empty { "No packets yet." } else { "No row matches the filter." },
             );
         } else {
-            self.show_rows(ui, cx, palette);
+            self.show_rows(ui, cx, palette, fixed);
         }
     }
 
@@ -168,13 +155,22 @@ impl LadderView {
 
     /// Selects no entry.
     pub(crate) fn hide_entry(&mut self) {
+        self.close_details();
+        self.is_held = false;
+    }
+
+    fn close_details(&mut self) {
         self.selected = None;
         self.message = None;
-        self.is_held = false;
+        self.handshake = None;
+        self.is_held &= !self.was_following;
     }
 
     /// Selects an entry and scrolls to it.
     pub(crate) fn show_entry(&mut self, number: u64) {
+        if self.selected.is_none() {
+            self.was_following = !self.is_held;
+        }
         self.selected = Some(number);
         self.is_new_selection = true;
         self.is_held = true;
@@ -246,9 +242,15 @@ impl LadderView {
         if let Some(selected) = self.selected {
             if std::mem::take(&mut self.is_new_selection) {
                 self.message = MessagePackets::find(cx, selected);
+                self.reader = message::handshake_reader(cx, selected);
             } else if let Some(message) = &mut self.message {
                 message.update(cx);
             }
+            self.handshake = self
+                .reader
+                .as_mut()
+                .and_then(|reader| reader.read_one(&cx.entries, selected))
+                .cloned();
         }
         let end = (self.height_of(self.rows.len()) - self.height).max(0.0);
         if !self.is_held {
@@ -267,22 +269,23 @@ impl LadderView {
         }
     }
 
-    /// Changes the filter so that an entry has a row. If the entry is folded into the first row of
-    /// its message, that message is unfolded.
+    /// Changes the filter if that hides an entry.
     fn reveal(&mut self, number: u64, snapshot: &Snapshot) {
-        if !self.rows.contains(number) && self.rows.folds.head_of(number).is_none() {
+        if !self.rows.contains(number) {
             self.words.clear();
             self.filter.show_all_kinds();
-            self.rows.update(snapshot, &self.filter);
-        }
-        if let Some(head) = self.rows.folds.head_of(number) {
-            self.filter.unfolded.insert(head);
             self.rows.update(snapshot, &self.filter);
         }
     }
 
     /// Shows the scrolling diagram with the names of its columns, and handles a click on a row.
-    fn show_rows(&mut self, ui: &mut Ui, cx: &ViewContext, palette: &Palette) {
+    fn show_rows(
+        &mut self,
+        ui: &mut Ui,
+        cx: &ViewContext,
+        palette: &Palette,
+        fixed: Vec<Endpoint>,
+    ) {
         let (_, header) = ui.allocate_space(vec2(ui.available_width(), HEADER_HEIGHT));
         ui.spacing_mut().item_spacing.y = 0.0;
         // When the list grows, egui would pull the new offset back to the earlier end.
@@ -297,7 +300,7 @@ impl LadderView {
                 let numbers = rows.filter_map(|row| self.rows.number(row));
                 let entries: Vec<&Arc<Entry>> =
                     numbers.filter_map(|number| cx.entries.get(number)).collect();
-                self.update_columns(cx, &entries);
+                self.update_columns(cx, fixed, &entries);
                 self.draw_rows(ui, cx, palette, &entries)
             });
         let view = output.inner_rect;
@@ -314,12 +317,7 @@ impl LadderView {
         }
         match output.inner {
             None => return,
-            Some(RowClick::Select(number)) => {
-                if !self.has_fold_column(ui) && self.rows.folds.size_of(number) > 0 {
-                    self.filter.unfolded.insert(number);
-                }
-                self.show_entry(number);
-            }
+            Some(RowClick::Select(number)) => self.show_entry(number),
             Some(RowClick::Fold(head)) => {
                 self.is_held = true;
                 if !self.filter.unfolded.remove(&head) {
@@ -344,21 +342,28 @@ impl LadderView {
 
     /// The nodes of the system have columns, and the clients of the visible rows. A column stays
     /// until another endpoint needs one, so that the columns seldom move.
-    fn update_columns(&mut self, snapshot: &Snapshot, visible: &[&Arc<Entry>]) {
-        let mut columns = Columns::default();
-        for cable in &snapshot.cables {
-            columns.add_ends(cable.dialer.as_ref(), &cable.target);
-        }
+    fn update_columns(
+        &mut self,
+        snapshot: &Snapshot,
+        fixed: Vec<Endpoint>,
+        visible: &[&Arc<Entry>],
+    ) {
+        let is_in_order = self.columns.iter().filter(|column| fixed.contains(column)).eq(&fixed);
+        let mut columns = fixed;
         for entry in visible {
+            let connection = match &entry.event {
+                Event::Packet(packet) => &packet.connection,
+                Event::ConnectionEnded { connection, .. } => connection,
+                _ => continue,
+            };
             match self.http_arrow(snapshot, entry) {
                 Some(http::Arrow { ends: [caller, board], .. }) => {
-                    columns.add_ends(Some(&caller), &board)
+                    columns::add_ends(&mut columns, &caller, &board)
                 }
-                None => columns.add_entry(entry),
-            };
+                None => columns::add_ends(&mut columns, &connection.dialer, &connection.target),
+            }
         }
-        let columns = columns.list();
-        if columns.iter().any(|endpoint| !self.columns.contains(endpoint)) {
+        if !is_in_order || columns.iter().any(|endpoint| !self.columns.contains(endpoint)) {
             self.columns = columns;
         }
     }
@@ -390,59 +395,38 @@ impl LadderView {
             let rect = Rect::from_x_y_ranges(visible.x_range(), rect.y_range());
             commits
                 .extend(self.rows.commits_after(row).map(|number| (number, rect.bottom() - 1.0)));
-            let response = ui.interact(rect, row_id(entry.number), Sense::click());
-            let time = cx.clock.hms_milli(entry.at);
-            let is_selected = self.selected == Some(entry.number);
+            let drawn = self.rows.drawn_in(row).into_iter();
+            let drawn: Vec<&Entry> =
+                drawn.filter_map(|number| Some(&**cx.entries.get(number)?)).collect();
+            let mut fill = palette.card;
+            for (entry, place) in drawn.iter().zip(diagram.parts(left, rect, &drawn)) {
+                if !place.is_positive() {
+                    continue;
+                }
+                let (highlight, click) = self.show_target(ui, cx, entry, place);
+                chosen = click.or(chosen);
+                if let Some(highlight) = highlight {
+                    // A label may reach over the parts of several arrows.
+                    fill = if drawn.len() == 1 { highlight } else { Color32::TRANSPARENT };
+                    ui.painter().rect_filled(place, 0.0, highlight);
+                }
+            }
             let arrow = self.http_arrow(cx, entry);
-            response.widget_info(|| {
-                let text = match &arrow {
-                    Some(arrow) => arrow.describe(&cx.system),
-                    None => row_text(&cx.system, &entry.event),
-                };
-                let text = format!("{time} {text}");
-                WidgetInfo::selected(Role::Button, true, is_selected, text)
-            });
-            let is_related =
-                self.message.as_ref().is_some_and(|message| message.contains(entry.number));
-            // How much of the accent colour is mixed into the row's background.
-            let strength = match (is_selected, is_related, response.hovered()) {
-                (true, ..) => 0.28,
-                (_, true, _) => 0.12,
-                (.., true) => 0.05,
-                _ => 0.0,
-            };
-            let fill = palette.card.lerp_to_gamma(palette.accent, strength);
-            if strength > 0.0 {
-                ui.painter().rect_filled(rect, 0.0, fill);
-                diagram.draw_columns(
-                    &ui.painter().with_clip_rect(rect.intersect(visible)),
-                    left,
-                    palette.edge,
-                );
-            }
-            if is_selected || is_related {
-                let bar = Rect::from_min_size(rect.min, vec2(3.0, self.row_height));
-                ui.painter().rect_filled(bar, 0.0, palette.accent);
-            }
+            let is_folded = !self.filter.each_packet
+                && !self.filter.unfolded.contains(&entry.number)
+                && self.rows.folds.head_of(entry.number).is_none();
             let row = ShownRow {
                 rect,
                 left,
                 fill,
-                time: &time,
+                time: &cx.clock.hms_milli(entry.at),
                 entry,
                 http: arrow.as_ref(),
                 is_will: cx.lab.journeys.is_will(entry),
+                hops: &if is_folded { self.hops(&drawn) } else { Vec::new() },
+                folded: if is_folded { self.rows.folds.size_of(entry.number) } else { 0 },
             };
             diagram.draw_row(ui, &cx.system, &row);
-            if response.clicked() {
-                response.request_focus();
-                chosen = Some(RowClick::Select(entry.number));
-            }
-            if response.has_focus()
-                && let Some(number) = self.neighbour(ui, entry.number)
-            {
-                chosen = Some(RowClick::Select(number));
-            }
             ui.set_clip_rect(whole);
             if self.show_fold_button(ui, rect, entry.number) {
                 chosen = Some(RowClick::Fold(entry.number));
@@ -461,7 +445,59 @@ impl LadderView {
         chosen
     }
 
-    /// A phone needs its whole width for the text. There, a message unfolds when its row is selected.
+    fn hops<'a>(&self, drawn: &[&'a Entry]) -> Vec<Hop<'a>> {
+        let hops = drawn.iter().filter_map(|entry| match &entry.event {
+            Event::Packet(packet) if entry.event.is_arrived_publish() => {
+                Some(Hop { packet, is_repeat: self.rows.folds.is_repeat(entry.number) })
+            }
+            _ => None,
+        });
+        hops.collect()
+    }
+
+    /// Lets the user select an entry in this part of its row. Returns its highlight, and the click.
+    fn show_target(
+        &self,
+        ui: &Ui,
+        cx: &ViewContext,
+        entry: &Entry,
+        place: Rect,
+    ) -> (Option<Color32>, Option<RowClick>) {
+        let response = ui.interact(place, row_id(entry.number), Sense::click());
+        let is_selected = self.selected == Some(entry.number);
+        response.widget_info(|| {
+            let text = match self.http_arrow(cx, entry) {
+                Some(arrow) => arrow.describe(&cx.system),
+                None => row_text(&cx.system, &entry.event),
+            };
+            let text = format!("{} {text}", cx.clock.hms_milli(entry.at));
+            WidgetInfo::selected(Role::Button, true, is_selected, text)
+        });
+        let is_related =
+            self.message.as_ref().is_some_and(|message| message.contains(entry.number));
+        // How much of the accent colour is mixed into the background.
+        let strength = if is_selected {
+            Some(0.28)
+        } else if is_related {
+            Some(0.12)
+        } else {
+            response.hovered().then_some(0.05)
+        };
+        let chosen = if response.clicked() {
+            response.request_focus();
+            Some(entry.number)
+        } else if response.has_focus() {
+            self.neighbour(ui, response.id, entry.number)
+        } else {
+            None
+        };
+        let palette = theme::palette(ui);
+        let highlight =
+            strength.map(|strength| palette.card.lerp_to_gamma(palette.accent, strength));
+        (highlight, chosen.map(RowClick::Select))
+    }
+
+    /// A phone needs its whole width for the text.
     fn has_fold_column(&self, ui: &Ui) -> bool {
         !self.filter.each_packet && ui.ctx().content_rect().width() >= NARROW
     }
@@ -480,9 +516,9 @@ impl LadderView {
         let (verb, icon) =
             if is_unfolded { ("Fold", Icon::ChevronUp) } else { ("Unfold", Icon::ChevronDown) };
         let sizes = theme::sizes(ui);
-        let button = Button::new((more + 1).to_string())
+        let button = Button::quiet((more + 1).to_string())
             .icon(icon)
-            .hint(format!("{verb} the {} packets of this message", more + 1))
+            .hint(format!("{verb} the {} packets of this row", more + 1))
             .named(format!("{verb} the message of entry {head}"))
             .sized(Sizes { control: sizes.target, text: sizes.small, ..sizes });
         let size = vec2(button.size(ui).x, sizes.target);
@@ -490,21 +526,25 @@ impl LadderView {
         button.show_at(ui, row_id(head).with("fold"), place).clicked()
     }
 
-    /// The entry above or below that an arrow key selects.
-    fn neighbour(&self, ui: &Ui, number: u64) -> Option<u64> {
+    /// The arrow or row before or after an entry, which an arrow key selects.
+    fn neighbour(&self, ui: &Ui, focused: Id, number: u64) -> Option<u64> {
         let arrows = EventFilter { vertical_arrows: true, ..EventFilter::default() };
-        ui.memory_mut(|memory| memory.set_focus_lock_filter(row_id(number), arrows));
+        ui.memory_mut(|memory| memory.set_focus_lock_filter(focused, arrows));
         let row = self.rows.index_of(number);
-        let [up, down] =
-            ui.input(|input| [Key::ArrowUp, Key::ArrowDown].map(|key| input.key_pressed(key)));
-        let row = if up {
-            row.checked_sub(1)?
+        let [up, down] = [Key::ArrowUp, Key::ArrowDown]
+            .map(|key| ui.input_mut(|input| input.consume_key(Modifiers::NONE, key)));
+        let around: Vec<_> =
+            (row.saturating_sub(1)..=row + 1).flat_map(|row| self.rows.drawn_in(row)).collect();
+        let place = |number| around.iter().position(|other| *other == number);
+        let index = place(number).or_else(|| place(self.rows.number(row)?))?;
+        let index = if up {
+            index.checked_sub(1)?
         } else if down {
-            row + 1
+            index + 1
         } else {
             return None;
         };
-        let number = self.rows.number(row)?;
+        let number = *around.get(index)?;
         ui.memory_mut(|memory| memory.request_focus(row_id(number)));
         Some(number)
     }

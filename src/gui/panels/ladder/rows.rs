@@ -56,7 +56,7 @@ impl RowList {
         // `folds` cannot be taken back to an earlier entry, so all rows are made again.
         if went_back || self.filter != *filter {
             self.filter = filter.clone();
-            self.folds = Folds::default();
+            self.folds = Folds::new(&filter.columns);
             valid_until = 0;
         }
         let first = log.first_number();
@@ -137,12 +137,24 @@ impl RowList {
         commits.take_while(move |commit| *commit < end).take(MAX_COMMITS)
     }
 
-    /// The row of an entry, or the next row if the entry has none.
-    pub(crate) fn index_of(&self, number: u64) -> usize {
-        self.numbers.partition_point(|other| *other < number)
+    /// The entries that are drawn in a row: its own, and the further hops of its message.
+    pub(crate) fn drawn_in(&self, row: usize) -> Vec<u64> {
+        let Some(head) = self.number(row) else { return Vec::new() };
+        let mut numbers = vec![head];
+        if !self.filter.unfolded.contains(&head) {
+            numbers.extend(self.folds.arrows_after(head));
+        }
+        numbers
     }
 
+    /// The row into which an entry is folded, or its own, or else the next one.
+    pub(crate) fn index_of(&self, number: u64) -> usize {
+        let head = self.folds.head_of(number).filter(|head| !self.filter.unfolded.contains(head));
+        self.numbers.partition_point(|other| *other < head.unwrap_or(number))
+    }
+
+    /// Whether an entry has a row, or is folded into one.
     pub(crate) fn contains(&self, number: u64) -> bool {
-        self.number(self.index_of(number)) == Some(number)
+        self.folds.head_of(number).is_some() || self.numbers.binary_search(&number).is_ok()
     }
 }

@@ -18,7 +18,7 @@ use crate::gui::fixtures::{self, SimLab};
 use crate::mqtt::packet::{Connect, ProtocolLevel, Publish};
 use crate::mqtt::{ClientId, Packet, PacketId, Properties, QoS, Topic, codec};
 use crate::system::{CableName, HostName, NodeName};
-use crate::trace::{CableEnds, Event, ObservedPacket, PacketOutcome, TraceBuilder};
+use crate::trace::{CableEnds, ObservedPacket, PacketOutcome, TraceBuilder};
 
 use Direction::{In, Out};
 
@@ -114,7 +114,7 @@ fn harness(snapshot: Snapshot, size: Vec2) -> Harness<'static, State> {
         ladder.show(ui, &fixtures::context(snapshot));
     };
     let mut ladder = LadderView::default();
-    ladder.show_each_packet();
+    ladder.filter.each_packet = true;
     let mut harness = fixtures::harness(size).build_ui_state(show, State { ladder, snapshot });
     harness.run();
     harness
@@ -315,22 +315,24 @@ fn an_entry_is_shown_even_if_the_filter_hides_it() {
     let mut harness = harness(trace.snapshot, vec2(620.0, 250.0));
     harness.state_mut().ladder = ladder;
     harness.run();
-    assert!(shows(&harness, "PUBLISH 51 a") && harness.state().ladder.selected() == Some(201));
+    assert_eq!(harness.state().ladder.selected(), Some(201));
+    assert!(shows(&harness, "1 PUBLISH, id 51") && harness.state().ladder.rows.contains(201));
 }
 
 #[test]
-fn the_details_hide_no_row_in_a_low_window() {
+fn in_a_low_window_the_handshake_covers_the_rows_until_it_is_closed() {
     let mut trace = TestTrace::new();
     let numbers: Vec<_> = (1..30).flat_map(|id| trace.handshake(CARD, "a", id, "x")).collect();
     let mut harness = harness(trace.snapshot, vec2(620.0, 200.0));
     harness.state_mut().ladder.show_entry(numbers[numbers.len() - 1]);
     harness.run();
-    let row = harness.get_by_label_contains("00.116 Board 1").rect();
+    assert!(shows(&harness, "1 PUBLISH, id 29") && !shows(&harness, "00.116 Board 1"));
     let close = harness.get_by_label("Close details");
-    assert!(row.bottom() <= close.rect().top() && close.rect().bottom() <= 200.0, "{row}");
+    assert!(close.rect().bottom() <= 200.0);
     close.click();
     harness.run();
     assert_eq!(harness.state().ladder.selected(), None);
+    assert!(shows(&harness, "00.116 Board 1"));
 }
 
 #[test]
@@ -358,7 +360,7 @@ fn a_frame_reads_only_new_entries_and_only_a_part_of_many() {
 }
 
 #[test]
-fn a_message_has_one_row_until_it_is_unfolded() {
+fn the_hops_of_a_message_share_rows_until_they_are_unfolded() {
     let mut lab = SimLab::builtin("dual-board");
     let before = lab.snapshot().entries.last_number();
     let snapshot = lab.click("card1_monitor", 2).snapshot();
@@ -377,21 +379,21 @@ fn a_message_has_one_row_until_it_is_unfolded() {
     });
     let texts: Vec<_> = texts.collect();
     assert!(
-        matches!(&texts[..], [card1, all] if card1.starts_with("Card 1 monitor -> Board 1: PUBLISH")
+        matches!(&texts[..], [card1, all, display] if display.starts_with("Board 2 -> Global display: PUBLISH") && card1.starts_with("Card 1 monitor -> Board 1: PUBLISH")
             && all.starts_with("Card 2 monitor -> Board 2: PUBLISH")),
         "{texts:?}"
     );
     // To the broker, back to its publisher, over the bridge, and to the other monitor: four packets each.
     harness.get_by_label(&format!("Unfold the message of entry {}", rows[0])).click();
     harness.run();
-    assert_eq!(new_rows(&harness).len(), 4 * 4 + 1);
+    assert_eq!(new_rows(&harness).len(), 4 * 4 + 2);
     harness.get_by_label(&format!("Fold the message of entry {}", rows[0])).click();
     harness.run();
     assert_eq!(new_rows(&harness), rows);
 }
 
 #[test]
-fn on_a_phone_a_message_unfolds_when_its_row_is_selected() {
+fn on_a_phone_each_hop_has_a_row_that_opens_its_handshake() {
     let mut lab = SimLab::builtin("dual-board");
     let before = lab.snapshot().entries.last_number();
     let snapshot = lab.click("card1_monitor", 2).snapshot();
@@ -402,12 +404,12 @@ fn on_a_phone_a_message_unfolds_when_its_row_is_selected() {
         let rows = &harness.state().ladder.rows;
         rows.len() - rows.index_of(before + 1)
     };
-    assert_eq!(new_rows(&harness), 2);
+    assert_eq!(new_rows(&harness), 7);
     assert!(harness.query_all_by_label_contains("Unfold the message").next().is_none());
     let rows = harness.get_all_by_label_contains("Card 1 monitor -> Board 1: PUBLISH");
     rows.last().expect("a row").click();
     harness.run();
-    assert_eq!(new_rows(&harness), 4 * 4 + 1);
+    assert!(shows(&harness, "4 PUBCOMP, has passed"));
 }
 
 #[test]
@@ -462,4 +464,19 @@ fn the_details_of_a_suback_have_its_answer_once() {
         .expect("a SUBACK");
     let details = format!("{} {:?}", heading(&snapshot.system, event), fields::of(packet, None));
     assert_eq!(details.matches("granted QoS 2").count(), 1, "{details}");
+}
+
+#[test]
+fn the_pubrels_of_a_restart_are_one_row_and_a_release_is_none() {
+    let mut trace = TestTrace::new();
+    trace.handshake(CARD, "a", 3, "x");
+    let command = CableCommand::Release { direction: None, packets: 1 };
+    trace.add(Event::Cable { cable: CableName::new("up"), command });
+    for id in 1..=20 {
+        trace.packet(CARD, Out, &Packet::PubRel(packet_id(id).into()));
+        trace.packet(CARD, In, &Packet::PubComp(packet_id(id).into()));
+    }
+    let mut rows = RowList::default();
+    rows.update(&trace.snapshot, &RowFilter::default());
+    assert_eq!((rows.len(), rows.number(1), rows.folds.size_of(6)), (2, Some(6), 39));
 }

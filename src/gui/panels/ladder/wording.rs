@@ -2,11 +2,11 @@
 
 use super::fence::without_fence;
 use crate::gui::texts::event_text::EventText;
-use crate::gui::texts::names;
+use crate::gui::texts::{handshake_text, names};
 use crate::run::story::payload_text;
 use crate::system::System;
 use crate::text::visible;
-use crate::trace::{Event, PacketEvent, remark};
+use crate::trace::{Event, PacketEvent, PacketOutcome};
 
 /// The number of bytes of a payload that are shown in the details.
 const MAX_PAYLOAD: usize = 2_000;
@@ -20,7 +20,44 @@ pub(super) fn packet_text(packet: &PacketEvent) -> String {
     })
 }
 
-/// An event in one line: "Board 1 -> Board 2: PUBLISH 1 a QoS 2, dropped (drop)".
+/// What its cable has done to a packet; empty if it has only passed it on.
+pub(super) fn remark(packet: &PacketEvent) -> &'static str {
+    match packet.outcome {
+        PacketOutcome::Arrived if packet.repeated => "repeated by the cable",
+        PacketOutcome::Arrived => "",
+        PacketOutcome::ArrivedAndCut => "then the connection broke",
+        PacketOutcome::Dropped => "dropped",
+        PacketOutcome::Cut => "the connection broke",
+    }
+}
+
+/// The label of a hop, in ever fewer words. Only the `first` of its row names the whole message.
+pub(super) fn hop_texts(hop: &PacketEvent, first: &PacketEvent, is_repeat: bool) -> Vec<String> {
+    let Some(publish) = hop.publish() else { return vec![packet_text(hop)] };
+    let topic = handshake_text::topic(hop);
+    let mut facts = vec![publish.qos.to_string()];
+    if publish.dup {
+        facts.push("resent".to_owned());
+    } else if publish.retain && hop.receiver().as_board().is_none() {
+        facts.push("retained".to_owned());
+    } else if is_repeat {
+        facts.push("once more".to_owned());
+    }
+    if !remark(hop).is_empty() {
+        facts.push(remark(hop).to_owned());
+    }
+    let facts = facts.join(", ");
+    if std::ptr::eq(hop, first) {
+        let message = handshake_text::message(hop);
+        vec![format!("{message}, {facts}"), format!("{topic}, {facts}"), topic]
+    } else if hop.topic() == first.topic() {
+        vec![facts, publish.qos.to_string()]
+    } else {
+        vec![format!("as {topic}, {facts}"), format!("as {topic}"), "renamed".to_owned()]
+    }
+}
+
+/// An event in one line: "Board 1 -> Board 2: PUBLISH 1 a QoS 2, dropped".
 pub(super) fn row_text(system: &System, event: &Event) -> String {
     let name = |end| names::endpoint(system, end);
     let text = match (event, event.action_text()) {
