@@ -18,6 +18,7 @@ mod opening;
 mod own_clients;
 mod programs;
 mod remote;
+mod slow_motion;
 mod stillness;
 mod systems;
 mod table;

@@ -2,7 +2,7 @@
 //! What the Lab says is compared with what the subscribing programs have really got.
 
 pub(super) mod cell;
-mod other_engines;
+pub(super) mod other_engines;
 mod screen;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,6 +1,6 @@
 //! A sample of the [table](super) in real time, on brokers that do not report what they do.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -9,12 +9,13 @@ use time::UtcOffset;
 use super::cell::Failure::{BreakAt, Cut, FullQueue, RestartWithoutDisk, StoppedSubscriber};
 use super::cell::{Cell, Example, Failure, MESSAGES, Source};
 use super::screen::{self, Received};
+use crate::files::folder::Folder;
 use crate::system::{Command, NodeName, System};
 use crate::verdict::account::{Reason, Wait};
-use crate::world::Snapshot;
 use crate::world::live::data::Data;
 use crate::world::live::{self, Options};
 use crate::world::snapshot::{BridgeState, CableState};
+use crate::world::{RunningWorld, Snapshot};
 
 /// The program that starts the brokers. `cargo test --tests` builds it beside this test's folder.
 fn built_program() -> PathBuf {
@@ -23,13 +24,13 @@ fn built_program() -> PathBuf {
     folder.join("twinboard").with_extension(std::env::consts::EXE_EXTENSION)
 }
 
-fn shown(snapshot: &Snapshot, program: &str, count: &str) -> u64 {
+pub(in crate::gui::tests) fn shown(snapshot: &Snapshot, program: &str, count: &str) -> u64 {
     let (_, view) = snapshot.program(&NodeName::new(program)).expect("a program");
     view.state.shown.number(count).unwrap_or_default()
 }
 
 /// Whether all is connected that can be, and this many messages have gone as far as they can.
-fn has_settled(snapshot: &Snapshot, published: u64) -> bool {
+pub(in crate::gui::tests) fn has_settled(snapshot: &Snapshot, published: u64) -> bool {
     let mut bridges = snapshot.brokers().flat_map(|(_, broker)| &broker.bridges);
     let mut running = snapshot.programs().filter(|(_, program)| program.run.is_alive());
     let mut brokers = snapshot.brokers().map(|(_, broker)| broker);
@@ -41,30 +42,34 @@ fn has_settled(snapshot: &Snapshot, published: u64) -> bool {
             it.state != CableState::Whole || it.unfinished.is_empty() || published == MESSAGES
         })
         && shown(snapshot, "tally1", "received") == published
-        && snapshot.lab.live.as_ref().is_some_and(|live| !live.has_unjudged_entries)
+        && snapshot.lab.live.as_ref().is_none_or(|live| !live.has_unjudged_entries)
         && !snapshot.lab.account.has_reason(Reason::Wait(Wait::InFlight))
 }
 
-/// Plays a cell of `counting`, until its subscriber has got what is expected and the Lab says so.
-fn play(engine: &str, (qos, is_clean, failure, missed, extra): (u8, bool, Failure, u64, u64)) {
-    let cell = Cell { example: Example::Counting, qos, is_clean, failure, source: Source::Click };
-    let mut folder = cell.folder();
+/// Starts `counting` on an engine, with its data below `root`.
+pub(in crate::gui::tests) fn start(mut folder: Folder, engine: &str, root: &Path) -> RunningWorld {
     for text in folder.files.values_mut() {
         // rumqttd has no such option.
         *text = text.replace("\nmax_inflight_messages 100", "");
     }
     let opened = folder.open_with("host", &[engine.parse().expect("an engine")]);
     let system = System::build("lab", opened.expect("valid files")).expect("a system");
-    let root = tempfile::tempdir().expect("a folder");
     let options = Options {
-        data: Data::new(Some(root.path()), "lab").expect("a root is given"),
+        data: Data::new(Some(root), "lab").expect("a root is given"),
         auto_ports: true,
         offset: UtcOffset::UTC,
         program_path: built_program(),
         changed: Box::new(|| {}),
         entries: None,
     };
-    let world = live::start(system, options).expect("threads");
+    live::start(system, options).expect("threads")
+}
+
+/// Plays a cell of `counting`, until its subscriber has got what is expected and the Lab says so.
+fn play(engine: &str, (qos, is_clean, failure, missed, extra): (u8, bool, Failure, u64, u64)) {
+    let cell = Cell { example: Example::Counting, qos, is_clean, failure, source: Source::Click };
+    let root = tempfile::tempdir().expect("a folder");
+    let world = start(cell.folder(), engine, root.path());
     let deadline = Instant::now() + Duration::from_mins(2);
     let mut snapshot: Arc<Snapshot> = world.snapshots.recv().expect("a first snapshot");
     let mut wait_until_none = |faults: &dyn Fn(&Snapshot) -> Vec<String>| {
