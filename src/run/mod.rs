@@ -14,6 +14,7 @@ pub(crate) mod loaded_lesson;
 pub mod matrix;
 pub mod player;
 pub(crate) mod restore_causes;
+pub(crate) mod restore_losses;
 pub mod script;
 pub(crate) mod slices;
 pub mod spec;

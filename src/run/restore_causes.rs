@@ -3,27 +3,24 @@
 //! Four features of MQTT and its brokers can keep a state, and are called [`Support`]s here:
 //! retained messages, persistent sessions, QoS 2, and persistence on disk. A [`Restart`] repeats
 //! what the user has just done in a simulated copy of the system, with some supports turned off.
-//! The fewest supports without which a state is lost are the explanation.
+//! [`restore_losses`](super::restore_losses) compares these runs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::story::{Focus, Story};
-use crate::broker;
-use crate::broker::event::WaitReason;
 use crate::cable::{CableCommand, Fault, FaultKind};
 use crate::conf::scenario::{Condition, Step, StepAction};
-use crate::mqtt::{BridgeRule, BridgeRules, ClientId, QoS, Topic};
-use crate::program::sensor::{Kept, list};
-use crate::program::{Origin, SensorName};
+use crate::mqtt::{BridgeRule, BridgeRules, QoS};
+use crate::program::SensorName;
 use crate::system::command::to_step_action;
-use crate::system::{Action, Command};
-use crate::system::{NodeName, Role, System};
+use crate::system::{Command, NodeName, Role, System};
 use crate::trace::action_text::MarkEffect;
-use crate::trace::{CableFaults, Entry, Event, names};
+use crate::trace::{CableFaults, Entry, Event};
 use crate::world::Snapshot;
 use crate::world::history::ChangeKind;
+use crate::world::reading::recovery::is_start;
 
 /// A bridge may wait 30 seconds before it dials.
 const RECONNECT_TIME: Duration = Duration::from_secs(40);
@@ -42,16 +39,6 @@ pub(crate) enum Support {
 
 impl Support {
     pub(crate) const ALL: [Self; 4] = [Self::Retain, Self::Session, Self::Qos2, Self::Disk];
-
-    /// Its name, and what a system without it has.
-    pub(crate) fn words(self) -> (&'static str, &'static str) {
-        match self {
-            Self::Retain => ("retained messages", "no program sets the retain flag"),
-            Self::Session => ("persistent sessions", "programs and bridges have clean sessions"),
-            Self::Qos2 => ("QoS 2", "messages and rules have QoS 0"),
-            Self::Disk => ("the brokers' disks", "the brokers have no persistence"),
-        }
-    }
 
     /// The system with this support turned off everywhere.
     pub(crate) fn taken_from(self, mut system: System) -> System {
@@ -126,9 +113,6 @@ pub(crate) struct Restart {
     /// The states before it.
     before: Vec<ButtonState>,
     steps: Vec<StepAction>,
-    /// Whether the replay sets some sensors to KO although all were OK. OK is the default, so its
-    /// loss would not show.
-    pub has_other_states: bool,
 }
 
 impl Restart {
@@ -171,14 +155,6 @@ impl Restart {
         }
         steps.sort_by_key(|(at, _)| *at);
         let mut steps: Vec<_> = steps.into_iter().map(|(_, step)| step).collect();
-        let has_other_states = before.iter().all(|state| state.is_ok)
-            && !steps.iter().any(|step| matches!(step, StepAction::Set { .. }));
-        // The middle sensor of each program becomes KO.
-        if has_other_states {
-            for of_program in before.chunk_by_mut(|state, next| state.program == next.program) {
-                of_program[of_program.len() / 2].is_ok = false;
-            }
-        }
         if steps.is_empty() {
             let boards = || system.hosts.iter().map(|host| host.name.to_string());
             steps = boards()
@@ -186,7 +162,7 @@ impl Restart {
                 .chain(boards().map(StepAction::PowerOn))
                 .collect();
         }
-        Self { system: System::clone(&system), before, steps, has_other_states }
+        Self { system: System::clone(&system), before, steps }
     }
 
     /// Simulates the restart without these supports.
@@ -212,58 +188,30 @@ impl Restart {
         Story::play(system, &[(&preparation, &[]), (&restart, &[])], &Focus::default()).await
     }
 
-    /// How many runs [`Self::smallest_loss`] plays at most.
-    pub(crate) const MAX_RUNS: usize = (1 << Support::ALL.len()) - 1;
+    /// Whether the sensor can be clicked in this program.
+    pub(super) fn is_owner(&self, program: &NodeName, sensor: &SensorName) -> bool {
+        self.before.iter().any(|state| state.program == *program && state.sensor == *sensor)
+    }
 
-    /// The fewest supports without which the restart ends with other states than `whole`, the run
-    /// with all supports. None if no state can be lost. Calls `on_run` before each run.
-    pub(crate) async fn smallest_loss(
-        &self,
-        whole: &Story,
-        on_run: impl Fn(),
-    ) -> Result<Option<Vec<Support>>, String> {
-        let subset = |bits: usize| -> Vec<Support> {
-            let numbered = Support::ALL.into_iter().enumerate();
-            numbered
-                .filter(|(index, _)| bits >> index & 1 == 1)
-                .map(|(_, support)| support)
-                .collect()
+    /// The state that the user has last given a sensor which `viewer` shows. Returns `None` unless
+    /// its name tells whose sensor it is.
+    pub(super) fn last_state(&self, viewer: &NodeName, sensor: &SensorName) -> Option<bool> {
+        let namesakes: Vec<_> =
+            self.before.iter().filter(|state| state.sensor == *sensor).collect();
+        let before = match namesakes[..] {
+            [only] => only,
+            _ => namesakes.into_iter().find(|state| state.program == *viewer)?,
         };
-        let mut subsets: Vec<_> = (1..=Self::MAX_RUNS).map(subset).collect();
-        subsets.sort_by_key(Vec::len);
-        for without in subsets {
-            on_run();
-            let story = self.play(&without).await?;
-            if !shown(&story).eq(shown(whole)) {
-                return Ok(Some(without));
+        let last_click = self.steps.iter().rev().find_map(|step| match step {
+            StepAction::Set { program, sensor, ok, .. }
+                if program == before.program.as_str() && *sensor == before.sensor =>
+            {
+                *ok
             }
-        }
-        Ok(None)
+            _ => None,
+        });
+        Some(last_click.unwrap_or(before.is_ok))
     }
-
-    /// Whether a sensor of a program that runs has another state at the end than it was set to.
-    pub(crate) fn loses_state(&self, story: &Story) -> bool {
-        self.before.iter().any(|before| {
-            let last_click = self.steps.iter().rev().find_map(|step| match step {
-                StepAction::Set { program, sensor, ok, .. }
-                    if program == before.program.as_str() && *sensor == before.sensor =>
-                {
-                    *ok
-                }
-                _ => None,
-            });
-            let expected = Some(last_click.unwrap_or(before.is_ok));
-            let Some((_, program)) = story.end.program(&before.program) else { return false };
-            let mut sensors = program.state.own_sensors.iter();
-            program.run.is_alive()
-                && sensors.any(|sensor| sensor.name == before.sensor && sensor.state != expected)
-        })
-    }
-}
-
-/// The states of all sensors, as each program shows them at the end.
-fn shown(story: &Story) -> impl Iterator<Item = Option<bool>> {
-    story.end.programs().flat_map(|(_, program)| program.state.sensors()).map(|sensor| sensor.state)
 }
 
 /// The commands from the last time that nothing was broken, up to the one in the entry `number`.
@@ -287,13 +235,6 @@ fn is_just_after_start(commands: &[&Arc<Entry>], at: Duration) -> bool {
     commands
         .iter()
         .any(|entry| is_start(&entry.event) && (entry.at..entry.at + RESTORE_TIME).contains(&at))
-}
-
-pub(crate) fn is_start(event: &Event) -> bool {
-    matches!(
-        event,
-        Event::Power { on: true, .. } | Event::Node { action: Action::Start | Action::Restart, .. }
-    )
 }
 
 /// The index of the last command before which no part was broken.
@@ -337,72 +278,6 @@ fn step_of(event: &Event, system: &System) -> Option<StepAction> {
         _ => return None,
     };
     to_step_action(&command, system).ok()
-}
-
-/// The topics of the messages that waited for an absent client. A program cannot tell them from
-/// those that came at the moment of its connection.
-fn queued_topics<'a>(story: &'a Story, receiver: &ClientId) -> Vec<&'a Topic> {
-    let mut published = BTreeMap::new();
-    let mut queued = Vec::new();
-    for entry in story.end.entries.since(story.since) {
-        let Event::Broker { board, event } = &entry.event else { continue };
-        match event {
-            broker::Event::Published { message, topic, .. } => {
-                published.insert((board, message), topic);
-            }
-            broker::Event::Queued { message, client, behind: WaitReason::Offline, .. }
-                if client == receiver =>
-            {
-                queued.extend(published.get(&(board, message)));
-            }
-            _ => {}
-        }
-    }
-    queued
-}
-
-/// A sentence for each program that says where its states at the end have come from.
-pub(crate) fn origins(story: &Story) -> Vec<String> {
-    let failure = story.scenes.first().map(|scene| scene.at);
-    let lines = story.end.programs().filter_map(|(_, program)| {
-        let mut groups: BTreeMap<String, Vec<&SensorName>> = BTreeMap::new();
-        let queued = queued_topics(story, &program.setup.facts.session.client_id);
-        for sensor in program.state.sensors() {
-            let origin = match (sensor.origin, &sensor.message) {
-                (None, _) => "unknown, because no message has brought a state".to_owned(),
-                (Some((_, at)), _) if Some(at) < failure => "still in its memory".to_owned(),
-                (Some((Origin::Assumed, _)), _) => {
-                    "by default, because no broker had a state".to_owned()
-                }
-                (_, None) => "still in its memory".to_owned(),
-                (_, Some(message)) => match message.kept {
-                    Some(Kept::Retained) => {
-                        format!("from the retained message on {}", message.topic)
-                    }
-                    Some(Kept::Session) if queued.contains(&&message.topic) => {
-                        format!(
-                            "from a message on {} that was queued in its session",
-                            message.topic
-                        )
-                    }
-                    _ => format!("from a message on {} that was published later", message.topic),
-                },
-            };
-            groups.entry(origin).or_default().push(&sensor.name);
-        }
-        let mut parts: Vec<_> = groups.into_iter().collect();
-        parts.sort_by_key(|(_, sensors)| sensors[0]);
-        let parts: Vec<_> = parts
-            .into_iter()
-            .map(|(origin, sensors)| format!("{} {origin}", list(sensors)))
-            .collect();
-        if parts.is_empty() {
-            return None;
-        }
-        let name = names::part(&story.system, program.name.as_str());
-        Some(format!("{name}: {}.", parts.join("; ")))
-    });
-    lines.collect()
 }
 
 #[cfg(test)]

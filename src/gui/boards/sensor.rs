@@ -171,7 +171,7 @@ impl SensorFace<'_> {
     }
 
     /// Paints the background (grey, a raised button or a pale tile), and as many lines as fit.
-    fn paint(&self, ui: &Ui, response: &Response) {
+    pub(crate) fn paint(&self, ui: &Ui, response: &Response) {
         let painter = ui.painter();
         let palette = theme::palette(ui);
         let rect = response.rect;

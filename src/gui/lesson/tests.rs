@@ -169,20 +169,6 @@ fn no_built_in_goal_needs_toml() {
 }
 
 #[test]
-fn the_dual_board_is_compared_without_a_command() {
-    let mut learner = TestApp::playing("dual-board", PHONE);
-    learner.click_all(&["Menu", "What restores the state?"]);
-    learner.expect(&[
-        "Nothing was restarted yet",
-        "The smallest change that loses a state: no program sets the retain flag.",
-    ]);
-    learner.click_all(&["retained messages", "QoS 2"]);
-    learner.frames(30);
-    learner.expect(&["Messages and rules have QoS 0", "The end is the same."]);
-    assert_eq!(learner.snapshot().commands_done, 0);
-}
-
-#[test]
 fn the_question_stays_visible_on_a_phone_and_a_program_is_no_other_client() {
     let mut learner = TestApp::playing("false-defaults", PHONE);
     learner.click_all(&["Next", "OK"]);

@@ -13,9 +13,9 @@ use super::traffic::Received;
 use crate::gui::style::tokens::space;
 use crate::gui::style::{text, theme};
 use crate::gui::texts::event_text::{self, Level};
-use crate::run::restore_causes::is_start;
 use crate::system::{CableName, HostName, NodeName};
 use crate::world::Snapshot;
+use crate::world::reading::recovery::is_start;
 
 /// One line of a card.
 #[derive(Debug)]

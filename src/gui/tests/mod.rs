@@ -25,6 +25,8 @@ mod table;
 mod teacher;
 mod time;
 mod truth;
+mod why;
+mod why_engines;
 mod words;
 
 use std::sync::Arc;

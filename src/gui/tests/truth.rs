@@ -8,7 +8,6 @@ use egui::Key;
 
 use crate::gui::app::test_app::{LAPTOP, PHONE, TestApp};
 use crate::gui::fixtures::SimLab;
-use crate::gui::widgets::job::Runner;
 use crate::system::Action;
 use crate::trace::{Event, PacketOutcome};
 use crate::world::reading::truth;
@@ -358,37 +357,6 @@ fn the_timeline_shows_the_gap_explains_a_mark_and_goes_back() {
 }
 
 #[test]
-fn why_explains_the_restart_that_has_happened() {
-    let mut app = lab();
-    click_sensor(&mut app, 2);
-    app.click("Restart Card 1 monitor on the map");
-    wait(&mut app, 1);
-    app.click("Why?");
-    assert!(!app.shows_part("A broker sends"));
-    app.click("What came back to each part");
-    app.expect(&[
-        "Card 1 monitor: sensors 1, 2, 3 came from the retained message on sensors/card1.\nA broker sends",
-        "The smallest change that loses a state: no program sets the retain flag.",
-    ]);
-}
-
-#[test]
-fn why_says_that_retained_messages_and_the_session_each_suffice() {
-    let mut app = lab();
-    click_sensor(&mut app, 2);
-    app.select("Global display");
-    app.click("Stop Global display");
-    click_sensor(&mut app, 5);
-    app.click("Start Global display");
-    wait(&mut app, 1);
-    app.click_all(&["Why?", "What came back to each part"]);
-    app.expect(&[
-        "came from the queue of its session",
-        "Retained messages and persistent sessions can each restore the state alone.",
-    ]);
-}
-
-#[test]
 fn the_export_has_the_run_before_a_reset_and_overwrites_nothing() {
     let mut app = lab();
     let folder = tempfile::tempdir().expect("a folder");
@@ -434,24 +402,4 @@ fn a_lost_click_is_named_in_the_header_and_in_the_line_until_the_user_closes_it(
     assert!(!app.shows_part("The displays show the truth"));
     app.click("Close the note about lost states");
     app.expect(&["The displays show the truth"]);
-}
-
-#[test]
-fn why_computes_over_many_frames_and_can_be_closed_meanwhile() {
-    let mut app = lab();
-    Runner::Frames(Duration::ZERO).install(&app.harness.ctx);
-    app.click("Restart Card 1 monitor on the map");
-    wait(&mut app, 1);
-    app.click("Why?");
-    app.expect(&["Simulating this restart: run 1 of at most"]);
-    app.press(Key::Escape);
-    assert!(!app.shows_part("Simulating this restart"));
-
-    app.click("Why?");
-    for _ in 0..5_000 {
-        if app.shows_part("Simulating this restart") {
-            app.frames(1);
-        }
-    }
-    app.expect(&["The smallest change that loses a state: no program sets the retain flag."]);
 }

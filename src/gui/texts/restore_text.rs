@@ -1,54 +1,36 @@
-//! Tells the user what came back after a start of the system, a board or a node, and from where. A
-//! program has no disk, so each state of its sensors comes from a retained message, from the queue
-//! of its session, or from a default.
+//! Tells the user what came back after a start of the system, a board or a node, and from where. It
+//! has the sentences for a [`Recovery`].
 //!
-//! [`Restore::update`] makes one sentence for the line at the bottom of the Lab, such as "Board 1
-//! started: sensors 1, 2 came from a queue." [`Restore::explanation`] answers its *Why?*.
+//! [`Restore::update`] makes the one for the line at the bottom of the Lab, such as "Board 1
+//! started: sensors 1, 2, 3 came from Board 1's disk."
 //!
 //! A `start` is the trace entry with which the parts started.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::names;
 use crate::broker::status::FromDisk;
-use crate::mqtt::Topic;
-use crate::program::sensor::{Kept, StateMessage, list};
-use crate::program::{ConnectionState, Origin, SensorName, SensorState};
-use crate::system::{Action, NodeName};
+use crate::program::sensor::{Kept, list};
+use crate::program::{ConnectionState, SensorName};
+use crate::system::System;
 use crate::text::{capitalized, counted, joined};
-use crate::trace::{Entry, Event, MAX_NOTABLE, PacketEvent};
+use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::world::Snapshot;
+use crate::world::reading::recovery::{
+    KeptAs, MAX_ENTRIES, RECONNECT_TIME, Recovery, RestoredTile, Source, is_started_by, last_start,
+    one_per_sensor,
+};
 use crate::world::snapshot::{BrokerView, HostView, NodeView};
 
 /// More sensors or sessions than these are counted, not named.
 const MAX_SENSORS: usize = 6;
 const MAX_NAMES: usize = 2;
-/// The trace is searched for restored messages for this long after a start, because a bridge may
-/// wait 30 seconds before it connects.
-const RECONNECT_TIME: Duration = Duration::from_secs(35);
-/// That search also ends after so many entries.
-const MAX_ENTRIES: usize = 20_000;
 
-/// Where a state came from after a start.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Source {
-    Session,
-    Retained(Topic),
-    Default,
-}
-
-/// Collects what the last start has restored, until the next command or click.
+/// Follows the last start for the line at the bottom of the Lab.
 #[derive(Debug, Default)]
 pub(crate) struct Restore {
-    /// The command, or the first entry of the trace.
-    start: Option<Arc<Entry>>,
-    /// Where each program got the state of each sensor. This is collected over the snapshots, because a sensor that
-    /// measures soon has a newer state.
-    sources: BTreeMap<(NodeName, SensorName), Source>,
-    /// The time of the last snapshot. Simulated time can go back.
-    now: Duration,
+    recovery: Option<Recovery>,
     pub is_dismissed: bool,
 }
 
@@ -58,221 +40,150 @@ type Started<'a> = Vec<(&'a HostView, &'a NodeView)>;
 fn started_by<'a>(snapshot: &'a Snapshot, start: &Entry) -> Started<'a> {
     let nodes =
         snapshot.hosts.iter().flat_map(|host| host.nodes.iter().map(move |node| (host, node)));
-    let is_started = |host: &HostView, node: &NodeView| match &start.event {
-        Event::Node { node: name, .. } => node.name() == name,
-        Event::Power { board, .. } => host.name == *board,
-        _ => true,
-    };
-    nodes.filter(|(host, node)| node.run().is_alive() && is_started(host, node)).collect()
+    let running = nodes.filter(|(_, node)| node.run().is_alive());
+    running.filter(|(host, node)| is_started_by(start, &host.name, node.name().as_str())).collect()
 }
 
 impl Restore {
     /// Follows the last start in a new snapshot. Returns the entry of that start and one short
-    /// sentence, or `None` if there is nothing to say.
+    /// sentence, or `None` if there is nothing to say, or a command or a click has come since.
     pub(crate) fn update(&mut self, snapshot: &Snapshot) -> Option<(Arc<Entry>, String)> {
-        let start = last_start(snapshot);
-        if start != self.start.as_ref() || snapshot.now < self.now {
-            *self = Self { start: start.cloned(), ..Self::default() };
+        self.follow(snapshot);
+        let recovery = self.recovery.as_ref()?;
+        if !recovery.starts.is_last_action(snapshot) {
+            return None;
         }
-        self.now = snapshot.now;
-        let start = start?;
-        let started = started_by(snapshot, start);
-        let (host, node) = *started.first()?;
-        self.collect(snapshot, start, &started);
-        let disks = Disks::of(snapshot, &started);
-        // The very first start of a system finds empty disks, and gets no sentence.
-        let is_first_start = disks.as_ref().is_none_or(Disks::is_empty)
-            && self.sources.values().all(|source| *source == Source::Default);
-        let subject = match &start.event {
-            Event::Node { .. } => names::part(&snapshot.system, node.name().as_str()),
-            Event::Power { .. } => host.title.clone(),
-            _ if is_first_start => return None,
-            _ => "The system".to_owned(),
-        };
-        let has_program = started.iter().any(|(_, node)| matches!(node, NodeView::Program(_)));
-        let summary = match (self.summary(snapshot), disks) {
-            (Some(states), _) if has_program => states,
-            (_, Some(disks)) => disks.text(),
-            (_, None) => session_text(snapshot, start, node)?,
-        };
-        Some((Arc::clone(start), format!("{subject} started: {summary}.")))
+        let start = &recovery.starts.last;
+        let summary = summary(snapshot, recovery)?;
+        Some((
+            Arc::clone(start),
+            format!("{} started: {summary}.", subject(&snapshot.system, start)),
+        ))
     }
 
-    /// The entry of the start, and some lines: its sentence, what came back to each part, and why.
-    pub(crate) fn explanation(&mut self, snapshot: &Snapshot) -> Option<(Arc<Entry>, String)> {
-        let (start, summary) = self.update(snapshot)?;
-        let started = started_by(snapshot, &start);
-        let mut lines = self.details(snapshot);
-        if let Some(disks) = Disks::of(snapshot, &started) {
-            lines.push(format!("{}{}.", capitalized(&disks.text()), disks.queues(snapshot)));
-        }
-        lines.insert(0, summary);
-        lines.push(self.reasons(&started));
-        Some((start, lines.join("\n")))
+    /// What the last start has brought back, for *Why?*. Later clicks do not change it.
+    pub(crate) fn explanation(&mut self, snapshot: &Snapshot) -> Option<Recovery> {
+        self.follow(snapshot);
+        self.recovery.clone()
     }
 
-    /// One general sentence for each mechanism that had a part in this start.
-    fn reasons(&self, started: &Started<'_>) -> String {
-        let has_source = |fits: fn(&Source) -> bool| self.sources.values().any(fits);
-        let has_broker = |is_persistent: bool| {
-            started.iter().any(|(_, node)| match node {
-                NodeView::Broker(broker) => broker.persistent == is_persistent,
-                NodeView::Program(_) | NodeView::Balancer(_) => false,
-            })
-        };
-        let reasons = [
-            (has_broker(false), "A broker without persistence keeps nothing when it ends."),
-            (
-                has_broker(true),
-                "A broker with persistence keeps its retained messages and sessions on its disk.",
-            ),
-            (
-                has_source(|source| matches!(source, Source::Retained(_))),
-                "A broker sends the retained message of a topic to each new subscription.",
-            ),
-            (
-                has_source(|source| *source == Source::Session),
-                "A persistent session queues the messages that arrive while its client is offline.",
-            ),
-            (
-                has_source(|source| *source == Source::Default),
-                "A program uses a default when no broker has a state for it.",
-            ),
-        ];
-        let reasons = reasons.into_iter().filter(|(applies, _)| *applies);
-        let reasons: Vec<_> = reasons.map(|(_, reason)| reason).collect();
-        if reasons.is_empty() {
-            return "A program has no disk, so it has only what its broker sends it.".to_owned();
-        }
-        reasons.join(" ")
-    }
-
-    /// Notes the sources of the states that have come back since `start`.
-    fn collect(&mut self, snapshot: &Snapshot, start: &Entry, started: &[(&HostView, &NodeView)]) {
-        let is_system_start = !start.event.is_command();
-        for (_, program) in snapshot.programs() {
-            let has_started = started.iter().any(|(_, node)| *node.name() == program.name);
-            for sensor in program.state.sensors() {
-                let is_since_start =
-                    sensor.origin.is_some_and(|(_, at)| is_system_start || at >= start.at);
-                // After the start of a whole system, each sensor is named once: at its own board,
-                // where `of` is `None`. A state from a queue counts even at a program that kept
-                // running.
-                let is_named = has_started && (sensor.of.is_none() || !is_system_start);
-                if is_since_start
-                    && let Some(source) = source(sensor)
-                    && (source == Source::Session || is_named)
-                {
-                    let key = (program.name.clone(), sensor.name.clone());
-                    self.sources.entry(key).or_insert(source);
-                }
+    fn follow(&mut self, snapshot: &Snapshot) {
+        let Some(start) = last_start(snapshot) else { return };
+        match &mut self.recovery {
+            Some(known) if known.starts.last == *start && !known.is_ahead_of(snapshot) => {
+                known.follow(snapshot);
+            }
+            _ => {
+                *self = Self { recovery: Some(Recovery::new(snapshot, start)), is_dismissed: false }
             }
         }
     }
+}
 
-    /// "sensors 1, 2 came from a queue, sensor 4 from defaults". A sensor is listed once: with the
-    /// source at its owner if there is one, and else with that at its first viewer.
-    fn summary(&self, snapshot: &Snapshot) -> Option<String> {
-        let is_owner = |program: &NodeName, sensor: &SensorName| {
-            snapshot.program(program).is_some_and(|(_, view)| {
-                view.state.own_sensors.iter().any(|state| state.name == *sensor)
-            })
-        };
-        let (of_owners, of_viewers): (Vec<_>, Vec<_>) =
-            self.sources.iter().partition(|((program, sensor), _)| is_owner(program, sensor));
-        let mut named: BTreeSet<_> = of_owners.iter().map(|((_, sensor), _)| sensor).collect();
-        // Two boards may each have a sensor with the same name.
-        let has_unique_names = named.len() == of_owners.len();
-        let others = of_viewers.into_iter().filter(|((_, sensor), _)| named.insert(sensor));
-        let mut all: Vec<_> = others.chain(of_owners).collect();
-        all.sort_by_key(|((_, sensor), _)| sensor);
-        let can_name = has_unique_names && all.len() <= MAX_SENSORS;
-        let sources = all.into_iter().map(|((_, sensor), source)| {
-            let from = match source {
-                Source::Session => "a queue",
-                Source::Retained(_) => "retained messages",
-                Source::Default => "defaults",
-            };
-            (sensor, from.to_owned())
-        });
-        came_from(sources, can_name)
-    }
-
-    /// A line for each program: "Card 2 monitor: sensors 1, 2 came from the queue of its session, …".
-    fn details(&self, snapshot: &Snapshot) -> Vec<String> {
-        let lines = snapshot.programs().filter_map(|(_, program)| {
-            let sources = self.sources.iter().filter(|((name, _), _)| *name == program.name);
-            let sources = sources.map(|((_, sensor), source)| {
-                let from = match source {
-                    Source::Session => "the queue of its session".to_owned(),
-                    Source::Retained(topic) => format!("the retained message on {topic}"),
-                    Source::Default => "a default".to_owned(),
-                };
-                (sensor, from)
-            });
-            let name = names::part(&snapshot.system, program.name.as_str());
-            Some(format!("{name}: {}.", came_from(sources, true)?))
-        });
-        lines.collect()
+/// The name of what has started.
+pub(crate) fn subject(system: &System, start: &Entry) -> String {
+    match &start.event {
+        Event::Node { node, .. } => names::part(system, node.as_str()),
+        Event::Power { board, .. } => names::board(system, board.as_str()),
+        _ => "The system".to_owned(),
     }
 }
 
-/// Groups sensors by the words for their source, and only counts them unless `can_name`. `None` if
-/// there are no sensors.
-fn came_from<'a>(
-    sources: impl Iterator<Item = (&'a SensorName, String)>,
-    can_name: bool,
+/// "Board 2's disk".
+pub(crate) fn disk(system: &System, broker: &Endpoint) -> String {
+    format!("{}'s disk", names::endpoint(system, broker))
+}
+
+/// What the last of the starts has brought back.
+fn summary(snapshot: &Snapshot, recovery: &Recovery) -> Option<String> {
+    let start = &recovery.starts.last;
+    let is_of_system = recovery.starts.is_of_system();
+    let started = started_by(snapshot, start);
+    let (_, first_node) = *started.first()?;
+    // After the start of a whole system, each sensor is named at its own board. A state from a queue
+    // counts even at a program that kept running.
+    let tiles = one_per_sensor(recovery.tiles().filter(|tile| {
+        if started.iter().any(|(_, node)| *node.name() == tile.program) {
+            return tile.is_own() || !is_of_system;
+        }
+        tile.is_from_queue() && tile.sensor.origin.is_some_and(|(_, at)| at >= start.at)
+    }));
+    let disks = Disks::of(snapshot, &started);
+    // The very first start of a system finds empty disks, and gets no sentence.
+    let was_kept =
+        |tile: &&RestoredTile| matches!(tile.source, Source::Disk(..) | Source::Broker(..));
+    if is_of_system && disks.as_ref().is_none_or(Disks::is_empty) && !tiles.iter().any(was_kept) {
+        return None;
+    }
+    let has_program = started.iter().any(|(_, node)| matches!(node, NodeView::Program(_)));
+    let states = sources(&snapshot.system, tiles.iter().copied()).filter(|_| has_program);
+    let names_disk = tiles.iter().any(|tile| tile.is_from_disk());
+    match (states, disks) {
+        (Some(states), Some(disks)) if !names_disk && !disks.is_empty() => {
+            Some(format!("{states}; {}", disks.text()))
+        }
+        (Some(states), _) => Some(states),
+        (None, Some(disks)) => Some(disks.text()),
+        (None, None) => session_text(snapshot, start, first_node),
+    }
+}
+
+/// A sentence about what no tile shows: the disks, if no state came from them, or the messages of a
+/// program without sensors.
+pub(crate) fn remark(snapshot: &Snapshot, recovery: &Recovery) -> Option<String> {
+    if recovery.tiles().any(RestoredTile::is_from_disk) {
+        return None;
+    }
+    let started: Started<'_> =
+        recovery.starts.all().flat_map(|start| started_by(snapshot, start)).collect();
+    if let Some(disks) = Disks::of(snapshot, &started) {
+        return Some(format!("{}{}.", capitalized(&disks.text()), disks.queues(snapshot)));
+    }
+    if recovery.tiles().next().is_some() {
+        return None;
+    }
+    let (_, node) = started.last()?;
+    let received = session_text(snapshot, &recovery.starts.last, node)?;
+    Some(format!("A program has no disk, so it has only what its broker sends: {received}."))
+}
+
+/// "sensors 1, 2 came from a queue, sensor 4 from defaults". Returns `None` if none of the states
+/// has come back.
+pub(crate) fn sources<'a>(
+    system: &System,
+    tiles: impl Iterator<Item = &'a RestoredTile> + Clone,
 ) -> Option<String> {
+    let disks = tiles.clone().filter_map(|tile| match &tile.source {
+        Source::Disk(broker, _) => Some(broker),
+        _ => None,
+    });
+    let has_many_disks = disks.collect::<BTreeSet<_>>().len() > 1;
     let mut groups: Vec<(String, Vec<&SensorName>)> = Vec::new();
-    for (sensor, from) in sources {
+    for tile in tiles {
+        let from = match &tile.source {
+            Source::Disk(..) if has_many_disks => "the brokers' disks".to_owned(),
+            Source::Disk(broker, _) => disk(system, broker),
+            Source::Broker(_, KeptAs::Retained) => "retained messages".to_owned(),
+            Source::Broker(broker, KeptAs::Unknown) => names::broker(system, broker),
+            Source::Broker(..) => "a queue".to_owned(),
+            Source::Publisher(_) => "new messages".to_owned(),
+            Source::Default => "defaults".to_owned(),
+            Source::Memory | Source::Changed | Source::Missing | Source::Untraced => continue,
+        };
         match groups.iter_mut().find(|(known, _)| *known == from) {
-            Some((_, sensors)) => sensors.push(sensor),
-            None => groups.push((from, vec![sensor])),
+            Some((_, sensors)) => sensors.push(&tile.sensor.name),
+            None => groups.push((from, vec![&tile.sensor.name])),
         }
     }
+    let all: Vec<_> = groups.iter().flat_map(|(_, sensors)| sensors).collect();
+    // Two boards may each have a sensor with the same name.
+    let can_name =
+        all.len() <= MAX_SENSORS && all.iter().collect::<BTreeSet<_>>().len() == all.len();
     let parts = groups.into_iter().enumerate().map(|(index, (from, sensors))| {
         let names = if can_name { list(sensors) } else { counted(sensors.len(), "state") };
         format!("{names} {}from {from}", if index == 0 { "came " } else { "" })
     });
     parts.reduce(|text, part| format!("{text}, {part}"))
-}
-
-/// The last start, unless a command or a click came after it.
-fn last_start(snapshot: &Snapshot) -> Option<&Arc<Entry>> {
-    let trace = &snapshot.trace;
-    let command = trace
-        .iter()
-        .rev()
-        .find(|entry| entry.event.is_command() || matches!(entry.event, Event::Fresh));
-    let start = match command.map(|entry| &entry.event) {
-        // A full trace may have forgotten its first entry.
-        None if trace.len() >= MAX_NOTABLE => None,
-        None => trace.front(),
-        Some(
-            Event::Fresh
-            | Event::Power { on: true, .. }
-            | Event::Node { action: Action::Start | Action::Restart, .. },
-        ) => command,
-        Some(_) => None,
-    }?;
-    let mut sensors = snapshot.programs().flat_map(|(_, program)| &program.state.own_sensors);
-    let is_clicked_later = |sensor: &SensorState| match sensor.origin {
-        Some((Origin::Clicked, at)) => at > start.at,
-        _ => false,
-    };
-    if sensors.any(is_clicked_later) { None } else { Some(start) }
-}
-
-/// Where a sensor's present state came from; `None` if it is neither restored nor a default.
-fn source(sensor: &SensorState) -> Option<Source> {
-    match &sensor.message {
-        Some(StateMessage { topic, kept: Some(Kept::Retained), .. }) => {
-            Some(Source::Retained(topic.clone()))
-        }
-        Some(StateMessage { kept: Some(Kept::Session), .. }) => Some(Source::Session),
-        _ if matches!(sensor.origin, Some((Origin::Assumed, _))) => Some(Source::Default),
-        _ => None,
-    }
 }
 
 /// What the started brokers have read from their disks.
@@ -388,14 +299,10 @@ pub(crate) fn kept_messages<'a>(
 mod tests {
     use super::*;
     use crate::gui::fixtures::SimLab;
-    use crate::system::Command;
+    use crate::system::{Action, Command, NodeName};
 
     fn sentence(lab: &mut SimLab) -> String {
         Restore::default().update(&lab.snapshot()).map(|(_, text)| text).unwrap_or_default()
-    }
-
-    fn details(lab: &mut SimLab) -> String {
-        Restore::default().explanation(&lab.snapshot()).map(|(_, text)| text).unwrap_or_default()
     }
 
     #[test]
@@ -412,13 +319,6 @@ mod tests {
             sentence(lab.act("card2_monitor", Action::Start)),
             "Card 2 monitor started: sensors 1, 2, 3 came from a queue, sensors 4, 5, 6 from retained messages."
         );
-        assert_eq!(
-            details(&mut lab).lines().nth(1),
-            Some(
-                "Card 2 monitor: sensors 1, 2, 3 came from the queue of its session, \
-                 sensors 4, 5, 6 from the retained message on sensors/all."
-            )
-        );
     }
 
     #[test]
@@ -427,7 +327,7 @@ mod tests {
         lab.act("global_display", Action::Kill).click("card2_monitor", 5).power("board2", false);
         assert_eq!(
             sentence(lab.power("board2", true)),
-            "Board 2 started: sensors 1, 2, 3, 4, 5, 6 came from retained messages."
+            "Board 2 started: sensors 1, 2, 3, 4, 5, 6 came from Board 2's disk."
         );
     }
 
@@ -437,13 +337,7 @@ mod tests {
         lab.cut("bridge_to_broker1").click("card1_monitor", 1).power("board1", false);
         assert_eq!(
             sentence(lab.power("board1", true)),
-            "Board 1 started: sensors 1, 2, 3 came from retained messages."
-        );
-        assert_eq!(
-            details(&mut lab).lines().nth(2),
-            Some(
-                "The disk had 2 retained messages and 2 sessions, with 1 message queued for bridge_to_broker1."
-            )
+            "Board 1 started: sensors 1, 2, 3 came from Board 1's disk."
         );
         assert_eq!(
             sentence(lab.act("board1", Action::Restart)),

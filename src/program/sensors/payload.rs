@@ -99,7 +99,7 @@ pub(crate) fn parse(
 }
 
 /// As [`parse`], for a payload that may be from a device. A sensor that has failed gets the value [`FAILED`].
-pub(super) fn parse_with_failures(
+pub(crate) fn parse_with_failures(
     payload: &[u8],
     topic: &SensorTopic,
     sensors: &[Sensor],

@@ -24,7 +24,7 @@ impl Sensor {
     }
 
     /// Lets a window show a value.
-    pub(in crate::program) fn show(
+    pub(crate) fn show(
         &self,
         shown: &mut SensorState,
         value: &Value,

@@ -12,6 +12,7 @@ pub(crate) mod follower;
 pub(crate) mod handshake;
 pub(crate) mod lost_states;
 pub(crate) mod pending;
+pub(crate) mod recovery;
 mod stale_states;
 mod takeovers;
 pub(crate) mod truth;

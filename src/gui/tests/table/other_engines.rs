@@ -18,7 +18,7 @@ use crate::world::snapshot::{BridgeState, CableState};
 use crate::world::{RunningWorld, Snapshot};
 
 /// The program that starts the brokers. `cargo test --tests` builds it beside this test's folder.
-fn built_program() -> PathBuf {
+pub(in crate::gui::tests) fn built_program() -> PathBuf {
     let test = std::env::current_exe().expect("the test's own file");
     let folder = test.ancestors().nth(2).expect("cargo's folder");
     folder.join("twinboard").with_extension(std::env::consts::EXE_EXTENSION)

@@ -1,0 +1,120 @@
+//! Shows the dialog that explains why the sensors have their states back after a restart. Its
+//! [`picture`] has what has really happened. Its [`table`] has what would have been lost without
+//! each feature: that is simulated in copies, and leaves the running system alone.
+
+mod picture;
+mod rows;
+mod table;
+
+use egui::{Key, Label, Ui, vec2};
+
+use self::table::Table;
+use crate::conf::Engine;
+use crate::gui::context::clock::Clock;
+use crate::gui::style::theme;
+use crate::gui::texts::restore_text;
+use crate::gui::widgets::dialog;
+use crate::system::System;
+use crate::text::{counted, joined};
+use crate::world::Snapshot;
+use crate::world::reading::recovery::Recovery;
+
+pub(crate) const TITLE: &str = "What restores the state?";
+/// The title counts the started parts if there are more than these.
+const MAX_NAMES: usize = 2;
+
+#[derive(Debug)]
+pub(crate) struct WhyRestore {
+    title: String,
+    /// None if the trace has forgotten the last start.
+    recovery: Option<Recovery>,
+    cards: Vec<rows::Card>,
+    /// What no arrow shows, such as a disk from which no tile has its state.
+    remark: Option<String>,
+    clock: Clock,
+    /// None if this system's restart cannot be repeated in a simulation.
+    table: Option<Table>,
+}
+
+impl WhyRestore {
+    /// Whether a restart of this system is worth repeating. That needs sensors that change only by
+    /// a click. Those of the kind `sensors` may change by themselves, so two runs would always
+    /// differ.
+    pub(crate) fn fits(system: &System) -> bool {
+        let mut with_buttons = system
+            .programs()
+            .filter(|(.., program)| program.setup.facts.buttons().next().is_some());
+        with_buttons.any(|(.., program)| program.setup.kind.name != "sensors")
+    }
+
+    /// Opens the dialog about the last start.
+    pub(crate) fn new(snapshot: &Snapshot, recovery: Option<Recovery>) -> Self {
+        let system = &snapshot.system;
+        let mut engines = system.brokers().map(|(.., broker)| &broker.engine);
+        let can_simulate = Self::fits(system)
+            && engines.all(|engine| matches!(engine, Engine::Native | Engine::Mosquitto));
+        let start = recovery.as_ref().map(|recovery| &*recovery.starts.last);
+        let mut dialog = Self {
+            title: recovery.as_ref().map_or(TITLE.to_owned(), |recovery| title(system, recovery)),
+            table: if can_simulate { Some(Table::new(snapshot, start)) } else { None },
+            recovery,
+            cards: Vec::new(),
+            remark: Some("The trace no longer has the last start.".to_owned()),
+            clock: Clock::new(snapshot),
+        };
+        dialog.follow(snapshot);
+        dialog
+    }
+
+    /// Adds the states that have come back while the dialog is open.
+    pub(crate) fn follow(&mut self, snapshot: &Snapshot) {
+        let Some(recovery) = &mut self.recovery else { return };
+        recovery.follow(snapshot);
+        self.cards = rows::cards(&snapshot.system, recovery);
+        self.remark = restore_text::remark(snapshot, recovery);
+    }
+
+    /// Returns whether it stays open.
+    pub(crate) fn show(&mut self, ui: &Ui) -> bool {
+        let content = |ui: &mut Ui| {
+            scroll_with_keys(ui);
+            picture::show(ui, &self.cards, self.clock);
+            if let Some(remark) = &self.remark {
+                ui.add(Label::new(remark).wrap());
+            }
+            if let Some(table) = &mut self.table {
+                table.show(ui);
+            }
+        };
+        !dialog::show(ui, &self.title, dialog::LARGE, |ui| dialog::scrolled(ui, 0.0, content))
+            .is_closed
+    }
+}
+
+fn title(system: &System, recovery: &Recovery) -> String {
+    let parts: Vec<_> =
+        recovery.starts.all().map(|start| restore_text::subject(system, start)).collect();
+    let parts =
+        if parts.len() > MAX_NAMES { counted(parts.len(), "part") } else { joined(parts, "and") };
+    if recovery.tiles().next().is_none() {
+        return format!("{parts} started. What came back?");
+    }
+    format!("{parts} started. Where did each state come from?")
+}
+
+/// The picture of a large system is higher than the screen, and has no widget that Tab could reach.
+fn scroll_with_keys(ui: &Ui) {
+    let line = theme::sizes(ui).control;
+    let page = ui.clip_rect().height() - line;
+    let keys = [
+        (Key::ArrowUp, line),
+        (Key::ArrowDown, -line),
+        (Key::PageUp, page),
+        (Key::PageDown, -page),
+    ];
+    for (key, distance) in keys {
+        if ui.input(|input| input.key_pressed(key)) {
+            ui.scroll_with_delta(vec2(0.0, distance));
+        }
+    }
+}

@@ -1,0 +1,206 @@
+//! Shows what a restart would have lost without each [`Support`], in one row for each. A job
+//! simulates that and puts it into words, so a frame only paints them.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use egui::{Color32, Label, Rect, Stroke, Ui, Vec2, vec2};
+
+use crate::gui::style::theme;
+use crate::gui::style::tokens::{NARROW, radius, space};
+use crate::gui::texts::{names, restore_text};
+use crate::gui::widgets::job::{self, Job};
+use crate::gui::widgets::{controls, dialog};
+use crate::program::sensor::list;
+use crate::run::restore_causes::{Restart, Support};
+use crate::run::restore_losses::{self, Conclusion, LostState, Replacement, Variant};
+use crate::system::System;
+use crate::text::{capitalized, counted, joined};
+use crate::trace::Entry;
+use crate::world::Snapshot;
+
+/// More lost sensors than these are counted, not named.
+const MAX_SENSORS: usize = 3;
+/// The widths of the first two columns, in font sizes.
+const CHANGE_WIDTH: f32 = 14.0;
+const RESULT_WIDTH: f32 = 10.5;
+
+#[derive(Debug)]
+pub(super) struct Table {
+    heading: String,
+    job: Option<Job<Result<Content, String>>>,
+    content: Option<Result<Content, String>>,
+}
+
+#[derive(Debug)]
+struct Content {
+    rows: Vec<Row>,
+    conclusion: Option<String>,
+}
+
+#[derive(Debug)]
+struct Row {
+    change: String,
+    result: String,
+    is_loss: bool,
+    reason: String,
+}
+
+impl Table {
+    /// The table about the restart that has ended with `start`. If that is not a command, it is
+    /// about a power failure of all boards.
+    pub(super) fn new(snapshot: &Snapshot, start: Option<&Entry>) -> Self {
+        let command = start.filter(|start| start.event.is_command());
+        let subject =
+            if command.is_some() { "The same restart" } else { "A power failure of all boards" };
+        let restart = Restart::of(snapshot, command.map_or(0, |command| command.number));
+        Self {
+            heading: format!("{subject}, simulated with one feature less"),
+            job: Some(Job::new(simulate(restart, Arc::clone(&snapshot.system)))),
+            content: None,
+        }
+    }
+
+    pub(super) fn show(&mut self, ui: &mut Ui) {
+        if let Some(content) = job::take_result(&mut self.job, ui.ctx()) {
+            self.content = Some(content);
+        }
+        // With A+, the screen has no height to spare.
+        let padding = if theme::is_enlarged(ui.ctx()) { 2.0 } else { radius::S };
+        ui.add_space(padding);
+        ui.add(Label::new(theme::bold(&self.heading)).wrap());
+        let content = match &self.content {
+            Some(Ok(content)) => content,
+            Some(Err(why)) => return dialog::error(ui, why),
+            None => return job::show_progress(ui, "Simulating this restart…"),
+        };
+        ui.scope(|ui| {
+            ui.spacing_mut().item_spacing.y = 0.0;
+            for row in &content.rows {
+                row.show(ui, padding);
+            }
+        });
+        if let Some(conclusion) = &content.conclusion {
+            ui.add(Label::new(theme::bold(conclusion)).wrap());
+        }
+    }
+}
+
+async fn simulate(restart: Restart, system: Arc<System>) -> Result<Content, String> {
+    let (variants, conclusion) = restore_losses::examine(&restart).await?;
+    let rows = variants.iter().map(|variant| Row::new(&system, variant, &conclusion)).collect();
+    Ok(Content { rows, conclusion: conclusion_text(&conclusion) })
+}
+
+impl Row {
+    fn new(system: &System, variant: &Variant, conclusion: &Conclusion) -> Self {
+        let change = match variant.without {
+            Support::Qos2 => "With QoS 0".to_owned(),
+            support => format!("Without {}", name(support)),
+        };
+        if let Some(first) = variant.lost.first() {
+            let result = format!("{} lost", sensors(&variant.lost));
+            return Self {
+                change,
+                result,
+                is_loss: true,
+                reason: loss_text(system, first, &variant.lost),
+            };
+        }
+        let result = match conclusion {
+            Conclusion::LosesAlready(_) => "nothing more lost",
+            _ => "nothing lost",
+        };
+        let reason = match restore_text::sources(system, variant.other_sources.iter()) {
+            Some(sources) => format!("{}.", capitalized(&sources)),
+            None => "The sources are the same.".to_owned(),
+        };
+        Self { change, result: result.to_owned(), is_loss: false, reason }
+    }
+
+    /// Shows the three cells side by side. On a phone, the reason is below the other two.
+    fn show(&self, ui: &mut Ui, padding: f32) {
+        let palette = theme::palette(ui);
+        let sizes = theme::sizes(ui);
+        let width = ui.available_width();
+        let result_left = sizes.text * CHANGE_WIDTH;
+        let cell = |text: &str, font, width| {
+            ui.painter().layout(text.to_owned(), font, Color32::PLACEHOLDER, width)
+        };
+        let change = cell(&self.change, sizes.font(), result_left);
+        let result = cell(&self.result, sizes.small_font(), sizes.text * RESULT_WIDTH - space::L);
+        let first_height = change.size().y.max(result.size().y);
+        let reason_at = if ui.ctx().content_rect().width() < NARROW {
+            vec2(0.0, first_height + 2.0)
+        } else {
+            vec2(result_left + sizes.text * RESULT_WIDTH, 0.0)
+        };
+        let reason = cell(&self.reason, sizes.font(), width - reason_at.x);
+        let height = first_height.max(reason_at.y + reason.size().y) + 2.0 * padding;
+        let (id, rect) = ui.allocate_space(vec2(width, height));
+        let label = format!("{}: {}. {}", self.change, self.result, self.reason);
+        controls::name_painted(ui, id, rect, &label);
+
+        let painter = ui.painter();
+        painter.hline(rect.x_range(), rect.top(), Stroke::new(1.0, palette.edge));
+        let corner = rect.min + Vec2::DOWN * padding;
+        painter.galley(corner, change, palette.text);
+        painter.galley(corner + reason_at, reason, palette.weak);
+        let (colour, fill) = if self.is_loss {
+            (palette.bad, palette.bad_fill)
+        } else {
+            (palette.good, palette.good_fill)
+        };
+        let margin = vec2(radius::S, 1.0);
+        let badge =
+            Rect::from_min_size(corner + vec2(result_left, 0.0), result.size() + 2.0 * margin);
+        painter.rect_filled(badge, radius::S, fill);
+        painter.galley(badge.min + margin, result, colour);
+    }
+}
+
+fn name(support: Support) -> &'static str {
+    match support {
+        Support::Retain => "retained messages",
+        Support::Session => "persistent sessions",
+        Support::Qos2 => "QoS 2",
+        Support::Disk => "the brokers' disks",
+    }
+}
+
+/// "sensors 4, 5, 6", or "6 states".
+fn sensors(lost: &[LostState]) -> String {
+    let sensors: BTreeSet<_> = lost.iter().map(|state| &state.sensor).collect();
+    if sensors.len() > MAX_SENSORS { counted(sensors.len(), "state") } else { list(sensors) }
+}
+
+/// What the programs show in place of the lost states. It tells only the kind of the `first` loss,
+/// from which the others usually follow.
+fn loss_text(system: &System, first: &LostState, all: &[LostState]) -> String {
+    let alike = all.iter().filter(|state| state.replacement == first.replacement);
+    let programs: BTreeSet<_> = alike.map(|state| &state.program).collect();
+    let subject = match programs.len() {
+        1 => names::part(system, first.program.as_str()),
+        count => counted(count, "program"),
+    };
+    match first.replacement {
+        Replacement::Default => format!("{subject} started with defaults."),
+        Replacement::Nothing => format!("{subject} received no state."),
+        Replacement::WrongState => format!("{subject} showed a wrong state."),
+    }
+}
+
+fn conclusion_text(conclusion: &Conclusion) -> Option<String> {
+    Some(match conclusion {
+        Conclusion::OneMatters => return None,
+        Conclusion::LosesAlready(lost) => {
+            format!("The simulated restart loses {} even without a change.", sensors(lost))
+        }
+        Conclusion::MatterTogether(supports) => format!(
+            "A state is lost if {} are {} missing.",
+            joined(supports.iter().copied().map(name), "and"),
+            if supports.len() == 2 { "both" } else { "all" }
+        ),
+        Conclusion::NoneMatters => "Even without all four features, no state is lost.".to_owned(),
+    })
+}
