@@ -269,6 +269,7 @@ impl Lab {
             self.split.is_large = false;
         }
         if let Some(dialog) = &mut self.why_restore {
+            dialog.follow(cx);
             let stays_open = dialog.show(ui);
             if !stays_open {
                 self.why_restore = None;
