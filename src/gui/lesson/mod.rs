@@ -306,7 +306,7 @@ impl LessonPage {
             Purpose::Otherwise(title) => {
                 let Some(Run { story, .. }) = &self.page.run else { return };
                 let titles = ["As in the question", &title];
-                let comparison = Comparison::new(titles, [story, &run.story], |_| Vec::new());
+                let comparison = Comparison::new(titles, [story, &run.story]);
                 self.page.otherwise = Some((run, comparison));
             }
         }

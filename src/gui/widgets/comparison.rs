@@ -1,7 +1,6 @@
-//! Shows how two simulated runs of a system differ, for *What if…?* in lessons and for the dialog
-//! about a restart. Their [stories](crate::run::story) stand side by side, or one below the other
-//! on a phone, and the scenes that only one of them has are marked. The scenes of the second story
-//! appear one by one.
+//! Shows how two simulated runs of a system differ, for *What if…?* in lessons. Their
+//! [stories](crate::run::story) stand side by side, or one below the other on a phone, and the
+//! scenes that only one of them has are marked. The scenes of the second story appear one by one.
 
 use egui::{Color32, Label, RichText, Sense, Stroke, Ui, vec2};
 
@@ -35,16 +34,10 @@ struct Side {
     scenes: Vec<(Scene, bool)>,
     /// The final states in which this run differs from the other, in words.
     states: Vec<String>,
-    remarks: Vec<String>,
 }
 
 impl Comparison {
-    /// `remarks` has the sentences below a story.
-    pub(crate) fn new(
-        titles: [&str; 2],
-        stories: [&Story; 2],
-        remarks: fn(&Story) -> Vec<String>,
-    ) -> Self {
+    pub(crate) fn new(titles: [&str; 2], stories: [&Story; 2]) -> Self {
         let sides = [0, 1].map(|at| {
             let story = stories[at];
             let other = stories[1 - at];
@@ -52,7 +45,6 @@ impl Comparison {
                 title: titles[at].to_owned(),
                 scenes: story.scenes.iter().cloned().zip(story.unmatched_scenes(other)).collect(),
                 states: story.differing_states(other),
-                remarks: remarks(story),
             }
         });
         Self { sides, age: 0.0, shows_all: false }
@@ -150,9 +142,6 @@ impl Side {
         };
         let end = Label::new(end).wrap();
         theme::strip(palette.accent_fill).show(ui, |ui| ui.add(end));
-        for remark in &self.remarks {
-            ui.add(Label::new(remark).wrap());
-        }
     }
 }
 
@@ -197,7 +186,7 @@ mod tests {
         let other = loaded.variant(part - 1, change).expect("a change");
         let stories = [&loaded, &other]
             .map(|loaded| crate::run::slices::finish(loaded.story(part)).expect("a run"));
-        Comparison::new(["", ""], stories.each_ref(), |_| Vec::new()).sides
+        Comparison::new(["", ""], stories.each_ref()).sides
     }
 
     #[test]
