@@ -11,7 +11,6 @@ use super::{ExpectationReport, Report, html};
 use crate::compat::markers::cause_note;
 use crate::run::trials::{Grade, Outcome, Results, TestRuling, Trial};
 use crate::text::{brief, counted, visible};
-use crate::verdict::account::Account;
 
 /// What the client does, and the outcomes so far. Later calls only add lines.
 pub(crate) fn lines(results: &Results) -> Vec<String> {
@@ -100,7 +99,7 @@ pub(crate) fn report(run: Report, results: &Results) -> Report {
 }
 
 pub(crate) fn page(report: &Report, results: &Results, offset: UtcOffset) -> String {
-    html::page_with(report, &Account::default(), results.ruling().words(), offset)
+    html::page_with(report, None, results.ruling().words(), offset)
 }
 
 /// A case for the first connection, and one for each of the `chosen` trials.

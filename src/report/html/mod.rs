@@ -25,18 +25,22 @@ const STYLE: &str = include_str!("style.css");
 
 /// The whole file. `offset` is the distance of local time from UTC.
 pub fn page(report: &Report, offset: UtcOffset) -> String {
-    page_of_run(report, &Account::default(), offset)
+    page_with(report, None, passed_or_failed(report), offset)
 }
 
 /// The [`page`], with what each subscriber got.
 pub(crate) fn page_of_run(report: &Report, account: &Account, offset: UtcOffset) -> String {
-    page_with(report, account, if report.passed { "passed" } else { "failed" }, offset)
+    page_with(report, Some(account), passed_or_failed(report), offset)
+}
+
+fn passed_or_failed(report: &Report) -> &'static str {
+    if report.passed { "passed" } else { "failed" }
 }
 
 /// The [`page`], with `verdict` in place of the word "passed" or "failed".
 pub(super) fn page_with(
     report: &Report,
-    account: &Account,
+    account: Option<&Account>,
     verdict: &str,
     offset: UtcOffset,
 ) -> String {
@@ -53,7 +57,9 @@ pub(super) fn page_with(
     );
     page.head(report, title, verdict, offset);
     page.counts(&report.verdict, account);
-    page.account(account);
+    if let Some(account) = account {
+        page.account(account);
+    }
     page.breaches(&report.verdict);
     page.expectations(report);
     if let Some(detail) = &report.detail {
@@ -104,8 +110,9 @@ impl Page {
         );
     }
 
-    /// A tile for each count of messages.
-    fn counts(&mut self, verdict: &VerdictReport, account: &Account) {
+    /// A tile for each count of messages. Without an account, the verdict's counts of single hops
+    /// show the losses and duplicates that MQTT allows.
+    fn counts(&mut self, verdict: &VerdictReport, account: Option<&Account>) {
         let counts = &verdict.counts;
         let always = [
             (counts.published, "published", ""),
@@ -117,10 +124,19 @@ impl Page {
             (counts.forgot, "sessions forgotten", "bad"),
             (counts.looped, "in a loop", "bad"),
         ];
-        let if_any = Outcome::ALL.map(|outcome| {
-            let class = if Outcome::WARNINGS.contains(&outcome) { "warn" } else { "" };
-            (account.count(outcome), outcome.words(), class)
-        });
+        let if_any = match account {
+            Some(account) => Outcome::ALL.map(|outcome| {
+                let class = if Outcome::WARNINGS.contains(&outcome) { "warn" } else { "" };
+                (account.count(outcome), outcome.words(), class)
+            }),
+            None => [
+                (counts.waiting, "waiting", ""),
+                (counts.dropped, "dropped", ""),
+                (counts.repeats, "duplicates with QoS 1", ""),
+                (counts.sent_as_retained, "retained messages sent again", ""),
+                (counts.lost_on_the_way, "lost with QoS 0", ""),
+            ],
+        };
         self.text += "<ul class=\"tiles\">\n";
         let if_any = if_any.into_iter().filter(|(count, ..)| *count > 0);
         for (count, name, class) in always.into_iter().chain(if_any) {

@@ -186,3 +186,24 @@ fn a_control_character_of_a_client_starts_no_line_in_any_report() {
         }
     }
 }
+
+#[test]
+fn a_page_without_an_account_counts_what_mqtt_allows() {
+    let mut report = report();
+    let counts = &mut report.verdict.counts;
+    counts.waiting = 1;
+    counts.dropped = 2;
+    counts.repeats = 3;
+    counts.sent_as_retained = 4;
+    counts.lost_on_the_way = 5;
+    let page = page(&report, UtcOffset::UTC);
+    for tile in [
+        "<b>1</b> waiting",
+        "<b>2</b> dropped",
+        "<b>3</b> duplicates with QoS 1",
+        "<b>4</b> retained messages sent again",
+        "<b>5</b> lost with QoS 0",
+    ] {
+        assert!(page.contains(tile), "{tile}");
+    }
+}
