@@ -150,7 +150,6 @@ impl Trace {
         // No packet follows a complete trace, so enough time passes for missing ones to be lost.
         let extra_time = if is_complete { 2 * LOST_AFTER } else { Duration::ZERO };
         ledger.advance_time(ledger.now() + extra_time);
-        let account = ledger.final_account();
         if let Some(number) = self.path {
             let Some(path) = message_path::text(&ledger, MessageKey(number), offset) else {
                 bail!("there is no message {number}: --paths lists the numbers");
@@ -165,6 +164,7 @@ impl Trace {
             }
         }
         let Some(verdict) = verdict else { return Ok(ExitCode::SUCCESS) };
+        let account = ledger.final_account();
         out.write_all(verdict.text_with(&account, terminal::width()).as_bytes())?;
         Ok(exit_code(verdict.ruling))
     }

@@ -181,7 +181,7 @@ impl WorldRecord {
         notes.extend(remarks.map(cause_note));
         notes.extend(snapshot.connection_causes(&self.ledger.diagnoses()).iter().map(cause_note));
         // The snapshot's account may be older than its programs' numbers.
-        if !snapshot.unpublished_numbers(&self.account).is_empty() {
+        if self.ledger.keeps_account() && !snapshot.unpublished_numbers(&self.account).is_empty() {
             let unpublished = snapshot.unpublished_numbers(&self.ledger.account());
             notes.extend(unpublished.iter().map(|numbers| cause_note(numbers.sentence())));
         }

@@ -122,15 +122,17 @@ impl Demos {
     pub(super) fn notice(&self, snapshot: &Snapshot, verdict: &str) -> Option<Notice> {
         let demo = self.demo.as_ref()?;
         let sentence = demo.sentence.clone();
-        let exceptions = account::sentences(
-            &snapshot.system,
-            &snapshot.lab.account,
-            &Outcome::WARNINGS,
-            account::FEW,
-        );
+        let exceptions = || {
+            account::sentences(
+                &snapshot.system,
+                &snapshot.lab.account,
+                &Outcome::WARNINGS,
+                account::FEW,
+            )
+        };
         let notice = match &demo.problem {
             Some(problem) => {
-                let exceptions = exceptions.map(|text| text + " ").unwrap_or_default();
+                let exceptions = exceptions().map(|text| text + " ").unwrap_or_default();
                 let text = format!(
                     "{problem}. {exceptions}If you have changed the files, click \"Reset\" and \
                      play it again."
@@ -145,7 +147,7 @@ impl Demos {
                 let last =
                     if has_sentences(demo.script.steps()) { sentence } else { counts(snapshot) };
                 // The script's last sentence may claim what a changed setting has made false.
-                let last = exceptions.unwrap_or(last);
+                let last = exceptions().unwrap_or(last);
                 Notice::new(Level::Normal, format!("{last} Result: {verdict}.").trim_start())
                     .titled("The demo is over.")
             }

@@ -207,3 +207,20 @@ fn jobs_that_a_stopped_worker_has_not_processed_are_not_called_none_lost() {
         &format!("{left} never processed"),
     ]);
 }
+
+#[test]
+fn a_world_without_an_account_gives_the_same_verdict() {
+    let mut folder = Folder::builtin("counting").expect("built in");
+    folder.files.get_mut("board1.conf").expect("a file").push_str("cleansession true\n");
+    let keeping = SimLab::of(&folder);
+    let mut skipping = keeping.clone();
+    skipping.0.skip_account();
+    let [kept, skipped] = [keeping, skipping].map(|mut lab| {
+        let publish = || Command::Publish { program: program("counter"), count: 1 };
+        lab.execute(publish()).cut("bridge_to_broker2").execute(publish());
+        lab.mend("bridge_to_broker2").execute(publish()).execute(Command::Judge).snapshot()
+    });
+    assert_eq!((kept.lab.account.published, skipped.lab.account.published), (3, 0));
+    assert_eq!(kept.verdict.counts, skipped.verdict.counts);
+    assert_eq!(kept.verdict.notes, skipped.verdict.notes);
+}

@@ -75,6 +75,7 @@ pub fn attempt_unless(
     steps: Vec<Step>,
 ) -> Option<Attempt> {
     let mut world = World::new(Arc::clone(system), seed).expect("the system can be simulated");
+    world.skip_account();
     let mut claims = FalseClaims::default();
     for step in &steps {
         let at = step.at.unwrap_or_default();

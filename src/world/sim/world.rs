@@ -264,6 +264,13 @@ impl World {
         &self.sim.record.as_ref().expect("a world records from its start").record
     }
 
+    /// See [`Ledger::skip_account`].
+    pub(crate) fn skip_account(&mut self) {
+        if let Some(recorded) = &mut self.sim.record {
+            recorded.record.ledger.skip_account();
+        }
+    }
+
     /// The ledger of all deliveries.
     pub fn ledger(&self) -> &Ledger {
         &self.world_record().ledger

@@ -60,6 +60,8 @@ pub(super) struct Book {
     program_ends: BTreeMap<NodeName, Duration>,
     /// The time of the last entry that may have moved a message.
     last_activity: Duration,
+    /// Whether no items are opened, because nobody will read the account.
+    is_skipped: bool,
 }
 
 impl Book {
@@ -73,6 +75,15 @@ fn is_counted(topic: &Topic) -> bool {
 }
 
 impl Ledger {
+    /// Leaves all further messages out of the account. That saves time if only the verdict is read.
+    pub(crate) fn skip_account(&mut self) {
+        self.book.is_skipped = true;
+    }
+
+    pub(crate) fn keeps_account(&self) -> bool {
+        !self.book.is_skipped
+    }
+
     /// The account now, while more packets may come.
     pub(crate) fn account(&self) -> Account {
         self.read_account(None)
@@ -182,6 +193,9 @@ impl Ledger {
     /// Opens an item for each subscriber that should get a message, if the PUBLISH in this entry
     /// begins its journey. It need not have reached its broker, where it has this topic.
     pub(super) fn open_items(&mut self, publisher: &SessionKey, topic: &Topic, entry: &Entry) {
+        if self.book.is_skipped {
+            return;
+        }
         let Some(record) = self.journeys.log().records.get(entry.number) else { return };
         let Event::Packet(event) = &entry.event else { return };
         let Some(publish) = event.publish() else { return };
