@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use super::Endpoint;
 use crate::system::{Host, Node, Role, System};
-use crate::text::capitalized;
+use crate::text::{capitalized, visible};
 
 /// The name of a board. One that the system does not have keeps its id.
 pub(crate) fn board(system: &System, id: &str) -> String {
@@ -111,7 +111,7 @@ pub(crate) fn cable(system: &System, id: &str) -> String {
 }
 
 /// A sentence of the command line, which has its ids in backticks. The names of parts need none,
-/// and other ids get quotes.
+/// and other ids get quotes. Control characters, which a client can put into its id, are escaped.
 pub(crate) fn unquoted(system: &System, text: &str) -> String {
     let name = |id| {
         let name = place(system, id);
@@ -121,7 +121,7 @@ pub(crate) fn unquoted(system: &System, text: &str) -> String {
         0 => piece.to_owned(),
         _ => name(piece).unwrap_or_else(|| format!("\"{piece}\"")),
     });
-    pieces.collect()
+    visible(pieces.collect::<String>())
 }
 
 /// The name of the bridge or the program that has this client id; otherwise the id itself.

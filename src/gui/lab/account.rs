@@ -10,7 +10,7 @@ use super::notice_line::Action;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 use crate::system::System;
-use crate::text::{capitalized, listed, visible};
+use crate::text::{capitalized, listed};
 use crate::verdict::account::{Account, Outcome};
 use crate::world::Snapshot;
 
@@ -83,7 +83,7 @@ pub(super) fn sentences(
         let statements: Vec<_> =
             alike.map(|(subscriber, exception)| subscriber.statement(exception)).collect();
         let sentence = format!("{}: {}.", listed(statements, MAX_SUBSCRIBERS), first.why());
-        texts.push(capitalized(&visible(names::unquoted(system, &sentence))));
+        texts.push(capitalized(&names::unquoted(system, &sentence)));
     }
     if !all.is_empty() {
         let place = if most < MANY { "A click on the header" } else { "The exported report" };

@@ -15,7 +15,7 @@ use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{controls, findings};
 use crate::run::trials::{Grade, Next, Plan, Subject, Tester, Trial, Who};
 
-use crate::text::{capitalized, visible};
+use crate::text::capitalized;
 use crate::trace::names;
 
 /// The last test. Only one is played at a time.
@@ -106,10 +106,10 @@ fn repair(tester: &Tester, outbox: &Outbox) {
 }
 
 fn show_results(ui: &mut Ui, tester: &Tester, cx: &ViewContext) {
-    let visible = |text: String| visible(names::unquoted(&cx.system, &text));
+    let with_names = |text: String| names::unquoted(&cx.system, &text);
     let results = &tester.results;
     for text in results.introduction.iter().cloned() {
-        controls::remark(ui, visible(text));
+        controls::remark(ui, with_names(text));
     }
     for outcome in &results.outcomes {
         let level = match outcome.grade {
@@ -119,7 +119,7 @@ fn show_results(ui: &mut Ui, tester: &Tester, cx: &ViewContext) {
             Grade::Failed => Level::Bad,
         };
         let trial = capitalized(&outcome.trial.to_string());
-        controls::status(ui, level, &visible(format!("{trial}: {}.", outcome.text)));
+        controls::status(ui, level, &with_names(format!("{trial}: {}.", outcome.text)));
         if let Some(error) = outcome.error() {
             controls::remark(ui, format!("It printed: {error}"));
         }
@@ -128,11 +128,11 @@ fn show_results(ui: &mut Ui, tester: &Tester, cx: &ViewContext) {
         }
     }
     if let Some(text) = results.not_checked() {
-        controls::remark(ui, visible(text));
+        controls::remark(ui, with_names(text));
     }
     match &results.failure {
-        Some(why) => controls::status(ui, Level::Bad, &visible(format!("{why}."))),
-        None if tester.is_done() => controls::remark(ui, visible(results.summary())),
+        Some(why) => controls::status(ui, Level::Bad, &with_names(format!("{why}."))),
+        None if tester.is_done() => controls::remark(ui, with_names(results.summary())),
         None => {
             let progress = capitalized(&tester.progress(cx.clock.now()));
             controls::remark(ui, format!("{progress}…"))

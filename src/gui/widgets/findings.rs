@@ -12,7 +12,7 @@ use crate::gui::style::tokens::Palette;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 use crate::lint::{Finding, Severity};
-use crate::text::{capitalized, visible};
+use crate::text::capitalized;
 use crate::verdict::Diagnosis;
 use crate::world::Snapshot;
 
@@ -86,5 +86,5 @@ pub(crate) fn show_fix(ui: &mut Ui, fix: &str) {
 pub(crate) fn mistake_text(snapshot: &Snapshot, mistake: &Diagnosis) -> String {
     // A client id is in backticks here, so it keeps its small first letter.
     let text = names::unquoted(&snapshot.system, &capitalized(&mistake.what));
-    visible(format!("{text}."))
+    format!("{text}.")
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::scene::{Caption, Tone};
 use crate::mqtt::BridgeRule;
 use crate::system::HostName;
-use crate::text::{capitalized, visible};
+use crate::text::capitalized;
 use crate::trace::{Endpoint, names};
 use crate::verdict::account::{Exception, Outcome, SubscriberAccount, SubscriberName, Via};
 use crate::verdict::journey::{
@@ -380,7 +380,7 @@ impl<'a> Way<'a> {
 
     fn sentence(&self, subscriber: &SubscriberAccount, exception: &Exception) -> String {
         let sentence = names::unquoted(&self.snapshot().system, &subscriber.sentence(exception));
-        format!("{}.", capitalized(&visible(sentence)))
+        format!("{}.", capitalized(&sentence))
     }
 
     /// A caption at the hop that the account names.
@@ -390,7 +390,7 @@ impl<'a> Way<'a> {
             (Via::Subscriber, SubscriberName::Program(name)) => name.as_str(),
             _ => exception.cause.broker.name(),
         };
-        let name = visible(names::unquoted(&self.snapshot().system, &subscriber.name.to_string()));
+        let name = names::unquoted(&self.snapshot().system, &subscriber.name.to_string());
         let caption = match exception.outcome() {
             Outcome::Missed => Caption::at(place, Tone::Lost, format!(": missed by {name}")),
             _ => Caption::at(place, Tone::Waits, ": not delivered yet"),

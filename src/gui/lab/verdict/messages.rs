@@ -4,7 +4,7 @@ use super::{Evidence, Verdict};
 use crate::conf::scenario::BreachKind;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::text::{capitalized, counted, visible};
+use crate::text::{capitalized, counted};
 use crate::verdict::Counts;
 use crate::verdict::account::{Account, Outcome};
 use crate::world::Snapshot;
@@ -66,7 +66,7 @@ impl Verdict {
         let counts = account.counts_text(&Outcome::WARNINGS)?;
         let statement = match account.exceptions(&Outcome::WARNINGS)[..] {
             [(subscriber, exception)] => {
-                Some(visible(names::unquoted(&snapshot.system, &subscriber.statement(exception))))
+                Some(names::unquoted(&snapshot.system, &subscriber.statement(exception)))
             }
             _ => None,
         };

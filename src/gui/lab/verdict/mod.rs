@@ -210,7 +210,7 @@ impl Verdict {
         let part = parts.find(|part| {
             remote::programs(snapshot).all(|program| program.name.as_str() != part.name)
         })?;
-        let text = text::capitalized(&visible(names::unquoted(&snapshot.system, &part.sentence)));
+        let text = text::capitalized(&names::unquoted(&snapshot.system, &part.sentence));
         let name = text::capitalized(&names::cable(&snapshot.system, &part.name));
         let level = if snapshot.verdict.breaches.is_empty() { Level::Warn } else { Level::Bad };
         let verdict = Self::new(level, text, "Not connected")
@@ -523,5 +523,27 @@ mod tests {
             }
         }
         assert_eq!(text(&snapshot), "Board 1's broker has crashed");
+    }
+
+    #[test]
+    fn without_displays_the_verdict_says_what_became_of_the_messages() {
+        use crate::verdict::{self, Counts};
+        let mut snapshot = fixtures::counting();
+        snapshot.lab.history = crate::world::history::History::default();
+        snapshot.lab.account = Arc::default();
+        let settled = Counts { published: 12, delivered: 30, ..Counts::default() };
+        for (counts, expected) in [
+            (Counts::default(), "No messages yet"),
+            (Counts { under_way: 2, ..settled }, "2 messages are in flight"),
+            (Counts { waiting: 1, ..settled }, "1 message is queued"),
+            (Counts { missed: 300, ..settled }, "Incomplete: 300 packets not seen"),
+        ] {
+            snapshot.verdict = Arc::new(verdict::Verdict { counts, ..verdict::Verdict::default() });
+            let cx = fixtures::context(&snapshot);
+            assert_eq!(
+                Verdict::of(&cx, &cx.lab.account, &[], &[], |_, holds| holds).text,
+                expected
+            );
+        }
     }
 }

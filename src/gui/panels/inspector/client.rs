@@ -109,7 +109,7 @@ pub(super) fn show_program(
         controls::status(ui, Level::Bad, &visible(format!("This program {standing}.")));
     }
     for remark in snapshot.remarks_on(program) {
-        controls::remark(ui, visible(names::unquoted(&snapshot.system, &remark)) + ".");
+        controls::remark(ui, names::unquoted(&snapshot.system, &remark) + ".");
     }
     let is_of_program = |client: &Client| client.belongs_to(&program.name);
     for mistake in clients::mistakes(snapshot, is_of_program) {
