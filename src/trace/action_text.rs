@@ -4,9 +4,10 @@
 
 use serde::Serialize;
 
-use super::Event;
-use crate::cable::{CableCommand, FaultKind};
+use super::{Event, fault_text};
+use crate::cable::CableCommand;
 use crate::system::command::{Action, DiskFault};
+use crate::text::counted;
 
 /// How good or bad an event is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,25 +72,25 @@ fn text<'a>(subject: &'a str, words: &str, effect: MarkEffect, level: Level) -> 
 }
 
 fn of_cable<'a>(cable: &'a str, command: &CableCommand) -> ActionText<'a> {
-    let (long, effect, level) = match command {
+    let (predicate, effect, level) = match command {
         CableCommand::Set(fault) => {
-            let long = match fault.kind {
-                FaultKind::Cut(_) => {
-                    "its cable is cut, and both ends notice that at once".to_owned()
-                }
-                FaultKind::Silent(_) => {
-                    "its cable is cut silently, so neither end notices".to_owned()
-                }
-                _ => format!("cable set to {fault}"),
-            };
             // Each packet that a fault for single packets disturbs gets its own mark.
             let effect = if fault.kind.lasts() { MarkEffect::Breaks } else { MarkEffect::Moment };
-            (long, effect, Level::Bad)
+            (fault_text::predicate(fault), effect, Level::Bad)
         }
-        CableCommand::Mend => ("its cable is mended".to_owned(), MarkEffect::Heals, Level::Good),
-        CableCommand::Clear(_) => (format!("cable: {command}"), MarkEffect::Heals, Level::Warn),
-        _ => (format!("cable: {command}"), MarkEffect::Moment, Level::Warn),
+        CableCommand::Mend => ("is mended".to_owned(), MarkEffect::Heals, Level::Good),
+        CableCommand::Clear(name) => {
+            (fault_text::predicate_after_clearing(name).to_owned(), MarkEffect::Heals, Level::Warn)
+        }
+        CableCommand::Release { packets, .. } => {
+            let packets = counted(packets, "held packet");
+            (format!("lets {packets} pass"), MarkEffect::Moment, Level::Warn)
+        }
+        CableCommand::Reset => {
+            ("breaks all connections once".to_owned(), MarkEffect::Moment, Level::Warn)
+        }
     };
+    let long = format!("its cable {predicate}");
     ActionText { long, ..text(cable, &command.to_string(), effect, level) }
 }
 

@@ -14,6 +14,7 @@ mod entry;
 mod entry_log;
 mod event;
 pub(crate) mod fact;
+pub(crate) mod fault_text;
 pub(crate) mod names;
 mod packet;
 mod secrets;

@@ -429,7 +429,17 @@ mod tests {
                 "up: its cable is cut silently, so neither end notices",
                 Level::Bad,
             ),
-            (slow, "up: cable set to delay packets by 5 ms", Level::Bad),
+            (slow, "up: its cable delays packets by 5 ms", Level::Bad),
+            (
+                CableCommand::Clear("hold".to_owned()),
+                "up: its cable no longer holds packets",
+                Level::Warn,
+            ),
+            (
+                CableCommand::Release { direction: None, packets: 1 },
+                "up: its cable lets 1 held packet pass",
+                Level::Warn,
+            ),
             (CableCommand::Mend, "up: its cable is mended", Level::Good),
         ] {
             check(&Event::Cable { cable: cable.clone(), command }, expected, level);

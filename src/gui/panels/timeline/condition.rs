@@ -11,6 +11,7 @@ use crate::broker;
 use crate::cable::{Fault, FaultKind};
 use crate::gui::parts;
 use crate::system::{Action, HostName, NodeName};
+use crate::trace::fault_text;
 use crate::trace::{CableFaults, Event};
 use crate::world::Snapshot;
 use crate::world::history::{Change, ChangeKind, MAX_CHANGES, Problem};
@@ -66,8 +67,7 @@ fn look_of(fault: &Fault) -> (SpanKind, String) {
     match fault.kind {
         FaultKind::Cut(_) => (SpanKind::Down, "cut".to_owned()),
         FaultKind::Silent(_) => (SpanKind::Down, "cut silently".to_owned()),
-        FaultKind::Hold(_) => (SpanKind::Impaired, "holds packets".to_owned()),
-        _ => (SpanKind::Impaired, fault.to_string()),
+        _ => (SpanKind::Impaired, fault_text::predicate(fault)),
     }
 }
 
@@ -201,6 +201,6 @@ mod tests {
         let [.., cut, delayed] = &spans[..] else { panic!("too few spans") };
         // The lab runs for 8 seconds after each command.
         assert_eq!((&*cut.text, cut.from.abs_diff(cut.to)), ("cut", Duration::from_secs(32)));
-        assert_eq!(delayed.text, "delay packets by 20 ms");
+        assert_eq!(delayed.text, "delays packets by 20 ms");
     }
 }
