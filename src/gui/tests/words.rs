@@ -237,3 +237,17 @@ fn a_tally_says_since_when_it_counts() {
     TestApp::new(&lab.snapshot())
         .expect(&["Kitchen missed 1 of 2", "At child 2: 0 received since its restart"]);
 }
+
+#[test]
+fn the_packets_say_what_a_fault_does_and_not_its_key() {
+    let on_bridge =
+        |command| Command::Cable { cable: CableName::new("bridge_to_broker1"), command };
+    let fault = toml::from_str("cut_before = { packet = 'PUBLISH' }").expect("a fault");
+    let mut lab = SimLab::builtin("dual-board");
+    lab.execute(on_bridge(CableCommand::Set(fault))).click("card1_monitor", 1);
+    lab.execute(on_bridge(CableCommand::Clear("cut_before".to_owned())));
+    let mut app = TestApp::sized(&lab.snapshot(), vec2(1920.0, 6000.0));
+    app.click_all(&["Packets", "Each packet"]);
+    app.expect(&["lost with its connection", "its cable no longer breaks the connection"]);
+    assert!(!app.shows_part("cut_before") && !app.painted().concat().contains("cut_before"));
+}

@@ -7,14 +7,14 @@ use lucide_icons::Icon;
 
 use super::fields;
 use super::message::MessagePackets;
-use super::wording::{remark, row_text};
+use super::wording::row_text;
 use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
 use crate::system::System;
 use crate::text::visible;
-use crate::trace::{Entry, Event};
+use crate::trace::{Entry, Event, fault_text};
 use crate::verdict::journey::{self, Journey};
 use crate::world::reading::handshake::Handshake;
 
@@ -103,7 +103,7 @@ pub(super) fn heading(system: &System, event: &Event) -> String {
         Event::Packet(packet) if packet.packet().is_some() => {
             let [from, to] =
                 [packet.sender(), packet.receiver()].map(|end| names::endpoint(system, end));
-            let remark = remark(packet);
+            let remark = fault_text::effect_on(packet);
             visible(format!(
                 "From {from} to {to}{}{remark}",
                 if remark.is_empty() { "" } else { ", " }

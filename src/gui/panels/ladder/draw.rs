@@ -8,7 +8,7 @@ use egui::{
 
 use super::fence::without_fence;
 use super::http::Arrow;
-use super::wording::{hop_texts, packet_text, remark, row_text};
+use super::wording::{hop_texts, packet_text, row_text};
 use crate::gui::style::text::times;
 use crate::gui::style::theme::packet_colour;
 use crate::gui::style::tokens::{NARROW, Palette, space};
@@ -19,7 +19,7 @@ use crate::gui::widgets::symbol;
 use crate::mqtt::Packet;
 use crate::system::System;
 use crate::text::visible;
-use crate::trace::{Endpoint, Entry, Event, PacketEvent};
+use crate::trace::{Endpoint, Entry, Event, PacketEvent, fault_text};
 use crate::verdict::ladder::{Row, RowContent};
 use crate::world::Snapshot;
 use egui::text::{LayoutJob, TextFormat};
@@ -206,10 +206,10 @@ impl<'a> Diagram<'a> {
                 let ends = (self.x(left, *from), self.x(left, *to));
                 let text = &if folded > 1 && matches!(packet.packet(), Some(Packet::PubRel(_))) {
                     "PUBRELs for ids that may still be open".to_owned()
-                } else if remark(packet).is_empty() {
+                } else if fault_text::effect_on(packet).is_empty() {
                     packet_text(packet)
                 } else {
-                    format!("{}: {}", packet_text(packet), remark(packet))
+                    format!("{}: {}", packet_text(packet), fault_text::effect_on(packet))
                 };
                 canvas.arrow(ends, passage.arrived(), colour);
                 canvas.label_above(f32::midpoint(ends.0, ends.1), whole, &marked(text), colour);

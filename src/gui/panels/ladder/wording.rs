@@ -6,7 +6,7 @@ use crate::gui::texts::{handshake_text, names};
 use crate::run::story::payload_text;
 use crate::system::System;
 use crate::text::visible;
-use crate::trace::{Event, PacketEvent, PacketOutcome};
+use crate::trace::{Event, PacketEvent, fault_text};
 
 /// The number of bytes of a payload that are shown in the details.
 const MAX_PAYLOAD: usize = 2_000;
@@ -18,17 +18,6 @@ pub(super) fn packet_text(packet: &PacketEvent) -> String {
         // JSON has quotes of its own, and "(empty)" is a description.
         if summary.starts_with(['{', '(']) { summary } else { format!("\"{summary}\"") }
     })
-}
-
-/// What its cable has done to a packet; empty if it has only passed it on.
-pub(super) fn remark(packet: &PacketEvent) -> &'static str {
-    match packet.outcome {
-        PacketOutcome::Arrived if packet.repeated => "repeated by the cable",
-        PacketOutcome::Arrived => "",
-        PacketOutcome::ArrivedAndCut => "then the connection broke",
-        PacketOutcome::Dropped => "dropped",
-        PacketOutcome::Cut => "the connection broke",
-    }
 }
 
 /// The label of a hop, in ever fewer words. Only the `first` of its row names the whole message.
@@ -43,8 +32,8 @@ pub(super) fn hop_texts(hop: &PacketEvent, first: &PacketEvent, is_repeat: bool)
     } else if is_repeat {
         facts.push("once more".to_owned());
     }
-    if !remark(hop).is_empty() {
-        facts.push(remark(hop).to_owned());
+    if !fault_text::effect_on(hop).is_empty() {
+        facts.push(fault_text::effect_on(hop).to_owned());
     }
     let facts = facts.join(", ");
     if std::ptr::eq(hop, first) {
@@ -67,6 +56,9 @@ pub(super) fn row_text(system: &System, event: &Event) -> String {
             name(packet.receiver()),
             packet_text(packet)
         ),
+        (Event::Cable { .. }, Some(action)) => {
+            format!("{}: {}", names::place(system, action.subject), action.long)
+        }
         (_, Some(action)) => format!("{}: {}", names::place(system, action.subject), action.short),
         (Event::Note(_) | Event::Fresh | Event::Missed { .. }, _) => event.describe(),
         _ => {
@@ -76,8 +68,8 @@ pub(super) fn row_text(system: &System, event: &Event) -> String {
     };
     let text = without_fence(event, visible(text));
     match event {
-        Event::Packet(packet) if !remark(packet).is_empty() => {
-            format!("{text}, {}", remark(packet))
+        Event::Packet(packet) if !fault_text::effect_on(packet).is_empty() => {
+            format!("{text}, {}", fault_text::effect_on(packet))
         }
         _ => text,
     }
