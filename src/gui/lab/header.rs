@@ -60,12 +60,24 @@ impl Item {
     }
 }
 
-/// Which buttons of the header show their text beside their icon.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Labelled {
-    All,
-    MostImportant,
-    None,
+/// How long a button of the header keeps its text while the window narrows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum TextPriority {
+    Low,
+    Medium,
+    High,
+}
+
+impl Entry {
+    fn text_priority(self, has_demo: bool) -> TextPriority {
+        match self {
+            Self::Lessons => TextPriority::High,
+            Self::Demo | Self::Reset => TextPriority::Medium,
+            // A system without a script is usually one that the user is building.
+            Self::AddBoard if !has_demo => TextPriority::Medium,
+            _ => TextPriority::Low,
+        }
+    }
 }
 
 /// The buttons for `items`, and last that of the menu. They lose their texts until they fit into `width`.
@@ -75,26 +87,24 @@ fn fitting_buttons(
     can_play_demo: bool,
     width: f32,
 ) -> Vec<Button<'static>> {
-    let buttons = |labelled: Labelled| -> Vec<_> {
+    let has_demo = items.iter().any(|item| item.entry == Entry::Demo);
+    let buttons = |least: TextPriority| -> Vec<_> {
         let all = items.iter().map(|item| {
             let button = Button::quiet(item.text).hint(item.hint);
             let button = match item.entry {
                 // Its text is as small as an icon.
                 Entry::Enlarge => button,
-                Entry::Open | Entry::Export | Entry::Lessons => {
-                    button.icon(item.icon).with_text(labelled == Labelled::All)
-                }
-                _ => button.icon(item.icon).with_text(labelled != Labelled::None),
+                entry => button.icon(item.icon).with_text(entry.text_priority(has_demo) >= least),
             };
             button.enabled(item.entry != Entry::Demo || can_play_demo)
         });
         all.chain([Button::symbol(Icon::Menu, "Menu")]).collect()
     };
-    [Labelled::All, Labelled::MostImportant]
+    [TextPriority::Low, TextPriority::Medium, TextPriority::High]
         .into_iter()
         .map(buttons)
         .find(|all| button::row_width(ui, all) <= width)
-        .unwrap_or_else(|| buttons(Labelled::None))
+        .unwrap_or_else(|| buttons(TextPriority::High).into_iter().map(Button::compact).collect())
 }
 
 /// Shows the system's title at the left edge of `room`, at most `width` points wide. Returns its place.
