@@ -11,12 +11,14 @@ use super::cards::{Cards, Style};
 use super::cluster::network;
 use super::grid::{Cell, Grid, Structure};
 use super::look::{Detail, Look};
-use super::wires;
+use super::{LABEL_ROOM, wires};
 use crate::gui::style::text::{how_many, times};
 use crate::gui::style::tokens::{NARROW, Sizes, space};
 
 /// The least and the greatest width of a card, in points.
 const WIDTHS: Rangef = Rangef { min: 222.0, max: 620.0 };
+/// The least width of a card in a lesson, where it has no buttons; in points.
+const LESSON_WIDTH: f32 = 174.0;
 /// The greatest width of a board between wires, in points.
 const WIRED_WIDTH: f32 = 360.0;
 /// The least width of a tile, in points.
@@ -39,7 +41,7 @@ pub(super) struct Conditions {
     pub sizes: Sizes,
     /// Whether boards may be added.
     pub can_grow: bool,
-    /// Whether all lines of the programs must be shown.
+    /// Whether the map is that of a lesson, which keeps the lines of its programs if it can.
     pub needs_programs: bool,
 }
 
@@ -80,11 +82,14 @@ impl Conditions {
 
     /// How many cards fit side by side.
     fn per_row(self, style: Style) -> usize {
-        if style == Style::Open {
-            return if self.room.width < NARROW { 1 } else { 3 };
-        }
+        let is_narrow = self.room.width < NARROW;
+        let width = match style {
+            Style::Open if !is_narrow => return 3,
+            Style::Tiles => TILE_WIDTH,
+            Style::Wires if is_narrow && self.needs_programs => LESSON_WIDTH,
+            _ => WIDTHS.min,
+        };
         let (margin, gap) = self.gaps(style);
-        let width = if style == Style::Tiles { TILE_WIDTH } else { WIDTHS.min };
         how_many(self.room.width - 2.0 * margin.x + gap.x, width + gap.x)
     }
 
@@ -224,11 +229,12 @@ impl Layout {
         // The cells on which the board can be dropped, each with its ranges of x and y.
         let places: Vec<_> = match style {
             Style::Network | Style::Tiles => return None,
-            // The card of the cable is between the boards.
-            Style::Open if per_row >= 3 => {
+            Style::Open if per_row >= 2 => {
+                // With three columns, the card of the cable is between the boards.
+                let spread = if per_row >= 3 { 2 } else { 1 };
                 let first = rows.take(1).flat_map(|y| [0, 2].map(|column| (column, y)));
                 first
-                    .map(|(column, y)| (Cell { row: 0, column }, columns.range(2 * column), y))
+                    .map(|(column, y)| (Cell { row: 0, column }, columns.range(spread * column), y))
                     .collect()
             }
             Style::Open => {
@@ -251,6 +257,15 @@ impl Layout {
         let fitting = all.filter(|(grid, _)| *style == Style::Open || grid.fits(per_row));
         fitting.min_by(|(_, one), (_, other)| distance(one).total_cmp(&distance(other)))
     }
+}
+
+/// How a map with open cards arranges its two boards and the cables between them.
+#[derive(Debug, Clone, Copy)]
+enum OpenShape {
+    Row,
+    /// The boards are side by side, and the cables are centred below them.
+    CablesBelow,
+    Column,
 }
 
 /// A grid with its cards, for trying looks.
@@ -285,25 +300,44 @@ impl Draft<'_> {
             let is_enlarged = places.look.scale > 1.0;
             places.height <= if is_enlarged { room.heights.min } else { room.heights.max }
         };
-        // If the map has to scroll anyway, it shows all lines.
-        let scrolling = old.filter(|old| old.detail < Detail::Compact);
         let found = looks.map(|look| self.places(look)).find(fits);
-        found.unwrap_or_else(|| {
-            self.places(scrolling.unwrap_or(Look::new(Detail::Compact, 1.0, sizes)))
-        })
+        found.unwrap_or_else(|| self.crowded(old))
     }
 
-    /// Whether an open map has three columns (board, cables, board), instead of one.
-    fn is_side_by_side(&self) -> bool {
+    /// The places if no look fits. A map that has to scroll anyway shows all lines.
+    fn crowded(&self, old: Option<Look>) -> Places {
+        let Conditions { room, sizes, needs_programs, .. } = self.conditions;
+        let look = old.filter(|old| old.detail < Detail::Compact);
+        let places = self.places(look.unwrap_or(Look::new(Detail::Compact, 1.0, sizes)));
+        // A class cannot scroll a projector's picture, so a lesson gives up the room for its labels,
+        // and then some lines.
+        let whole_height = room.heights.max + LABEL_ROOM;
+        if needs_programs && !sizes.is_touch() && places.height > whole_height {
+            let least = self.places(Look::new(Detail::Least, 1.0, sizes));
+            if least.height <= whole_height {
+                return least;
+            }
+        }
+        places
+    }
+
+    fn open_shape(&self) -> OpenShape {
         let Self { cards, conditions, .. } = self;
         let is_single = cards.boards.len() + cards.cables.len() == 1 && !conditions.can_grow;
-        !is_single && conditions.per_row(Style::Open) >= 3
+        match conditions.per_row(Style::Open) {
+            3.. if !is_single => OpenShape::Row,
+            2 if cards.boards.len() == 2 => OpenShape::CablesBelow,
+            _ => OpenShape::Column,
+        }
     }
 
     fn columns(&self) -> Columns {
         let count = match self.cards.style {
-            Style::Open if self.is_side_by_side() => 3.0,
-            Style::Open => 1.0,
+            Style::Open => match self.open_shape() {
+                OpenShape::Row => 3.0,
+                OpenShape::CablesBelow => 2.0,
+                OpenShape::Column => 1.0,
+            },
             Style::Network | Style::Wires => f32::from(self.grid.last().column) / 2.0 + 1.0,
             Style::Tiles => times(self.conditions.per_row(Style::Tiles)),
         };
@@ -322,12 +356,10 @@ impl Draft<'_> {
             return (cells.collect(), None);
         }
         // An open map has three slots: the first board, the cables, and the second board.
-        let place = |index: i16| {
-            if self.is_side_by_side() {
-                Cell { row: 0, column: 2 * index }
-            } else {
-                Cell { row: index, column: 0 }
-            }
+        let place = |index: i16| match self.open_shape() {
+            OpenShape::Row => Cell { row: 0, column: 2 * index },
+            OpenShape::CablesBelow => Cell { row: index % 2, column: index },
+            OpenShape::Column => Cell { row: index, column: 0 },
         };
         let first = cells.clone().min();
         let boards = cells.map(|cell| place(if Some(cell) == first { 0 } else { 2 }));
