@@ -148,15 +148,21 @@ impl Shown {
 
     /// The numbers in one line, and whether something is wrong: "1,000 received · 3 missing".
     pub fn summary(&self) -> Option<(String, Level)> {
+        let (parts, level) = self.summary_parts()?;
+        Some((parts.join(" · "), level))
+    }
+
+    /// The [`summary`](Self::summary), with a text for each number.
+    pub(crate) fn summary_parts(&self) -> Option<(Vec<String>, Level)> {
         let mut counts = self.counts.iter();
         let first = counts.next()?;
         let others = counts.filter(|count| count.level > Level::Normal && !count.is_minor);
         let shown = || std::iter::once(first).chain(others.clone());
-        let text: Vec<_> = shown()
+        let parts = shown()
             .map(|count| format!("{} {}", group_digits(count.number), count.noun()))
             .collect();
         let worst = shown().map(|count| count.level).max().unwrap_or(Level::Normal);
-        Some((text.join(" · "), worst))
+        Some((parts, worst))
     }
 
     /// Shows how many messages were published, received, and not acknowledged.
@@ -190,18 +196,22 @@ pub fn group_digits(count: u64) -> String {
 
 /// The count of a tally that needs time for each message: how many have arrived, and wait for that.
 pub(crate) const TO_PROCESS: &str = "to process";
+/// The key of a tally's count of the gaps in its numbers.
+pub(crate) const MISSING: &str = "missing";
+/// The key of a tally's count of the numbers that it got again.
+pub(crate) const DOUBLED: &str = "doubled";
 
 impl ProgramState {
     /// Whether the program checks numbered messages.
     pub(crate) fn is_tally(&self) -> bool {
-        self.shown.number("missing").is_some()
+        self.shown.number(MISSING).is_some()
     }
 
     /// The counts, with names for people. Scripts know a tally's first count as `received`, but it
     /// lacks the messages that are not processed yet, and those without a number.
     pub(crate) fn captioned_counts(&self) -> Vec<Count> {
         let mut counts = self.shown.counts.clone();
-        if let Some(count) = counts.iter_mut().find(|count| count.name == "doubled") {
+        if let Some(count) = counts.iter_mut().find(|count| count.name == DOUBLED) {
             count.name = "duplicated";
         }
         if self.is_tally() {

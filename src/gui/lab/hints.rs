@@ -151,11 +151,15 @@ fn message_hint(snapshot: &Snapshot) -> MessageHint {
                 .any(|sensor| matches!(sensor.origin, Some((Origin::Clicked, _)))),
         },
         (None, Some((host, counter))) => MessageHint {
-            text: format!(
-                "In {}, click \"{}\", and let it publish a message.",
-                host.title,
-                name(counter)
-            ),
+            text: if map::has_program_cards(snapshot) {
+                format!("Click \"Publish\" on the card of {}.", name(counter))
+            } else {
+                format!(
+                    "In {}, click \"{}\", and let it publish a message.",
+                    host.title,
+                    name(counter)
+                )
+            },
             again: "publish again",
             was_followed: counters()
                 .any(|(_, program)| program.state.shown.number("published") != Some(0)),

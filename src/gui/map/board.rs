@@ -42,6 +42,15 @@ pub(super) struct BoardCard {
     guests: Vec<NodeCard>,
 }
 
+/// What the user can do on the cards, as far as the controls for it take room.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Abilities {
+    /// Whether the user can change the rules of bridges.
+    pub can_edit: bool,
+    /// Whether the user can let a test publisher publish.
+    pub can_publish: bool,
+}
+
 /// The inputs from which all cards of one frame are built.
 pub(super) struct Sources<'a> {
     pub cx: &'a ViewContext,
@@ -50,8 +59,7 @@ pub(super) struct Sources<'a> {
     pub accuracies: Option<&'a Accuracies>,
     /// The ids of the cables that let nothing pass.
     pub cut: BTreeSet<&'a str>,
-    /// Whether the user can change the rules of bridges.
-    pub can_edit: bool,
+    pub abilities: Abilities,
     /// Whether the boards are only tiles, which need no details.
     pub are_tiles: bool,
     /// Whether the sensors may be reduced to a remark, because the system is about something else.

@@ -31,13 +31,17 @@ use crate::gui::widgets::rule_switch;
 use crate::mqtt::{BridgeRule, Direction};
 use crate::system::{self, CableName, NodeName, Target};
 use crate::text::counted;
-use crate::trace::Endpoint;
+use crate::trace::{Endpoint, fault_text};
 use crate::world::Snapshot;
 use crate::world::reading::pending::Pending;
 use crate::world::snapshot::{BridgeView, CableState, CableView, HostView};
 
 /// A bridge with more rules than this shows how many more it has.
 const MAX_RULES: usize = 4;
+/// The room that the word "Bridge" needs, in font sizes.
+const KIND_WIDTH: f32 = 4.0;
+/// The room that the state needs in the head of the card, in font sizes.
+const STATE_WIDTH: f32 = 12.0;
 
 /// What the map shows of one cable in this frame.
 #[derive(Debug)]
@@ -183,7 +187,7 @@ impl CableCard {
         from: usize,
         to: Option<usize>,
     ) -> Self {
-        let Sources { cx, traffic, can_edit, .. } = *sources;
+        let Sources { cx, traffic, abilities, .. } = *sources;
         let opposite = match bridge {
             Some(bridge) if is_peer(cx, hosts[from], cable) => opposite_of(cx, bridge),
             _ => None,
@@ -200,7 +204,8 @@ impl CableCard {
         let words = text::capitalized(words);
         let mut texts = vec![format!("{words}{queued}"), words];
         if condition.works() && !cable.faults.is_empty() {
-            texts.insert(0, text::capitalized(&cable.faults_text()));
+            let faults: Vec<_> = cable.faults.iter().map(fault_text::predicate).collect();
+            texts.insert(0, text::capitalized(&faults.join("; ")));
         }
         let broker = match bridge {
             Some(_) => cx
@@ -213,6 +218,10 @@ impl CableCard {
         let settings = broker.and_then(|broker| {
             broker.settings.bridges.iter().find(|bridge| bridge.name == cable.name.as_str())
         });
+        let is_clean = settings.is_some_and(|settings| settings.cleansession && !settings.peer);
+        if is_clean && condition == Condition::Cut && queued.is_empty() {
+            texts.insert(0, format!("{}, clean session", texts[0]));
+        }
         let is_held = cable.is_holding();
         if is_held && condition.works() {
             texts = ["Holds packets", "Holds"].map(str::to_owned).to_vec();
@@ -243,7 +252,9 @@ impl CableCard {
             to,
             ends: ends.map(str::to_owned),
             rules,
-            can_edit: can_edit && !is_remote && settings.is_some_and(|settings| !settings.peer),
+            can_edit: abilities.can_edit
+                && !is_remote
+                && settings.is_some_and(|settings| !settings.peer),
             is_held,
             is_remote,
             state: (texts, level),
@@ -323,11 +334,21 @@ impl CableCard {
         }
         canvas.card(&part, rect, palette.card, response.hovered());
         let mut room = rect.shrink2(vec2(look.padding(), 0.0));
-        self.show_head(canvas, take_top(&mut room, Self::head_height(look)));
-        if self.is_one_line(look) {
-            return;
+        let mut head = take_top(&mut room, Self::head_height(look));
+        if !self.is_remote {
+            head = self.show_buttons(canvas, head);
         }
-        self.show_name(canvas, take_top(&mut room, look.sizes.line()));
+        if self.is_one_line(look) {
+            return self.show_kind_and_state(canvas, head);
+        }
+        let mut second_line = take_top(&mut room, look.sizes.line());
+        if self.offers_slow_motion(canvas) && head.width() <= look.sizes.text * STATE_WIDTH {
+            self.show_kind(canvas, head);
+            second_line = self.show_state(canvas, second_line);
+        } else {
+            self.show_kind_and_state(canvas, head);
+        }
+        self.show_name(canvas, second_line);
         let row = self.rule_row(look, rect.width());
         let ends = self.ends.each_ref().map(String::as_str);
         for (index, rule) in self.rules.iter().enumerate().take(MAX_RULES) {
@@ -368,9 +389,34 @@ impl CableCard {
         }
     }
 
-    /// Shows the kind of the cable, its state, and the button that cuts or mends it.
-    fn show_head(&self, canvas: &mut Canvas<'_>, mut room: Rect) {
+    fn kind(&self) -> &'static str {
+        if self.file.is_some() { "Bridge" } else { "Link" }
+    }
+
+    fn show_kind_and_state(&self, canvas: &Canvas<'_>, mut room: Rect) {
         let sizes = canvas.look.sizes;
+        let is_good = self.state.1 == Level::Good;
+        if self.is_one_line(canvas.look) && is_good {
+            canvas.dot(room.left_center() + vec2(space::XS, 0.0), Level::Good);
+            let room = room.with_min_x(room.left() + space::L);
+            canvas.text(room, &[&self.name, self.kind()], sizes.font(), canvas.palette.text);
+            return;
+        }
+        // The kind is shown only if it leaves room for the state, which is longer after a failure.
+        let needed = if is_good { STATE_WIDTH } else { KIND_WIDTH + STATE_WIDTH };
+        if room.width() > sizes.text * needed {
+            room = self.show_kind(canvas, room);
+        }
+        self.show_state(canvas, room);
+    }
+
+    /// Returns the room that is left.
+    fn show_kind(&self, canvas: &Canvas<'_>, room: Rect) -> Rect {
+        canvas.text(room, &[self.kind()], canvas.look.sizes.bold_font(), canvas.palette.text)
+    }
+
+    /// Returns the room that is left.
+    fn show_state(&self, canvas: &Canvas<'_>, room: Rect) -> Rect {
         let (texts, level) = &self.state;
         let slow = ["Slow motion", "Slow"].map(str::to_owned);
         let texts = if self.condition.works() && self.is_held && canvas.slow.contains(&self.id) {
@@ -378,25 +424,14 @@ impl CableCard {
         } else {
             texts
         };
-        if !self.is_remote {
-            room = self.show_buttons(canvas, room);
-        }
-        let kind = if self.file.is_some() { "Bridge" } else { "Link" };
-        if self.is_one_line(canvas.look) && *level == Level::Good {
-            canvas.dot(room.left_center() + vec2(space::XS, 0.0), *level);
-            let room = room.with_min_x(room.left() + space::L);
-            canvas.text(room, &[&self.name, kind], sizes.font(), canvas.palette.text);
-            return;
-        }
-        // The kind is shown only if it leaves room for the state, which is longer after a failure.
-        if room.width() > sizes.text * 12.0 && *level == Level::Good
-            || room.width() > sizes.text * 16.0
-        {
-            room = canvas.text(room, &[kind], sizes.bold_font(), canvas.palette.text);
-        }
         canvas.dot(room.left_center() + vec2(space::XS, 0.0), *level);
         let colour = event_text::state_colour(canvas.palette, *level);
-        canvas.text(room.with_min_x(room.left() + space::M + 2.0), texts, sizes.font(), colour);
+        let room = room.with_min_x(room.left() + space::M + 2.0);
+        canvas.text(room, texts, canvas.look.sizes.font(), colour)
+    }
+
+    fn offers_slow_motion(&self, canvas: &Canvas<'_>) -> bool {
+        canvas.has_buttons && !self.is_remote && !self.rules.is_empty()
     }
 
     /// Shows the buttons at the right edge of `room`, and returns the rest of it.
@@ -412,7 +447,7 @@ impl CableCard {
         };
         room.max.x = place.left() - space::XS;
         // The Tab key follows the order of these calls.
-        if canvas.has_buttons && !self.rules.is_empty() {
+        if self.offers_slow_motion(canvas) {
             room.max.x -= self.show_slow_motion(canvas, room);
         }
         let id = canvas.id(&Selection::Cable(self.id.clone())).with("cut");
@@ -430,20 +465,15 @@ impl CableCard {
     /// Shows the button at the right edge of `room`, and returns its width.
     fn show_slow_motion(&self, canvas: &mut Canvas<'_>, room: Rect) -> f32 {
         let sizes = canvas.look.sizes;
-        let button = if self.is_held {
-            Button::choice("Slow motion", true)
-        } else {
-            Button::quiet("Slow motion")
-        };
-        let hint = "Each packet waits for you, so that you can read it or drop it";
-        let button = button
+        let button = Button::choice("Slow motion", self.is_held)
             .icon(Icon::Snail)
-            .with_text(false)
             .of(&format!("on {}", self.name))
-            .hint(hint)
+            .hint("Each packet waits for you, so that you can follow the handshake")
             .sized(sizes);
+        let has_room = button.size(canvas.ui).x + sizes.text * KIND_WIDTH <= room.width();
+        let button = button.with_text(has_room);
         let place =
-            egui::Align2::RIGHT_CENTER.anchor_size(room.right_center(), Vec2::splat(sizes.control));
+            egui::Align2::RIGHT_CENTER.anchor_size(room.right_center(), button.size(canvas.ui));
         if button
             .show_at(canvas.ui, canvas.id(&Selection::Cable(self.id.clone())).with("slow"), place)
             .clicked()
@@ -456,7 +486,6 @@ impl CableCard {
     /// Its name, and beside it the packets that it holds or has dropped, or else the file of its bridge.
     fn show_name(&self, canvas: &Canvas<'_>, room: Rect) {
         let palette = canvas.palette;
-        let font = canvas.look.sizes.small_font();
         let held = if canvas.slow.contains(&self.id) { 0 } else { self.held_packets };
         let counts =
             [(u64::try_from(held).unwrap_or(u64::MAX), "held"), (self.dropped_packets, "dropped")];
@@ -472,11 +501,11 @@ impl CableCard {
                 ]
             });
             let texts: Vec<_> = long.chain([self.name.clone()]).collect();
-            canvas.text(room, &texts, font, palette.weak);
+            canvas.remark(room, &texts, palette.weak);
         } else {
             let counts = counts.join(", ");
             let texts = [format!("{}: {counts}", self.name), counts];
-            canvas.text(room, &texts, font, palette.warn);
+            canvas.remark(room, &texts, palette.warn);
         }
     }
 }

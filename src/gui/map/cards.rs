@@ -2,7 +2,7 @@
 
 use egui::Rect;
 
-use super::board::{BoardCard, Sources, shown_hosts};
+use super::board::{Abilities, BoardCard, Sources, shown_hosts};
 use super::cable::{self, CableCard};
 use super::cluster::network;
 use super::grid::Structure;
@@ -66,12 +66,17 @@ pub(crate) fn has_open_cards(snapshot: &Snapshot) -> bool {
     Style::of(snapshot, &shown_hosts(snapshot)) == Style::Open
 }
 
+/// Whether the map has a card for each program, and not only a tile for each board.
+pub(crate) fn has_program_cards(snapshot: &Snapshot) -> bool {
+    Style::of(snapshot, &shown_hosts(snapshot)) != Style::Tiles
+}
+
 impl Cards {
     pub(super) fn new(
         cx: &ViewContext,
         traffic: &Traffic,
         accuracies: Option<&Accuracies>,
-        can_edit: bool,
+        abilities: Abilities,
     ) -> Self {
         let hosts = shown_hosts(cx);
         let style = Style::of(cx, &hosts);
@@ -81,7 +86,7 @@ impl Cards {
             cx,
             traffic,
             accuracies,
-            can_edit,
+            abilities,
             cut: cut.map(|cable| cable.name.as_str()).collect(),
             are_tiles,
             folds_sensors: style.has_wires() && parts::has_any(&cx.system),

@@ -13,7 +13,8 @@ use super::traffic::Received;
 use crate::gui::style::tokens::space;
 use crate::gui::style::{text, theme};
 use crate::gui::texts::event_text::{self, Level};
-use crate::system::{CableName, HostName, NodeName};
+use crate::gui::widgets::button::Button;
+use crate::system::{CableName, Command, HostName, NodeName};
 use crate::world::Snapshot;
 use crate::world::reading::recovery::is_start;
 
@@ -24,6 +25,8 @@ pub(super) enum Line {
     Command(String),
     /// The numbers of a program, in ever fewer words.
     Numbers(Vec<String>, Level),
+    /// The numbers of a test publisher, with the button *Publish*.
+    Publisher(Vec<String>, Level),
     /// What a broker or a balancer does now, in ever fewer words.
     State(Vec<String>, Level),
     /// A few words, and small tinted labels, each with a long and a short text.
@@ -43,6 +46,7 @@ impl Line {
             Self::Received(_) if look.detail >= Detail::Brief && !look.sizes.is_touch() => {
                 look.sizes.target
             }
+            Self::Publisher(..) => look.sizes.target,
             Self::Numbers(..) if look.detail == Detail::Least => 0.0,
             Self::Numbers(..)
             | Self::Received(_)
@@ -185,6 +189,10 @@ impl NodeCard {
             Line::Numbers(texts, level) => {
                 canvas.text(room, texts, sizes.font(), strong(*level));
             }
+            Line::Publisher(texts, level) => {
+                let rest = self.show_publish_button(canvas, room);
+                canvas.text(rest, texts, sizes.font(), strong(*level));
+            }
             Line::State(texts, level) => {
                 canvas.text(
                     room,
@@ -238,5 +246,19 @@ impl NodeCard {
                 }
             }
         }
+    }
+
+    /// Shows the button at the right edge of `room`, and returns the room that is left.
+    fn show_publish_button(&self, canvas: &Canvas<'_>, room: Rect) -> Rect {
+        let button = Button::new("Publish")
+            .of(&format!("a message of {}", self.name))
+            .hint("Publish the next numbered message")
+            .enabled(self.runs)
+            .sized(canvas.look.button_sizes());
+        let place = room.with_min_x(room.right() - button.size(canvas.ui).x);
+        if button.show_at(canvas.ui, canvas.id(&self.part).with("publish"), place).clicked() {
+            canvas.outbox.send(Command::Publish { program: self.id.clone(), count: 1 });
+        }
+        room.with_max_x(place.left() - space::XS)
     }
 }

@@ -212,7 +212,8 @@ fn usual_label(
         let notes = if is_http { vec!["HTTP".to_owned()] } else { Vec::new() };
         (label(cx.name_of(cable.name.as_str()), notes), false)
     } else {
-        let topics: Vec<_> = rules.iter().map(|rule| part_text::topics(rule)[0]).collect();
+        let mut topics: Vec<_> = rules.iter().map(|rule| part_text::topics(rule)[0]).collect();
+        topics.extend(part_text::addressed_topics(&cx.system, cable.name.as_str()));
         let notes = vec![topics.join(", "), counted(rules.len(), "rule")];
         (label(cable.name.as_str(), notes), false)
     }

@@ -47,8 +47,8 @@ pub(crate) use self::board::shown_hosts;
 pub(crate) use self::callout::Callout;
 use self::callout::Callouts;
 use self::canvas::Canvas;
-pub(crate) use self::cards::has_open_cards;
 use self::cards::{Cards, FEW_BOARDS, Style};
+pub(crate) use self::cards::{has_open_cards, has_program_cards};
 use self::cluster::network;
 use self::drag::Drag;
 pub(crate) use self::grid::Grid;
@@ -162,7 +162,9 @@ impl Map {
         // While a scene plays, messages are still on their way, so no sensor is marked as wrong.
         let is_playing = self.lesson.as_ref().is_some_and(LessonOverlay::is_playing);
         let accuracies = if is_playing { None } else { Some(cx.accuracies()) };
-        let cards = Cards::new(cx, &self.traffic, accuracies, self.can_build);
+        let abilities =
+            board::Abilities { can_edit: self.can_build, can_publish: !self.is_of_lesson() };
+        let cards = Cards::new(cx, &self.traffic, accuracies, abilities);
         // The room for the buttons that start and stop the nodes of a cluster.
         let buttons = cluster::room(ui, cx, room.width);
         room.width -= buttons.x;

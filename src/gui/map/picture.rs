@@ -3,6 +3,7 @@
 
 use egui::{Rect, Stroke, StrokeKind, Ui, Vec2, vec2};
 
+use super::board::Abilities;
 use super::cards::Cards;
 use super::grid::{Cell, Grid};
 use super::traffic::Traffic;
@@ -27,8 +28,12 @@ pub(crate) struct Picture {
 
 impl Picture {
     pub(crate) fn of(snapshot: Snapshot) -> Self {
-        let cards =
-            Cards::new(&ViewContext::new(snapshot.into()), &Traffic::default(), None, false);
+        let cards = Cards::new(
+            &ViewContext::new(snapshot.into()),
+            &Traffic::default(),
+            None,
+            Abilities::default(),
+        );
         let structure = &cards.structure;
         let grid = &Grid::plans(structure, PER_ROW)[0];
         let cells = structure.boards.iter().map(|(id, _)| grid.boards[id]);

@@ -2,6 +2,7 @@
 //! state of the system, without painting the cards.
 
 use super::Selection;
+use super::board::Abilities;
 use super::cards::Cards;
 use super::line::{Line, StripPart};
 use super::traffic::Traffic;
@@ -23,12 +24,13 @@ pub(crate) struct Statement {
 
 /// Builds the cards as the map does, and returns what each node's and each cable's card says.
 pub(crate) fn statements(cx: &ViewContext) -> Vec<Statement> {
-    let cards = Cards::new(cx, &Traffic::default(), None, false);
+    let cards = Cards::new(cx, &Traffic::default(), None, Abilities::default());
     let nodes = cards.boards.iter().flat_map(|board| &board.nodes).map(|node| {
         let lines = node.lines.iter().filter_map(|line| match line {
-            Line::State(texts, _) | Line::Session(texts) | Line::Numbers(texts, _) => {
-                texts.first().cloned()
-            }
+            Line::State(texts, _)
+            | Line::Session(texts)
+            | Line::Numbers(texts, _)
+            | Line::Publisher(texts, _) => texts.first().cloned(),
             Line::Strip(parts) => {
                 Some(parts.iter().flat_map(StripPart::texts).collect::<Vec<_>>().join(", "))
             }

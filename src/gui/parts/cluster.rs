@@ -100,23 +100,23 @@ pub(crate) enum Outcome {
 }
 
 impl Outcome {
-    /// The outcome in words, from the longest form to the shortest.
+    /// The label above the receiving node, from the longest form to the shortest.
     pub(crate) fn texts(&self, node: &str) -> Vec<String> {
         match self {
-            Self::Sent(Some(filter)) => {
-                vec![
-                    format!("sent: {node} wants {filter}"),
-                    format!("wants {filter}"),
-                    "sent".to_owned(),
-                ]
-            }
-            Self::Sent(None) => vec![format!("sent to {node}"), "sent".to_owned()],
-            Self::Retained => vec!["sent: it is retained".to_owned(), "retained".to_owned()],
+            Self::Sent(Some(filter)) => vec![
+                format!("forwarded here: a client subscribes to {filter}"),
+                format!("forwarded here for {filter}"),
+                "forwarded here".to_owned(),
+            ],
+            Self::Sent(None) => vec!["forwarded here".to_owned()],
+            Self::Retained => vec![
+                "forwarded here: all nodes get retained messages".to_owned(),
+                "forwarded here: retained".to_owned(),
+            ],
             Self::Queued => vec![format!("queued for {node}"), "queued".to_owned()],
             Self::NoSubscriber => vec![
-                format!("not sent: no subscriber at {node}"),
-                "no subscriber".to_owned(),
-                "not sent".to_owned(),
+                "not forwarded here: no subscriber".to_owned(),
+                "no subscriber here".to_owned(),
             ],
         }
     }
@@ -142,7 +142,7 @@ pub(crate) fn last_forwarding(snapshot: &Snapshot) -> Option<Forwarding> {
             later.push((sender, node, topic));
         } else if packet.outcome.arrived() && is_node(system, node) {
             let host = snapshot.hosts.iter().find(|host| host.name == *node)?;
-            // Only after the message has had its time to leave does "not sent" mean anything.
+            // Only after the message has had its time to leave does "not forwarded" mean anything.
             let is_settled =
                 snapshot.verdict.counts.under_way == 0 || snapshot.now > entry.at + SEND_TIME;
             let outcomes = members(snapshot, host).into_iter().filter_map(|member| {

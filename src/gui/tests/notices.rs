@@ -193,8 +193,8 @@ fn a_hint_names_only_buttons_that_are_there() {
         let mut app = TestApp::playing(name, LAPTOP);
         app.frames(20);
         if name == "redundant-tree" {
-            app.select("Shop");
-            app.click("Publish one*");
+            app.expect(&["Click \"Publish\" on the card of Shop"]);
+            app.click("Publish a message of Shop");
         } else {
             app.press(Key::Num1);
         }

@@ -1,6 +1,8 @@
 //! Tests that the Lab shows what is special about each built-in system: a load balancer, a cluster,
 //! a standby broker, an HTTP listener, and the bridge rules of the dual board.
 
+use egui_kittest::kittest::Queryable;
+
 use super::*;
 use crate::conf::builtin;
 use crate::run::spec::RunSpec;
@@ -174,4 +176,64 @@ fn a_sensor_that_has_finished_goes_on_at_its_rate() {
         (Some(270)..=Some(275)).contains(&published) && !app.shows_part("Finished"),
         "{published:?}"
     );
+}
+
+#[test]
+fn lessons_and_slow_motion_have_their_words_beside_the_windows_of_the_programs() {
+    let mut app = TestApp::playing("dual-board", vec2(1028.0, 724.0));
+    app.frames(30);
+    let check = |app: &TestApp, state: &str| {
+        let painted = app.painted();
+        for text in ["Lessons", "Play demo", "Slow motion", "Bridge", state] {
+            assert!(painted.contains(&text), "{text}: {painted:?}");
+        }
+        assert!(app.find("Add board").is_some());
+    };
+    check(&app, "Connected");
+    app.click_all(&["Cut cable*", "Click sensor 2*"]);
+    check(&app, "Cut, 1 queued");
+    app.click_all(&["Mend cable*", "Direction out for sensors/card1 on the map"]);
+    app.frames(60);
+    app.expect(&["Undo: "]);
+    check(&app, "Connected");
+}
+
+#[test]
+fn a_test_publisher_publishes_from_its_card() {
+    for (name, publisher, subscriber, size) in [
+        ("redundant-tree", "Shop", "Kitchen", LAPTOP),
+        ("gateway", "Planner", "Machine", LAPTOP),
+        ("gateway", "Shop", "Order list", PHONE),
+    ] {
+        let mut app = TestApp::playing(name, size);
+        app.frames(30);
+        app.click(&format!("Publish a message of {publisher}"));
+        app.expect(&[&format!("Select {subscriber}: 1 received")]);
+    }
+    assert!(!running("qos").shows_part("Publish a message of"), "a lesson plays its own steps");
+}
+
+#[test]
+fn a_wire_names_the_topic_that_crosses_it_without_a_rule() {
+    let mut app = running("gateway");
+    let painted = app.painted();
+    assert!(painted.contains(&"sensors/#, jobs") && painted.contains(&"orders"), "{painted:?}");
+    app.select("to_plant");
+    app.expect(&["jobs goes to Plant without a rule"]);
+}
+
+#[test]
+fn the_cluster_tells_the_publishing_node_from_the_others_and_what_its_clients_are_for() {
+    let mut app = TestApp::playing("cluster", WINDOW);
+    app.frames(30);
+    assert!(app.painted().contains(&"subscribes to test/#"), "{:?}", app.painted());
+    app.press(Key::Num4);
+    app.frames(10);
+    let is_above = |label: &str, node: &str| {
+        let card = app.place(&format!("Select {node}'s broker: *"));
+        let mut labels = app.harness.query_all_by_label_contains(label);
+        labels.any(|label| card.x_range().contains(label.rect().center().x))
+    };
+    assert!(is_above("published here: sensors/all", "Node 2"), "{:?}", app.names());
+    assert!(is_above("forwarded here: a client subscribes to sensors/all", "Node 3"));
 }

@@ -138,3 +138,23 @@ fn undo_names_its_change_and_moves_no_button() {
     app.click("Undo: QoS 0");
     assert!(app.find("Undo*").is_none());
 }
+
+#[test]
+fn a_cut_bridge_says_why_it_queues_or_not() {
+    for (broker_line, rule, expected) in [
+        ("", "in 0", "does not queue QoS 0"),
+        ("queue_qos0_messages true\n", "in 0", "This broker queues even QoS 0"),
+        ("", "in 2\ncleansession true", "Select bridge_to_broker1: Cut, clean session"),
+    ] {
+        let mut folder = Folder::builtin("dual-board").expect("built in");
+        folder.files.get_mut("board1.conf").expect("a file").push_str(broker_line);
+        let bridge = folder.files.get_mut("board2.conf").expect("a file");
+        *bridge =
+            bridge.replace("\ntopic sensors/card1 in 2", &format!("\ntopic sensors/card1 {rule}"));
+        let mut app = TestApp::playing_files(folder, LAPTOP, None);
+        app.frames(30);
+        app.click_all(&["Cut cable*", "Click sensor 2*"]);
+        app.frames(20);
+        app.expect(&[expected]);
+    }
+}

@@ -1,6 +1,9 @@
 //! Short texts about bridges, queues and failures, for the map and for the panels.
 
+use std::collections::BTreeSet;
+
 use super::names;
+use crate::broker::http::bridge_topic;
 use crate::experiment::Failure;
 use crate::mqtt::{BridgeRule, Direction, Filter, QoS};
 use crate::system::System;
@@ -33,6 +36,14 @@ pub(crate) fn guarantee(qos: QoS) -> &'static str {
 pub(crate) fn topics(rule: &BridgeRule) -> [&str; 2] {
     let [local, remote] = [rule.local_filter(), rule.remote_filter()].map(Filter::as_str);
     if rule.direction() == Direction::In { [remote, local] } else { [local, remote] }
+}
+
+/// The topics that cross a bridge without a rule, because a program's HTTP requests name the bridge.
+pub(crate) fn addressed_topics<'a>(system: &'a System, bridge: &str) -> BTreeSet<&'a str> {
+    let prefix = bridge_topic(bridge, "");
+    let http_clients = system.programs().filter(|(.., program)| program.link.http);
+    let published = http_clients.flat_map(|(.., program)| &program.setup.facts.publishes);
+    published.filter_map(|(topic, _)| topic.as_str().strip_prefix(&prefix)).collect()
 }
 
 /// The pending messages, to be added to another text; nothing if there are none.

@@ -29,7 +29,7 @@ use crate::program::count::received_numbers::{Arrival, ReceivedNumbers};
 use crate::program::keys::Keys;
 use crate::program::kind::{Facts, Kind, Start, start};
 use crate::program::resubscribe::Resubscribe;
-use crate::program::state::{Count, Level, Line, TO_PROCESS, group_digits};
+use crate::program::state::{Count, DOUBLED, Level, Line, MISSING, TO_PROCESS, group_digits};
 use crate::program::{ConnectionState, Event, Input, Output, Program, ProgramState};
 use crate::random::next_simple;
 
@@ -220,8 +220,8 @@ impl Tally {
         let shown = &mut self.state.shown;
         shown.counts = vec![
             Count::new("received", *received),
-            Count::fault("missing", *missing),
-            Count::fault("doubled", *doubled),
+            Count::fault(MISSING, *missing),
+            Count::fault(DOUBLED, *doubled),
             Count::fault("out of order", *out_of_order),
         ];
         if self.work.is_some() {

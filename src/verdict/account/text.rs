@@ -30,6 +30,12 @@ impl Outcome {
 impl Account {
     /// "50 missed, 1 duplicated"; `None` if no message has one of these outcomes.
     pub(crate) fn counts_text(&self, outcomes: &[Outcome]) -> Option<String> {
+        let parts = self.each_count_text(outcomes);
+        if parts.is_empty() { None } else { Some(parts.join(", ")) }
+    }
+
+    /// A text such as "50 missed" for each of these outcomes that a message has.
+    pub(crate) fn each_count_text(&self, outcomes: &[Outcome]) -> Vec<String> {
         let mut parts = Vec::new();
         for outcome in outcomes {
             let count = self.count(*outcome);
@@ -37,7 +43,7 @@ impl Account {
                 parts.push(format!("{count} {}", outcome.words()));
             }
         }
-        if parts.is_empty() { None } else { Some(parts.join(", ")) }
+        parts
     }
 }
 

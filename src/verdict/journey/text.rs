@@ -74,12 +74,7 @@ fn words_of_state(
     match state {
         HopState::Delivered => Words::new(format!("delivered to {to}"), ""),
         HopState::InFlight => Words::new(format!("in flight to {to}"), ""),
-        HopState::Queued => Words::new(
-            format!("queued at {broker}"),
-            format!(
-                "It is delivered when {to} connects again, because its session there is persistent."
-            ),
-        ),
+        HopState::Queued => Words::new(format!("queued at {broker}"), why_queued(hop, to)),
         HopState::BeyondQueueLimit => Words::new(
             format!("probably dropped by {broker}"),
             format!("The queue of {to} has reached max_queued_messages."),
@@ -242,6 +237,17 @@ fn loss_words(hop: &Hop, visit: Option<&Visit>, loss: Loss, to: &str, system: &S
             format!("The broker has accepted it, and has not delivered it to {to}."),
         ),
     }
+}
+
+fn why_queued(hop: &Hop, to: &str) -> String {
+    let mut why = format!(
+        "It is delivered when {to} connects again, because its session there is persistent."
+    );
+    if hop.qos == QoS::AtMostOnce {
+        // A broker may store these, too, but need not. [MQTT-3.1.2-5]
+        why += " This broker queues even QoS 0 messages, which MQTT leaves optional.";
+    }
+    why
 }
 
 /// Explains a message for which the broker had no session of the receiver `to`.

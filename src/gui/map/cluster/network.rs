@@ -50,7 +50,8 @@ impl Tap {
         }
         let label = sources.forwarding.as_ref().and_then(|last| {
             if last.origin == host.name {
-                return Some((vec![visible(&last.topic)], Level::Good));
+                let topic = visible(&last.topic);
+                return Some((vec![format!("published here: {topic}"), topic], Level::Good));
             }
             let (_, outcome) = last.outcomes.iter().find(|(node, _)| *node == host.name)?;
             let level = match outcome {

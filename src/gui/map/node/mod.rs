@@ -17,8 +17,8 @@ use crate::gui::texts::event_text::Level;
 use crate::gui::texts::{clients, names};
 use crate::gui::widgets::controls;
 use crate::mqtt::Filter;
-use crate::program::fence::is_internal;
-use crate::program::state::Shown;
+use crate::program::fence::{is_fence, is_internal};
+use crate::program::state::{DOUBLED, MISSING, Shown};
 use crate::program::{self, SensorState};
 use crate::system::{Action, CableName, NodeName};
 use crate::text::{capitalized, counted, joined, shortened, visible};
@@ -42,6 +42,8 @@ pub(super) struct NodeCard {
     pub name: String,
     /// Beside the title, while all is well: the longest of these that fits.
     pub remarks: Vec<String>,
+    /// What a subscriber is there for, in ever fewer words. It is shown if its session is not.
+    purpose: Vec<String>,
     pub state: (String, Level),
     /// Whether the node works. Otherwise its card is grey.
     pub runs: bool,
@@ -51,8 +53,8 @@ pub(super) struct NodeCard {
     can_stop: bool,
     /// How many messages are queued for a program that is not running.
     pub queued: usize,
-    /// What a subscriber has not got exactly once: "2 missed, 1 duplicated".
-    pub exceptions: Option<String>,
+    /// What a subscriber has not got exactly once: "2 missed" and "1 duplicated".
+    pub exceptions: Vec<String>,
     /// What a broker retains and has queued.
     pub holdings: Option<Holdings>,
     /// Whether a broker cannot save. Its state then takes the place of the remarks.
@@ -178,12 +180,13 @@ impl NodeCard {
             title: name.clone(),
             name,
             remarks: Vec::new(),
+            purpose: Vec::new(),
             state: ("Running".to_owned(), Level::Good),
             runs: true,
             action: None,
             can_stop: false,
             queued: 0,
-            exceptions: None,
+            exceptions: Vec::new(),
             holdings: None,
             has_disk_trouble: false,
             sensors: Vec::new(),
@@ -262,13 +265,16 @@ impl NodeCard {
             (words.to_owned(), level)
         };
         let account = sources.cx.lab.account.of(|subscriber| subscriber.is_program(&program.name));
-        self.exceptions = account.counts_text(&Outcome::WARNINGS);
+        self.exceptions = account.each_count_text(&Outcome::WARNINGS);
         if let count @ 1.. = sources.cx.unprocessed(&program.name) {
-            let before = self.exceptions.take().map(|text| text + ", ").unwrap_or_default();
-            self.exceptions = Some(format!("{before}{count} never processed"));
+            self.exceptions.push(format!("{count} never processed"));
         }
-        if let Some(numbers) = numbers_line(sources.cx, program, &account) {
-            self.lines.push(numbers);
+        if let Some((texts, level)) = numbers_texts(sources.cx, program, &account) {
+            if sources.abilities.can_publish && program.setup.can("publish") {
+                self.lines.push(Line::Publisher(texts, level));
+            } else {
+                self.lines.push(Line::Numbers(texts, level));
+            }
         }
         let system = &sources.cx.system;
         if !sources.are_tiles && parts::can_move(system, &program.name) {
@@ -277,7 +283,7 @@ impl NodeCard {
                 Some(board) => vec![format!("at {}", names::board(system, board.as_str()))],
                 None => Vec::new(),
             };
-            if state.shown.number("missing").is_some() {
+            if state.is_tally() {
                 self.lines.push(Line::Strip(line::strip(sources.cx, &program.name)));
             }
         }
@@ -305,6 +311,7 @@ impl NodeCard {
         {
             let received = sources.traffic.received(&CableName::new(program.name.as_str()));
             self.lines.push(Line::Received(received.cloned()));
+            self.purpose = purpose_texts(program);
         }
         self.lines.push(Line::Session(session_texts(sources.cx, program)));
         if !program.setup.is_built_in() {
@@ -328,24 +335,49 @@ fn members_line(snapshot: &Snapshot, host: &HostView) -> Line {
     Line::Badges(lead.to_owned(), badges)
 }
 
-/// The line with what a program has counted, if it counts anything.
-fn numbers_line(snapshot: &Snapshot, program: &ProgramView, account: &Account) -> Option<Line> {
+/// "subscribes to a, b", in ever fewer words.
+fn purpose_texts(program: &ProgramView) -> Vec<String> {
+    let filters = program.setup.facts.subscribes.iter().map(|(filter, _)| filter.as_str());
+    let filters: Vec<_> = filters.filter(|filter| !is_fence(filter)).map(visible).collect();
+    let Some((first, others)) = filters.split_first() else { return Vec::new() };
+    let mut texts = vec![format!("subscribes to {}", filters.join(", "))];
+    if !others.is_empty() {
+        texts.push(format!("subscribes to {first}, …"));
+    }
+    texts.push("subscriber".to_owned());
+    texts
+}
+
+/// What a program has counted, in ever fewer words, if it counts anything.
+fn numbers_texts(
+    snapshot: &Snapshot,
+    program: &ProgramView,
+    account: &Account,
+) -> Option<(Vec<String>, Level)> {
     let state = &program.state;
     // A tally knows only of gaps between the numbers since its start. The account knows more.
-    let mut counts = state.captioned_counts();
-    for (name, outcome) in [("missing", Outcome::Missed), ("duplicated", Outcome::Duplicated)] {
-        counts.retain(|count| count.name != name || account.count(outcome) == 0);
+    let is_in_account = |key: &str| match key {
+        MISSING => account.count(Outcome::Missed) > 0,
+        DOUBLED => account.count(Outcome::Duplicated) > 0,
+        _ => false,
+    };
+    let mut counts = Vec::new();
+    for (count, captioned) in state.shown.counts.iter().zip(state.captioned_counts()) {
+        if !is_in_account(count.name) {
+            counts.push(captioned);
+        }
     }
-    let (numbers, level) = Shown { counts, ..Shown::default() }.summary()?;
+    let (mut parts, level) = Shown { counts, ..Shown::default() }.summary_parts()?;
     let level = if level == program::Level::Bad { Level::Bad } else { Level::Normal };
     // A tally counts only numbers, and only since its start.
-    let numbers = match (state.ignored_count, state.shown.number("received")) {
-        (0, _) => numbers,
+    match (state.ignored_count, state.shown.number("received")) {
+        (0, _) => {}
         (others, Some(received)) if state.is_tally() => {
-            format!("{} received, {numbers}", received + others)
+            parts[0] = format!("{} received, {}", received + others, parts[0]);
         }
-        (others, _) => format!("{numbers} · {others} ignored"),
-    };
+        (others, _) => parts.push(format!("{others} ignored")),
+    }
+    let numbers = parts.join(" · ");
     let mut texts = Vec::new();
     let was_restarted = line::last_start(snapshot, &program.name).is_some();
     if was_restarted && state.shown.number("received").is_some() {
@@ -353,9 +385,8 @@ fn numbers_line(snapshot: &Snapshot, program: &ProgramView, account: &Account) -
         texts.push(format!("{numbers}, restarted"));
     }
     // What is wrong comes last, and is the last to be left out.
-    let parts: Vec<_> = numbers.split(" · ").collect();
     texts.extend((0..parts.len()).map(|first| parts[first..].join(" · ")));
-    Some(Line::Numbers(texts, level))
+    Some((texts, level))
 }
 
 /// The session and the subscriptions of a program, in ever fewer words.

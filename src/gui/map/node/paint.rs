@@ -39,18 +39,32 @@ impl NodeCard {
 
     fn numbers(&self) -> Option<(&[String], Level)> {
         self.lines.iter().find_map(|line| match line {
-            Line::Numbers(texts, level) => Some((&texts[..], *level)),
+            Line::Numbers(texts, level) | Line::Publisher(texts, level) => {
+                Some((&texts[..], *level))
+            }
             _ => None,
         })
     }
 
+    /// The remarks, or else the node's purpose if this look has no line for its subscriptions.
+    fn shown_remarks(&self, look: Look) -> &[String] {
+        if self.remarks.is_empty() && look.detail < Detail::Full {
+            &self.purpose
+        } else {
+            &self.remarks
+        }
+    }
+
     /// What the title has beside it in place of the lines and sensors that this look leaves out.
     fn folded_remark(&self, look: Look) -> Option<(Vec<String>, Level)> {
-        if look.detail == Detail::Least
-            && let Some((texts, level)) = self.numbers()
-        {
-            let with_place = self.remarks.iter().map(|remark| format!("{}, {remark}", texts[0]));
-            return Some((with_place.chain(texts.iter().cloned()).collect(), level));
+        for line in &self.lines {
+            if look.detail == Detail::Least
+                && let Line::Numbers(texts, level) = line
+            {
+                let remarks = self.shown_remarks(look).iter();
+                let with_remark = remarks.map(|remark| format!("{}, {remark}", texts[0]));
+                return Some((with_remark.chain(texts.iter().cloned()).collect(), *level));
+            }
         }
         if self.sensors.is_empty() || !self.are_sensors_folded(look) {
             return None;
@@ -214,7 +228,9 @@ impl NodeCard {
         let title_width =
             text::line(canvas.ui.painter(), &self.title, font.clone(), f32::INFINITY).size().x;
         let state_width =
-            text::line(canvas.ui.painter(), state, look.sizes.small_font(), f32::INFINITY).size().x;
+            text::line(canvas.ui.painter(), &state, look.sizes.small_font(), f32::INFINITY)
+                .size()
+                .x;
         let is_working_broker = self.holdings.is_some() && self.runs && !self.has_disk_trouble;
         let shows_state = level != Level::Good && !is_working_broker;
         let spare = room.width() - title_width - look.sizes.icon_font().size - space::L;
@@ -231,15 +247,18 @@ impl NodeCard {
     }
 
     /// Misses and duplicates take the place of a good state.
-    fn shown_state(&self) -> (&String, Level) {
-        match (&self.state, &self.exceptions) {
-            ((_, Level::Good), Some(exceptions)) => (exceptions, Level::Warn),
-            ((state, level), _) => (state, *level),
+    fn shown_state(&self) -> (String, Level) {
+        if self.state.1 == Level::Good && !self.exceptions.is_empty() {
+            return (self.exceptions.join(", "), Level::Warn);
         }
+        self.state.clone()
     }
 
     fn with_exceptions(&self, state: &str) -> Option<String> {
-        Some(format!("{state}, {}", self.exceptions.as_ref()?))
+        if self.exceptions.is_empty() {
+            return None;
+        }
+        Some(format!("{state}, {}", self.exceptions.join(", ")))
     }
 
     /// Shows the state beside the title, for a node with which not all is well.
@@ -252,13 +271,13 @@ impl NodeCard {
         let queued = self.queued_texts();
         let with_exceptions = match self.state.1 {
             Level::Good => None,
-            _ => self.with_exceptions(queued.first().unwrap_or(state)),
+            _ => self.with_exceptions(queued.first().unwrap_or(&state)),
         };
-        let texts = with_exceptions.iter().chain(&with_folded).chain(&queued).chain([state]);
+        let texts = with_exceptions.iter().chain(&with_folded).chain(&queued).chain([&state]);
         let mut texts: Vec<_> = texts.map(String::as_str).collect();
         // A narrow card has room only for the first count.
         if self.state.1 == Level::Good {
-            texts.extend(state.split(", ").next());
+            texts.extend(self.exceptions.first().map(String::as_str));
         }
         if self.has_disk_trouble && self.runs {
             texts.push("Cannot save");
@@ -296,7 +315,7 @@ impl NodeCard {
                     palette.weak,
                 );
             }
-            None => canvas.remark(rest, &self.remarks, palette.weak),
+            None => canvas.remark(rest, self.shown_remarks(look), palette.weak),
         }
     }
 

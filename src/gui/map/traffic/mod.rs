@@ -99,10 +99,32 @@ pub(crate) struct Traffic {
 pub(crate) struct Received {
     topic: Topic,
     payload: Bytes,
-    /// Whether it came live, retained, from a queue or as a will message, in words.
-    how: &'static str,
+    how: Arrival,
     /// The packets by which it came.
     way: Vec<PacketEvent>,
+}
+
+/// How a message has reached its subscriber.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Arrival {
+    Live,
+    FromQueue,
+    Retained,
+    Will,
+    RetainedWill,
+}
+
+impl Arrival {
+    /// A long and a short wording.
+    fn texts(self) -> [&'static str; 2] {
+        match self {
+            Self::Live => ["live", "live"],
+            Self::FromQueue => ["delivered from a queue", "was queued"],
+            Self::Retained => ["retained", "retained"],
+            Self::Will => ["will message", "will"],
+            Self::RetainedWill => ["retained will message", "retained will"],
+        }
+    }
 }
 
 impl Received {
@@ -112,11 +134,11 @@ impl Received {
         let hop = journey.hop_with(entry.number)?;
         let was_queued = journey.way_to(hop).iter().any(|hop| hop.delay == Some(HopState::Queued));
         let how = match (hop.is_retained, journey.is_will()) {
-            (true, true) => "retained will message",
-            (false, true) => "will message",
-            (true, false) => "retained",
-            (false, false) if was_queued => "delivered from a queue",
-            (false, false) => "live",
+            (true, true) => Arrival::RetainedWill,
+            (false, true) => Arrival::Will,
+            (true, false) => Arrival::Retained,
+            (false, false) if was_queued => Arrival::FromQueue,
+            (false, false) => Arrival::Live,
         };
         Some(Self {
             topic: hop.topic.clone(),
@@ -126,10 +148,23 @@ impl Received {
         })
     }
 
-    /// "garden/door: open, live", and the same in fewer words.
-    pub(super) fn texts(&self) -> [String; 3] {
+    /// "garden/door: open, live", and the same in fewer words. Unless the message came live, how it
+    /// came is the last to be left out.
+    pub(super) fn texts(&self) -> Vec<String> {
         let message = message_text(&self.topic, &self.payload);
-        [format!("{message}, {}", self.how), message, self.topic.to_string()]
+        let [how, short_how] = self.how.texts();
+        let mut texts = vec![format!("{message}, {how}")];
+        if self.how == Arrival::Live {
+            texts.extend([message, self.topic.to_string()]);
+            return texts;
+        }
+        let payload = payload_text(&self.payload);
+        texts.push(format!("{message}, {short_how}"));
+        if let Some((_, last_level)) = self.topic.as_str().rsplit_once('/') {
+            texts.push(format!("…/{last_level}: {payload}, {short_how}"));
+        }
+        texts.extend([format!("{payload}, {short_how}"), short_how.to_owned()]);
+        texts
     }
 }
 

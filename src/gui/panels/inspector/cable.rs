@@ -24,7 +24,7 @@ use crate::mqtt::BridgeRule;
 use crate::mqtt::{Packet, PacketKind};
 use crate::system::{CableName, Command};
 use crate::trace::Endpoint;
-use crate::trace::{Event, PacketEvent};
+use crate::trace::{Event, PacketEvent, fault_text};
 use crate::verdict::UnfinishedMessage;
 use crate::world::Snapshot;
 use crate::world::reading::pending::Pending;
@@ -122,6 +122,11 @@ fn show_rules(ui: &mut Ui, cx: &ViewContext, host: &HostView, bridge: &BridgeVie
     for rule in broker.settings.bridges[index].rules.iter() {
         ui.add(Label::new(sentence(rule, [&host.title, remote])).wrap());
     }
+    for topic in part_text::addressed_topics(&cx.system, bridge.name.as_str()) {
+        let text =
+            format!("{topic} goes to {remote} without a rule: its requests name this bridge");
+        ui.add(Label::new(text).wrap());
+    }
 }
 
 /// What a rule of a bridge does: "sensors/card1 goes from Board 1 to Board 2 with QoS 2, exactly once".
@@ -190,7 +195,8 @@ pub(super) fn faults(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &O
     // The state above the buttons says that it is cut.
     if is_whole {
         for fault in faults {
-            ui.label(RichText::new(fault.to_string()).color(palette.warn));
+            let text = format!("The cable {}.", fault_text::predicate(fault));
+            ui.add(Label::new(RichText::new(text).color(palette.warn)).wrap());
         }
     }
     if state == Some(CableState::Silent) {
