@@ -1,11 +1,11 @@
 //! Records what a learner has answered in a lesson. The record is saved between starts, decides
 //! whether the learner may go on, and can be copied as a list for the teacher.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::conf::scenario::lesson::{Lesson, Part};
+use crate::conf::scenario::lesson::{Answer, Lesson, Part};
 
 /// A learner's progress in one lesson.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,13 +23,30 @@ pub(crate) struct Tries {
     pub given: Vec<String>,
     /// Whether the last answer is right.
     pub is_right: bool,
-    /// Whether the learner has asked for the right answer since the last try.
+    /// Whether the right answer was revealed since the last try.
     pub is_shown: bool,
-    /// Whether the learner has ever asked for the right answer.
+    /// Whether the right answer was ever revealed.
     pub was_shown: bool,
 }
 
 impl Tries {
+    /// Notes an answer to a question. If only the right one is left, it is revealed, because another
+    /// try would teach nothing.
+    pub(crate) fn add_answer(&mut self, given: String, is_right: bool, expected: &Answer) {
+        self.given.push(given);
+        self.is_right = is_right;
+        let (Answer::Choice(offered, _) | Answer::Place(offered, _)) = expected else { return };
+        let tried = self.given.iter().collect::<BTreeSet<_>>().len();
+        if !is_right && tried + 1 >= offered.len() {
+            self.reveal();
+        }
+    }
+
+    pub(crate) fn reveal(&mut self) {
+        self.is_shown = true;
+        self.was_shown = true;
+    }
+
     /// Notes a try to reach a goal.
     pub(crate) fn add_try(&mut self, has_reached_goal: bool) {
         let result = match (has_reached_goal, self.is_right) {

@@ -41,9 +41,6 @@ impl LessonPage {
         theme::card(palette).fill(palette.window).show(ui, |ui| {
             ui.set_min_width(ui.available_width());
             show_text(ui, &task.text);
-            if self.page.commands_of_story.is_some_and(|count| lab.snapshot.commands_done > count) {
-                ui.add(Label::new(RichText::new(CHANGED_BY_HAND).color(palette.warn)).wrap());
-            }
             self.show_result(ui, task, &tries, lab.snapshot);
             let result = match &task.answer {
                 Answer::Change(solution) => self.show_goal(ui, task, solution, lab),
@@ -53,7 +50,12 @@ impl LessonPage {
                     Ok(())
                 }
             };
+            // What can appear while the learner chooses is below the answers, so that they stay put.
+            self.show_hint(ui, &tries);
             let more = ui.horizontal_wrapped(|ui| self.show_more(ui, task, &mut tries, lab)).inner;
+            if self.page.commands_of_story.is_some_and(|count| lab.snapshot.commands_done > count) {
+                ui.add(Label::new(RichText::new(CHANGED_BY_HAND).color(palette.warn)).wrap());
+            }
             if let Err(why) = result.and(more) {
                 self.page.error = Some(why);
             }
@@ -80,10 +82,11 @@ impl LessonPage {
         snapshot: &Snapshot,
     ) -> Option<(String, Color32)> {
         let palette = theme::palette(ui);
-        if tries.is_shown {
-            return Some((task::right_sentence(snapshot, &task.answer), palette.accent));
-        }
+        let right_answer = || task::right_sentence(snapshot, &task.answer);
         if matches!(task.answer, Answer::Change(_)) {
+            if tries.is_shown {
+                return Some((right_answer(), palette.accent));
+            }
             if let Some(run) = &self.page.run
                 && let Some(why) = &run.story.unmet
             {
@@ -95,21 +98,28 @@ impl LessonPage {
             let more = if self.page.run.is_none() { " That was in an earlier try." } else { "" };
             return Some((format!("You have reached the goal.{more}"), palette.good));
         }
-        let given = tries.given.last()?;
+        let Some(given) = tries.given.last() else {
+            return tries.is_shown.then(|| (right_answer(), palette.accent));
+        };
         if tries.is_right {
             Some((format!("\"{given}\" is right."), palette.good))
+        } else if tries.is_shown {
+            Some((format!("\"{given}\" is not right. {}", right_answer()), palette.bad))
         } else {
             Some((format!("\"{given}\" is not right. Try again."), palette.bad))
         }
     }
 
-    /// Shows whether the last try was right, and the hint.
+    /// Shows whether the last try was right.
     fn show_result(&self, ui: &mut Ui, task: &Task, tries: &Tries, snapshot: &Snapshot) {
         if let Some(why) = &self.page.error {
             ui.add(Label::new(findings::with_code(ui, why, theme::palette(ui).bad)).wrap());
         } else if let Some((text, colour)) = self.result_text(ui, task, tries, snapshot) {
             ui.add(Label::new(RichText::new(text).color(colour)).wrap());
         }
+    }
+
+    fn show_hint(&self, ui: &mut Ui, tries: &Tries) {
         if let Some(hint) = &self.loaded.extras[self.answers.page - 1].hint
             && !tries.is_over()
             && (self.page.shows_hint || !tries.given.is_empty() || self.page.error.is_some())
@@ -131,8 +141,7 @@ impl LessonPage {
         else {
             return;
         };
-        tries.given.push(given);
-        tries.is_right = is_right;
+        tries.add_answer(given, is_right, &task.answer);
         self.page.typed = String::new();
         self.page.scroll_frames = SCROLL_FRAMES;
         // Another engine cannot run in simulated time, and before a second try the learner has seen the story.
@@ -202,8 +211,7 @@ impl LessonPage {
                 self.page.shows_hint = true;
             }
         } else if !tries.is_over() && Button::quiet("Show the answer").icon(Icon::Eye).clicked(ui) {
-            tries.is_shown = true;
-            tries.was_shown = true;
+            tries.reveal();
             self.page.error = None;
             if let Answer::Change(solution) = &task.answer {
                 self.fill_in(solution, lab.files);

@@ -76,15 +76,22 @@ fn the_run_of_what_if_is_below_the_first_run() {
 }
 
 #[test]
-fn wrong_answers_get_a_second_try_and_survive_a_reload() {
+fn a_wrong_answer_gets_another_try_while_there_is_a_choice() {
+    let mut learner = at_part("retained", 1, LAPTOP);
+    learner.click_all(&["Both messages", "Skip", "Both messages"]);
+    learner.expect(&["\"Both messages\" is not right. Try again.", "Hint: ", "Answer first"]);
+    learner.click("None, until*");
+    learner.expect(&["The right answer is \"Only the temperature\".", "The broker stored the"]);
+    learner.click_all(&["Next", "No, only*", "Skip"]);
+    learner
+        .expect(&["is not right. The right answer is \"Yes\".", "A bridge preserves the retain"]);
+    assert!(!learner.shows_part("Try again"));
+}
+
+#[test]
+fn wrong_answers_survive_a_reload_and_are_asked_again_at_the_end() {
     let mut learner = TestApp::playing("too-late", PHONE);
-    learner.click_all(&["Next", "Yes", "Skip"]);
-    assert!(
-        learner.shows_part("\"Yes\" is not right")
-            && learner.shows_part("Hint: ")
-            && learner.shows_part("Answer first")
-    );
-    learner.click_all(&["No", "Next", "Yes", "Skip", "Show the answer"]);
+    learner.click_all(&["Next", "No", "Skip", "Next", "Yes", "Skip"]);
     learner.expect(&["The right answer is \"No\"."]);
     let lab = &mut learner.harness.state_mut().lab;
     let mut storage = MemoryStorage::default();
@@ -98,9 +105,11 @@ fn wrong_answers_get_a_second_try_and_survive_a_reload() {
     );
     assert_eq!(again.snapshot().now, learner.snapshot().now);
     again.click_all(&["Next"]);
-    assert!(again.shows_part("Yes, then No; right") && !again.shows_part("Finish"));
+    assert!(again.shows_part("Yes; not right yet") && !again.shows_part("Finish"));
     again.click_all(&["Try again", "No", "Next"]);
-    assert!(again.shows_part("after the answer was shown") && again.shows_part("Finish"));
+    assert!(
+        again.shows_part("Yes, then No; right, after the answer") && again.shows_part("Finish")
+    );
 }
 
 #[test]
@@ -311,6 +320,50 @@ fn a_change_by_hand_is_not_undone_without_a_word() {
     learner.expect(&[warning]);
     learner.click_all(&["Yes", "Skip"]);
     assert!(!learner.shows_part(warning));
+}
+
+#[test]
+fn neither_a_cut_nor_the_hint_moves_the_answers() {
+    for (name, answer, size) in [
+        ("retained", "Both messages", LAPTOP),
+        ("whose-in", "Yes", PHONE),
+        ("qos", "Your answer", LAPTOP),
+    ] {
+        let mut learner = at_part(name, 1, size);
+        let place = learner.place(answer);
+        for button in ["Cut cable*", "Hint"] {
+            learner.target(button).click_accesskit();
+            learner.frames(4);
+            assert_eq!(learner.place(answer), place, "{name}: {button}");
+        }
+    }
+}
+
+/// A window on a screen of 1366x768, in the points that it has after *A+*.
+const ENLARGED: egui::Vec2 = egui::vec2(902.0, 482.0);
+
+#[test]
+fn an_enlarged_lesson_shows_all_its_cards() {
+    let mut hidden = Vec::new();
+    for (name, _) in builtin::LESSONS {
+        let learner = TestApp::playing(name, ENLARGED);
+        for card in learner.names().iter().filter(|card| card.starts_with("Select ")) {
+            if learner.place(card).bottom() > ENLARGED.y {
+                hidden.push(format!("{name}: {card}"));
+            }
+        }
+    }
+    assert!(hidden.is_empty(), "{hidden:#?}");
+}
+
+#[test]
+fn a_narrow_card_still_says_that_its_message_was_retained() {
+    for size in [LAPTOP, ENLARGED, egui::vec2(1024.0, 724.0)] {
+        let mut learner = at_part("retained", 1, size);
+        learner.click_all(&["Only the temperature", "Skip"]);
+        let painted = learner.painted();
+        assert!(painted.iter().any(|text| text.ends_with("21, retained")), "{size}: {painted:?}");
+    }
 }
 
 #[test]
