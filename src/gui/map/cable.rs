@@ -465,13 +465,15 @@ impl CableCard {
     /// Shows the button at the right edge of `room`, and returns its width.
     fn show_slow_motion(&self, canvas: &mut Canvas<'_>, room: Rect) -> f32 {
         let sizes = canvas.look.sizes;
-        let button = Button::choice("Slow motion", self.is_held)
-            .icon(Icon::Snail)
+        let words = Button::choice("Slow motion", self.is_held)
             .of(&format!("on {}", self.name))
             .hint("Each packet waits for you, so that you can follow the handshake")
             .sized(sizes);
-        let has_room = button.size(canvas.ui).x + sizes.text * KIND_WIDTH <= room.width();
-        let button = button.with_text(has_room);
+        let whole = words.clone().icon(Icon::Snail);
+        let width = room.width() - sizes.text * KIND_WIDTH;
+        let fitting =
+            [whole.clone(), words].into_iter().find(|button| button.size(canvas.ui).x <= width);
+        let button = fitting.unwrap_or_else(|| whole.compact());
         let place =
             egui::Align2::RIGHT_CENTER.anchor_size(room.right_center(), button.size(canvas.ui));
         if button

@@ -199,6 +199,13 @@ fn lessons_and_slow_motion_have_their_words_beside_the_windows_of_the_programs()
 }
 
 #[test]
+fn slow_motion_keeps_its_words_on_a_phone_and_in_an_enlarged_window() {
+    for size in [PHONE, vec2(902.0, 482.0)] {
+        assert!(TestApp::playing("dual-board", size).painted().contains(&"Slow motion"), "{size}");
+    }
+}
+
+#[test]
 fn a_test_publisher_publishes_from_its_card() {
     for (name, publisher, subscriber, size) in [
         ("redundant-tree", "Shop", "Kitchen", LAPTOP),
