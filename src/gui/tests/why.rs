@@ -48,6 +48,7 @@ fn a_clean_bridge_has_no_queue_and_fetches_the_retained_message() {
     let mut lab = changed("\nrestart_timeout", "\ncleansession true\nrestart_timeout");
     let app = why(fail_board2(&mut lab));
     app.expect(&["Source: Board 1's broker, retained message, sensors/card1, over the bridge."]);
+    app.expect(&["from Board 1's retained messages"]);
     assert!(!app.shows_part("Source: Board 1's broker, queued"));
 }
 

@@ -163,6 +163,9 @@ pub(crate) fn sources<'a>(
         let from = match &tile.source {
             Source::Disk(..) if has_many_disks => "the brokers' disks".to_owned(),
             Source::Disk(broker, _) => disk(system, broker),
+            Source::Broker(broker, KeptAs::Retained) if tile.bridges > 0 => {
+                format!("{}'s retained messages", names::endpoint(system, broker))
+            }
             Source::Broker(_, KeptAs::Retained) => "retained messages".to_owned(),
             Source::Broker(broker, KeptAs::Unknown) => names::broker(system, broker),
             Source::Broker(..) => "a queue".to_owned(),
