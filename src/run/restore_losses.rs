@@ -55,12 +55,9 @@ pub(crate) async fn examine(restart: &Restart) -> Result<(Vec<Variant>, Conclusi
     let mut variants = Vec::new();
     for without in Support::ALL {
         let story = restart.play(&[without]).await?;
-        let mut other_sources = sources(&story);
-        other_sources.retain(|tile| {
-            !usual_sources
-                .iter()
-                .any(|usual| usual.sensor.name == tile.sensor.name && usual.source == tile.source)
-        });
+        let tiles = sources(&story);
+        let changed = tiles.iter().filter(|tile| !has_source_as_in(&usual_sources, tile));
+        let other_sources = one_per_sensor(changed).into_iter().cloned().collect();
         let lost = further_losses(restart, &story, &lost_anyway);
         variants.push(Variant { without, lost, other_sources });
     }
@@ -103,11 +100,19 @@ fn combinations() -> Vec<Vec<Support>> {
     sets
 }
 
-/// The source of each sensor's state at the end of a run.
+/// The source of each tile's state at the end of a run.
 fn sources(story: &Story) -> Vec<RestoredTile> {
     let Some(start) = last_start(&story.end) else { return Vec::new() };
     let recovery = Recovery::new(&story.end, start);
-    one_per_sensor(recovery.tiles()).into_iter().cloned().collect()
+    recovery.tiles().cloned().collect()
+}
+
+fn has_source_as_in(other_run: &[RestoredTile], tile: &RestoredTile) -> bool {
+    other_run.iter().any(|other| {
+        other.program == tile.program
+            && other.sensor.name == tile.sensor.name
+            && other.source == tile.source
+    })
 }
 
 fn further_losses(restart: &Restart, story: &Story, lost_anyway: &[LostState]) -> Vec<LostState> {

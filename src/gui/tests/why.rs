@@ -82,6 +82,7 @@ fn a_power_failure_of_both_boards_is_one_picture_that_fits_each_screen() {
             "Board 2 and Board 1 started.",
             "Card 1 monitor has sensor 1 OK, sensor 2 KO, sensor 3 OK. Source: Board 1's disk, retained",
             "Card 2 monitor has sensor 2 KO. Source: Board 1's disk, queued for the bridge",
+            "Without persistent sessions: nothing lost. Sensor",
             "Without the brokers' disks: 6 states lost.",
         ]);
         for text in ["Board 1's disk", "published after the start", "Without the brokers' disks"] {
