@@ -122,3 +122,16 @@ convert -delay 22 -loop 0 "$work"/click*.ppm +dither -colors 64 -layers optimize
 sleep 18
 click 1346 238 2
 picture assets/dual-board.png
+kill "${processes[-1]}"
+sleep 1
+
+# "Slow motion", sensor 2, "Next", "Break here", and "Next" to the end.
+start "$program" dual-board --data "$work/handshake"
+sleep 6
+click 530 104 1
+number=0
+for key in 2 n b n n n n; do
+    xdotool key "$key" sleep 6
+    import -window root -crop 1026x236+2+508 +repage "$work/handshake$((number++)).ppm"
+done
+convert -delay 200 -loop 0 "$work"/handshake?.ppm "$work/handshake6.ppm" +dither -colors 64 -layers optimize assets/handshake.gif
