@@ -271,6 +271,10 @@ impl Line {
     }
 }
 
+fn why_button() -> Button<'static> {
+    Button::quiet("Why?").icon(Icon::Lightbulb)
+}
+
 /// Whether this time of egui has not come yet. There will be a frame when it comes.
 fn is_before(ui: &Ui, time: f64) -> bool {
     let left = time - ui.input(|input| input.time);
@@ -405,7 +409,11 @@ impl Lab {
             return None;
         }
         let losses = self.line.known_losses.undismissed(cx);
-        lost_state::notice(&cx.system, &losses)
+        let mut notice = lost_state::notice(&cx.system, &losses)?;
+        if self.line.start.is_some() {
+            notice.buttons.insert(0, (why_button(), Action::Why));
+        }
+        Some(notice)
     }
 
     /// The callout for which the map has no room, as a notice.
@@ -448,8 +456,7 @@ impl Lab {
         {
             text = format!("{text} {missed}");
         }
-        let why = Button::quiet("Why?").icon(Icon::Lightbulb);
-        let notice = Notice::new(Level::Normal, text).with(why, Action::Why);
+        let notice = Notice::new(Level::Normal, text).with(why_button(), Action::Why);
         Some(notice.closable("Close what came back", Action::CloseRestore))
     }
 
