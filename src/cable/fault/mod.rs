@@ -161,6 +161,7 @@ impl fmt::Display for FaultKind {
         match self {
             Self::Cut(Cut {}) => f.write_str("cut"),
             Self::Silent(Silent {}) => f.write_str("let nothing pass, and close no connection"),
+            Self::Hold(hold) if hold.only_messages => f.write_str("hold the packets of messages"),
             Self::Hold(_) => f.write_str("hold every packet"),
             Self::Drop(Drop(packet)) => write!(f, "drop {packet}"),
             Self::CutBefore(CutBefore(packet)) => write!(f, "cut before {packet}"),

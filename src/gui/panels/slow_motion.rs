@@ -109,7 +109,11 @@ impl SlowMotion {
         self.play_on(ui, snapshot, outbox);
 
         let has_acted = self.shown.is_none() || self.shown_after != outbox.sent();
-        if !has_acted || self.is_wanted && self.shown().is_some_and(Handshake::is_open) {
+        // A resend comes before any new message, unless its sender has forgotten it.
+        let goes_on = |shown: &Handshake| {
+            shown.is_open() && !(shown.is_interrupted() && outbox.has_just_published())
+        };
+        if !has_acted || self.is_wanted && self.shown().is_some_and(goes_on) {
             return false;
         }
         let new = self.handshakes.iter().find(|handshake| {

@@ -79,8 +79,7 @@ impl Teacher {
         self.wait_until(|_, snapshot| other_engines::has_settled(snapshot, 0));
         self.app.click("Slow motion on bridge_to_broker2");
         self.wait_until(|app, _| app.shows("Next packet"));
-        self.app.select("Counter");
-        self.app.click("Publish one*");
+        self.app.click("Publish a message of Counter");
         for (index, packet) in packets.split(' ').enumerate() {
             let name = packet.trim_end_matches('!');
             self.wait_until(|app, _| {
@@ -107,6 +106,7 @@ impl Teacher {
 }
 
 const BREAK_AT_PUBREL: &str = "PUBLISH PUBREC PUBREL! PUBREL PUBCOMP";
+const BREAK_AT_PUBCOMP: &str = "PUBLISH PUBREC PUBREL PUBCOMP! PUBREL PUBCOMP";
 
 /// The QoS, the packets, and how often the subscriber gets the message with persistent sessions.
 const BREAKS: [(u8, &str, u64); 8] = [
@@ -117,7 +117,7 @@ const BREAKS: [(u8, &str, u64); 8] = [
     (2, "PUBLISH! PUBLISH PUBREC PUBREL PUBCOMP", 1),
     (2, "PUBLISH PUBREC! PUBLISH PUBREC PUBREL PUBCOMP", 1),
     (2, BREAK_AT_PUBREL, 1),
-    (2, "PUBLISH PUBREC PUBREL PUBCOMP! PUBREL PUBCOMP", 1),
+    (2, BREAK_AT_PUBCOMP, 1),
 ];
 
 #[test]
@@ -151,8 +151,13 @@ fn break_in_real_time(engine: &str) {
         let first = world.snapshots.recv().expect("a first snapshot");
         let mut teacher =
             Teacher { app: TestApp::sized(&first, BESIDE_WINDOWS), live: Some((world, first)) };
-        let is_lost = engine == "rumqttd" && packets == BREAK_AT_PUBREL;
-        teacher.play(packets, if is_lost { 0 } else { count });
+        // Towards rumqttd, the relay resends no PUBREL.
+        let (packets, count) = match (engine, packets) {
+            ("rumqttd", BREAK_AT_PUBREL) => ("PUBLISH PUBREC PUBREL!", 0),
+            ("rumqttd", BREAK_AT_PUBCOMP) => ("PUBLISH PUBREC PUBREL PUBCOMP!", 1),
+            _ => (packets, count),
+        };
+        teacher.play(packets, count);
         teacher.live.expect("a world").0.end();
     }
 }

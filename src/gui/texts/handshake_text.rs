@@ -231,6 +231,9 @@ pub(crate) fn reason(system: &System, handshake: &Handshake, told: &Explanation)
         Summary::LostByReceiver => format!(
             "{receiver} has lost the message that it had acknowledged, and {sender} resends only the PUBREL."
         ),
+        Summary::EndedByRelay => format!(
+            "{receiver} runs rumqttd, which forgets a handshake with its connection, so it is not resumed."
+        ),
         Summary::SessionLost => {
             "The next connection has a new session, so the handshake is not resumed.".to_owned()
         }

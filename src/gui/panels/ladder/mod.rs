@@ -246,11 +246,8 @@ impl LadderView {
             } else if let Some(message) = &mut self.message {
                 message.update(cx);
             }
-            self.handshake = self
-                .reader
-                .as_mut()
-                .and_then(|reader| reader.read_one(&cx.entries, selected))
-                .cloned();
+            self.handshake =
+                self.reader.as_mut().and_then(|reader| reader.read_one(cx, selected)).cloned();
         }
         let end = (self.height_of(self.rows.len()) - self.height).max(0.0);
         if !self.is_held {

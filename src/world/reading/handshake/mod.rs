@@ -71,6 +71,8 @@ pub(crate) enum Passage {
 enum Stop {
     /// The next connection has a new session.
     SessionLost,
+    /// rumqttd would close the connection at a resent PUBREL, so the relay answers that itself.
+    EndedByRelay,
     /// An acknowledgement has an error code.
     Refused,
     /// In that new session, the sender has given its packet id to another message.

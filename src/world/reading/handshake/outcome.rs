@@ -34,6 +34,7 @@ pub(crate) enum Summary {
     /// The sender had the PUBREC, and so resends only the PUBREL.
     PubrelResent,
     LostByReceiver,
+    EndedByRelay,
     SessionLost,
     ReceiverRestarted,
     Refused,
@@ -149,6 +150,8 @@ impl Handshake {
         let resends = |kind| steps.iter().any(|step| step.is_resend && step.kind == kind);
         if has(ReceiverAction::Refuses) {
             Summary::Refused
+        } else if self.stop == Some(Stop::EndedByRelay) {
+            Summary::EndedByRelay
         } else if self.stop.is_some() {
             Summary::SessionLost
         } else if self.publish.qos == QoS::AtMostOnce && self.is_interrupted() {

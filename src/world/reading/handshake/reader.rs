@@ -8,8 +8,8 @@ use crate::cable::fault::is_of_message;
 use crate::cable::{Direction, PacketOutcome};
 use crate::mqtt::packet::{Ack, Publish};
 use crate::mqtt::{Packet, PacketKind};
-use crate::system::{Action, CableName};
-use crate::trace::{Entry, EntryLog, Event, PacketEvent};
+use crate::system::{Action, CableName, NodeName, System, Target};
+use crate::trace::{Entry, Event, PacketEvent};
 use crate::world::Snapshot;
 
 /// Beyond this number, the oldest handshakes are forgotten, the finished ones first.
@@ -63,7 +63,7 @@ impl Reader {
     /// Reads the new entries. Returns all handshakes, oldest first, with the packets that are held.
     pub(crate) fn read(&mut self, snapshot: &Snapshot) -> Vec<Handshake> {
         for entry in snapshot.entries.since(self.next_entry) {
-            self.record(entry);
+            self.record(entry, &snapshot.system);
         }
         let mut ahead = self.clone();
         for (index, packet) in snapshot.lab.held.iter().enumerate() {
@@ -73,13 +73,13 @@ impl Reader {
     }
 
     /// Reads as far as the handshake that has the entry with this number goes, and returns it.
-    pub(crate) fn read_one(&mut self, log: &EntryLog, number: u64) -> Option<&Handshake> {
-        for entry in log.since(self.next_entry) {
+    pub(crate) fn read_one(&mut self, snapshot: &Snapshot, number: u64) -> Option<&Handshake> {
+        for entry in snapshot.entries.since(self.next_entry) {
             let is_over = |found: &Handshake| !found.is_open() && !found.can_be_resumed();
             if entry.number > number && self.with_entry(number).is_none_or(is_over) {
                 break;
             }
-            self.record(entry);
+            self.record(entry, &snapshot.system);
         }
         self.with_entry(number)
     }
@@ -88,7 +88,7 @@ impl Reader {
         self.handshakes.iter().find(|handshake| handshake.entries().any(|own| own == number))
     }
 
-    fn record(&mut self, entry: &Entry) {
+    fn record(&mut self, entry: &Entry, system: &System) {
         self.next_entry = entry.number + 1;
         match &entry.event {
             Event::Packet(packet) => {
@@ -99,7 +99,9 @@ impl Reader {
                 };
                 self.add(packet, passage, Some((entry.number, entry.at)));
             }
-            Event::ConnectionEnded { connection, .. } => self.end_connection(connection.number),
+            Event::ConnectionEnded { connection, .. } => {
+                self.end_connection(connection.number, system)
+            }
             Event::Node { node, action: Action::Stop | Action::Kill | Action::Restart } => {
                 self.note_restart(|handshake| handshake.first.receiver().name() == node.as_str());
             }
@@ -118,10 +120,15 @@ impl Reader {
         }
     }
 
-    fn end_connection(&mut self, number: u64) {
+    fn end_connection(&mut self, number: u64, system: &System) {
         self.begun.retain(|(connection, _), _| *connection != number);
         for handshake in self.handshakes.iter_mut().filter(|it| it.last().connection == number) {
             handshake.interrupt();
+            if handshake.to_come().first() == Some(&PacketKind::PUBREL)
+                && handshake.is_relayed_to_rumqttd(system)
+            {
+                handshake.stop = Some(Stop::EndedByRelay);
+            }
         }
     }
 
@@ -221,6 +228,13 @@ impl Reader {
 }
 
 impl Handshake {
+    fn is_relayed_to_rumqttd(&self, system: &System) -> bool {
+        let connection = &self.first.connection;
+        self.first.direction == Direction::Out
+            && connection.dialer.as_board().is_some()
+            && system.is_rumqttd(&Target::Node(NodeName::new(connection.target.name())))
+    }
+
     /// A client may go on with a handshake although its broker has lost the session.
     fn can_be_resumed(&self) -> bool {
         self.stop == Some(Stop::SessionLost) && self.first.direction == Direction::Out
