@@ -12,6 +12,7 @@ use crate::gui::texts::event_text::Level;
 use crate::gui::texts::handshake_text;
 use crate::gui::widgets::button::Button;
 use crate::world::Snapshot;
+use crate::world::snapshot::CableView;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum StepAction {
@@ -26,7 +27,7 @@ impl Lab {
     pub(super) fn follow_slow_motion(&mut self, ui: &Ui, frame: FrameContext<'_>) {
         let has_new_message = self.slow_motion.update(ui, frame.cx, frame.outbox);
         // A hold of a script or of the inspector leaves the view as it is.
-        if has_new_message && frame.cx.cables.iter().any(|cable| cable.is_in_slow_motion()) {
+        if has_new_message && frame.cx.cables.iter().any(CableView::is_in_slow_motion) {
             self.show_packets();
         }
     }

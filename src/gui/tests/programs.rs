@@ -39,7 +39,7 @@ fn the_keys_work_in_every_window() {
     lab.select("Card 1 monitor");
     let windows = ["card1_monitor", "card2_monitor", "global_display"]
         .map(|name| (window(&snapshot, name), name));
-    for (mut app, name) in windows.into_iter().chain([(lab, "card1_monitor")]) {
+    for (mut app, name) in windows.into_iter().chain(std::iter::once((lab, "card1_monitor"))) {
         for key in [Key::Num2, Key::Num6, Key::C, Key::R] {
             app.press(key);
         }

@@ -246,7 +246,9 @@ impl<'a> Diagram<'a> {
             canvas.arrow((from, to), true, colour);
             let mut texts = hop_texts(hop.packet, first, hop.is_repeat);
             if index == 0 {
-                texts.iter_mut().for_each(|text| text.push_str(will));
+                for text in &mut texts {
+                    text.push_str(will);
+                }
             }
             let room = if index == 0 { free } else { Rangef::new(from, to).as_positive() };
             let label =

@@ -355,7 +355,7 @@ impl LadderView {
             };
             match self.http_arrow(snapshot, entry) {
                 Some(http::Arrow { ends: [caller, board], .. }) => {
-                    columns::add_ends(&mut columns, &caller, &board)
+                    columns::add_ends(&mut columns, &caller, &board);
                 }
                 None => columns::add_ends(&mut columns, &connection.dialer, &connection.target),
             }

@@ -5,7 +5,7 @@ use super::{Handshake, Passage, ReceiverAction, Step, Stop};
 use crate::cable::Direction;
 use crate::mqtt::{PacketKind, QoS};
 use crate::verdict::account::{Receipts, SubscriberAccount, SubscriberName};
-use crate::verdict::journey::{HopState, Journey};
+use crate::verdict::journey::{Hop, HopState, Journey};
 use crate::world::Snapshot;
 
 /// All that the diagram of a handshake says.
@@ -106,7 +106,7 @@ impl Handshake {
         }
         let first = self.entries().next().unwrap_or(u64::MAX);
         // A bridge gets the retain flag with live messages, too.
-        let mut publishes = journey.hops.iter().flat_map(|hop| hop.publishes());
+        let mut publishes = journey.hops.iter().flat_map(Hop::publishes);
         let was_sent_before =
             publishes.any(|(entry, packet)| entry.number < first && self.has_message_of(packet));
         let is_whole_hop = journey.hop_with(first).is_some_and(|hop| {
