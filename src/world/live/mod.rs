@@ -286,6 +286,8 @@ struct World {
     record: WorldRecord,
     /// The earliest time for the next preliminary verdict.
     judge_again: Duration,
+    /// Whether slow motion waits for the user, so that time alone needs no new snapshot.
+    waits_for_step: bool,
     /// The violations at the last of these verdicts that no packet shows, such as a wrong display.
     breaches: Vec<Breach>,
     program_path: PathBuf,
@@ -339,6 +341,7 @@ impl World {
             reports,
             record: WorldRecord::default(),
             judge_again: Duration::ZERO,
+            waits_for_step: false,
             breaches: Vec::new(),
             program_path,
             rumqttd: lab.rumqttd,
@@ -509,7 +512,7 @@ impl World {
                 _ = announcements.tick(), if self.record.membership.has_cluster() => {
                     announce_members(&mut self).await;
                 }
-                () = sleep_until(due), if dirty || self.record.is_verdict_stale() => {
+                () = sleep_until(due), if dirty || self.record.is_verdict_stale() && !self.waits_for_step => {
                     self.send_snapshot().await;
                     next_snapshot = Instant::now() + SNAPSHOT_EVERY;
                     dirty = false;

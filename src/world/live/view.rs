@@ -23,6 +23,7 @@ use crate::system::DiskFault;
 use crate::system::{Broker, HostName, NodeIndex, Role};
 use crate::trace::fact::Fact;
 use crate::trace::{CableEnds, Endpoint, Event};
+use crate::verdict::LOST_AFTER;
 use crate::world::backend::WorldBackend;
 use crate::world::commands::cut_looping_bridge;
 use crate::world::lab_view::{LiveView, NetworkView};
@@ -253,6 +254,7 @@ impl World {
         }
         snapshot.lab.breaches.clone_from(&self.breaches);
         snapshot.lab.live = Some(self.live_view());
+        self.waits_for_step = !self.record.has_unjudged_entries() && waits_for_step(&snapshot);
         snapshot
     }
 
@@ -342,6 +344,13 @@ impl World {
         });
         view::cables(&self.record, cables)
     }
+}
+
+/// Whether slow motion holds a packet, and all other messages have had the time to arrive or be lost.
+fn waits_for_step(snapshot: &Snapshot) -> bool {
+    let last = snapshot.entries.iter().next_back().map_or(Duration::ZERO, |entry| entry.at);
+    snapshot.cables.iter().any(|cable| cable.is_in_slow_motion() && !cable.held.is_empty())
+        && snapshot.now > last + 2 * LOST_AFTER + REPORT_DELAY
 }
 
 fn whole_ms(time: Duration) -> u64 {

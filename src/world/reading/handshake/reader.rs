@@ -100,7 +100,7 @@ impl Reader {
                 self.add(packet, passage, Some((entry.number, entry.at)));
             }
             Event::ConnectionEnded { connection, .. } => {
-                self.end_connection(connection.number, system)
+                self.end_connection(connection.number, system);
             }
             Event::Node { node, action: Action::Stop | Action::Kill | Action::Restart } => {
                 self.note_restart(|handshake| handshake.first.receiver().name() == node.as_str());
