@@ -188,10 +188,18 @@ impl Ledger {
         let Some(session) = broker.sessions.get(&to.client) else { return };
         let qos = sent.publish.qos;
         let repeat = RepeatedPublish { broker, session, message, index, qos, is_exact }.judge();
+        // A broker that keeps a message with its connection has lost a copy that got no PUBREL.
+        let earlier_copy = message.deliveries[index].child.and_then(|key| self.messages.get(key));
+        let is_earlier_copy_lost = earlier_copy.is_some_and(|copy| {
+            self.has_quirk(&copy.broker, Quirk::ForgetsHandshakes)
+                && !copy.has_pubrel()
+                && copy.last_publish().is_some_and(|last| last.connection.number != sent.connection)
+        });
         self.count_arrival(to, key);
         match repeat {
             Repeat::Copy => {}
             Repeat::Allowed => self.counts.repeats += 1,
+            Repeat::Duplicate if is_earlier_copy_lost => {}
             Repeat::Duplicate => self.add_duplicate(message_key, to, sent.entry),
         }
     }
