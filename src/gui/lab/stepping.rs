@@ -60,6 +60,8 @@ impl Lab {
             }
             let title = if slow.shows(&next) {
                 format!("{}:", next.kind)
+            } else if next.packet.topic().is_some() {
+                format!("Then {}, {}:", handshake_text::topic(next.packet), next.kind)
             } else {
                 format!("Then another handshake, {}:", next.kind)
             };
