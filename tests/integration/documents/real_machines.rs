@@ -278,17 +278,18 @@ fn states_are_marked_while_their_source_is_frozen() {
         let card2 = two.program("card2_monitor");
         let display = two.program("global_display");
         display.logs(HEALTHY);
-        for (process, marks) in [
-            (&brokers[0], "sensors 1, 2, 3 may be out of date; sensors 4, 5, 6 up to date"),
-            (&card2, "sensors 1, 2, 3, 4, 5, 6 may be out of date"),
-        ] {
-            process.signal(Signal::STOP);
-            display.logs(marks);
-            process.signal(Signal::CONT);
-            display.logs(HEALTHY);
-        }
+
+        brokers[0].signal(Signal::STOP);
+        display.logs("sensors 1, 2, 3 may be out of date; sensors 4, 5, 6 up to date");
         card2.logs("sensors 1, 2, 3 may be out of date");
+        brokers[0].signal(Signal::CONT);
+        display.logs(HEALTHY);
         card2.logs("sensors 1, 2, 3 up to date");
+
+        card2.signal(Signal::STOP);
+        display.logs("sensors 1, 2, 3, 4, 5, 6 may be out of date");
+        card2.signal(Signal::CONT);
+        display.logs(HEALTHY);
     });
 }
 
