@@ -101,7 +101,7 @@ pub(crate) enum Miss {
     CleanSession,
     /// There was no connection, and the message has QoS 0 on this hop.
     Qos0Offline,
-    /// A cable has dropped its PUBLISH, which has QoS 0.
+    /// Its PUBLISH, which has QoS 0, was dropped, or lost with its connection.
     Qos0Dropped,
     /// Its PUBLISH has passed, but the handshake was never finished.
     BrokenHandshake,

@@ -169,7 +169,7 @@ fn miss_text(miss: Miss, broker: &str, via: &Via) -> String {
             format!("{via} was disconnected, and QoS 0 messages are neither queued nor resent")
         }
         Miss::Qos0Dropped => {
-            format!("the cable of {via} dropped the PUBLISH, and QoS 0 does not resend it")
+            format!("the cable of {via} lost the PUBLISH, and QoS 0 does not resend it")
         }
         Miss::BrokenHandshake => {
             format!("the connection of {via} broke during the handshake, which was not resumed")

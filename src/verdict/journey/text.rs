@@ -53,7 +53,7 @@ fn words_for(journey: &Journey, hop: &Hop, state: &HopState, to: &str, system: &
              retained message each time its bridge connects."
         }
         Some(InMosquitto::RetainedAgain) => {
-            " Only mosquitto brings the retained message again when its bridge reconnects."
+            " Only mosquitto brings a message that it has already sent again, as a retained copy."
         }
         None => "",
     };

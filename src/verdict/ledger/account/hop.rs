@@ -247,7 +247,11 @@ impl<'a> Hop<'a> {
         let was_interrupted =
             packet.is_some() || delay.is_some_and(HopState::is_loss) || self.was_disconnected();
         if was_interrupted && is_qos0 && !is_clean && delay != Some(&HopState::Queued) {
-            return Miss::Qos0Offline;
+            return if packet.is_some_and(|packet| !packet.outcome.arrived()) {
+                Miss::Qos0Dropped
+            } else {
+                Miss::Qos0Offline
+            };
         }
         if was_interrupted && is_clean {
             return Miss::CleanSession;
