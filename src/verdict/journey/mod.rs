@@ -264,11 +264,16 @@ impl Journey {
         self.way_to(last).into_iter().filter_map(|hop| Some(hop.arrival()?.1.clone())).collect()
     }
 
-    /// The hops that have not reached their receivers, also not later as a retained message.
+    /// The hops that have not reached their receivers, also not later as a retained message, or
+    /// after the message was sent to their broker again.
     pub(crate) fn stops(&self) -> impl Iterator<Item = &Hop> {
-        self.hops.iter().filter(|hop| {
+        let start = |hop: &Hop| self.visit_of(hop).map(|visit| (&visit.broker, &visit.topic));
+        self.hops.iter().filter(move |hop| {
             !self.hops.iter().any(|other| {
-                other.state == HopState::Delivered && other.visit == hop.visit && other.to == hop.to
+                other.state == HopState::Delivered
+                    && other.to == hop.to
+                    && other.visit >= hop.visit
+                    && start(other) == start(hop)
             })
         })
     }

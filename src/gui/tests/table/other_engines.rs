@@ -130,6 +130,7 @@ fn each_miss_and_duplicate_on_rumqttd_is_told() {
         (0, false, Cut, 0, 0),
         (1, false, BreakAt("PUBACK"), 0, 1),
         (2, true, Cut, 3, 0),
+        (2, false, BreakAt("PUBREC"), 0, 0),
         (2, false, BreakAt("PUBREL"), 1, 0),
         (2, false, RestartWithoutDisk, 3, 0),
     ] {
