@@ -148,7 +148,8 @@ impl FaultEffect for Repeat {
     }
 }
 
-/// Holds every packet until it is released. Pings pass, so that the connection does not time out.
+/// Holds every packet until it is released, or with `only_messages` each PUBLISH and its
+/// acknowledgements. Pings pass, so that the connection does not time out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Hold {

@@ -49,7 +49,7 @@ pub(crate) struct SlowMotion {
     /// Whether the user has published the shown message, chosen it, or stepped through it. Other
     /// messages, such as the retained copies after a changed rule, give way to the user's next one.
     is_wanted: bool,
-    /// The last entry of the trace when a packet was released. It is still in that snapshot.
+    /// The last entry of the trace at the last release. Until a newer one, the packet still looks held.
     released_after: Option<u64>,
     /// While all packets are played: when the next one is released, in the time of egui.
     plays_next_at: Option<f64>,
