@@ -5,8 +5,10 @@ use std::process::ExitCode;
 
 use anyhow::{anyhow, bail};
 use clap::Args;
+use time::OffsetDateTime;
 
-use super::process::output::outln;
+use super::data::DataRoot;
+use super::process::output::{errln, outln};
 use crate::conf::builtin;
 use crate::conf::nearest::suggestion;
 use crate::files::folder::Folder;
@@ -36,6 +38,18 @@ pub(crate) fn new(args: &New) -> anyhow::Result<ExitCode> {
     folder.save_as(&args.folder).map_err(|error| anyhow!(visible(error)))?;
     let path = visible(args.folder.display());
     outln!("{path} has {}.", folder.files.keys().cloned().collect::<Vec<_>>().join(", "));
+    // Without a data folder, nothing is left from an earlier system.
+    if let Ok(root) = DataRoot::from_environment() {
+        match root.vacate(&args.folder, OffsetDateTime::now_utc()) {
+            Ok(false) => {}
+            Ok(true) => errln!(
+                "The data of an earlier {path} is archived; \"Stored data…\" in the Lab restores it."
+            ),
+            Err(error) => errln!(
+                "It keeps the data of an earlier {path}, unless you start it with --fresh: {error}"
+            ),
+        }
+    }
     outln!("Open its windows with: twinboard {}", path_argument(&args.folder));
     Ok(ExitCode::SUCCESS)
 }

@@ -12,7 +12,9 @@ use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use time::{OffsetDateTime, UtcOffset};
 
-use super::data::DataRoot;
+use super::data::owner::Owner;
+use super::data::saved_files::SavedFiles;
+use super::data::{DataRoot, drafts};
 use super::process::output::{self, errln};
 use super::{ScenarioArgs, recent};
 use crate::conf::mosquitto::address;
@@ -27,28 +29,87 @@ use crate::lint::losses::Losses;
 use crate::report::findings;
 use crate::text::visible;
 use crate::world::live::data::{Data, FolderLock};
+use crate::world::stored_data::Unassigned;
 use crate::{gui, lint, report, system};
 
-/// Opens a scenario. No other process can use its state while the lock is held.
+/// A system that is ready to run in real time.
+pub(crate) struct Opened {
+    pub system: system::System,
+    pub data: Data,
+    /// No other process can use the data while this is held.
+    pub lock: FolderLock,
+    pub draft: Option<gui::FoundDraft>,
+    /// Whether the state was made by other saved files at the same path.
+    pub has_state_of_other_files: bool,
+    /// The data of a vanished folder, which this one may be.
+    pub offered_data: Option<Unassigned>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Purpose<'a> {
+    /// The system's draft may run in place of the files that were opened.
+    Windows,
+    /// The function may refuse the system, before its data is touched.
+    Script(&'a dyn Fn(&system::System) -> anyhow::Result<()>),
+}
+
+/// Opens a scenario with its data.
 pub(crate) fn open(
     folder: &mut Folder,
-    scenario_args: &ScenarioArgs,
+    args: &ScenarioArgs,
     root: &DataRoot,
     offset: UtcOffset,
-) -> anyhow::Result<(system::System, Data, FolderLock)> {
+    purpose: Purpose<'_>,
+) -> anyhow::Result<Opened> {
     let now = OffsetDateTime::now_utc().to_offset(offset);
     let data = root.find(folder, now)?;
-    let system = self::system(folder, &scenario_args.engine, &host_name())?;
-    introduce(folder, &system);
+    let host = &host_name();
+    let mut system = self::system(folder, &args.engine, host)?;
     let lock = data.lock()?;
-    prepare_state(&data, folder, scenario_args.fresh, now)?;
-    Ok((system, data, lock))
+    let saved_files =
+        if folder.is_draft() { SavedFiles::Unknown } else { SavedFiles::compare(&data, folder) };
+    let start = drafts::Start {
+        data: &data,
+        folder,
+        system: &system,
+        saved_files,
+        engines: &args.engine,
+        host,
+        is_fresh: args.fresh,
+    };
+    let chosen = match purpose {
+        Purpose::Windows if !folder.is_draft() => start.choose(),
+        Purpose::Windows => None,
+        Purpose::Script(check) => check(&system).map(|()| None)?,
+    };
+    let mut running_draft =
+        if folder.is_draft() { folder.path().map(Path::to_owned) } else { None };
+    let mut draft = None;
+    if let Some((found, edited)) = chosen {
+        if let Some(edited) = edited {
+            errln!("This system starts with its unsaved edits: {}.", found.draft.summary());
+            system = edited;
+            running_draft = Some(found.path.clone());
+        }
+        draft = Some(found);
+    }
+    introduce(folder, &system);
+    let path =
+        Owner::of(folder).filter(|_| !folder.is_draft()).and_then(|owner| owner.system_path());
+    let offered_data = path.and_then(|path| root.perhaps_moved(&system, &path, &data));
+    prepare_state(&data, folder, running_draft.as_deref(), args.fresh, now)?;
+    if !folder.is_draft() {
+        SavedFiles::note(&data, folder);
+    }
+    let has_state_of_other_files = saved_files == SavedFiles::Changed && data.has_state();
+    Ok(Opened { system, data, lock, draft, has_state_of_other_files, offered_data })
 }
 
 /// Makes the stored state of earlier runs fit these files, or archives it.
 fn prepare_state(
     data: &Data,
     folder: &Folder,
+    running_draft: Option<&Path>,
     wants_fresh_state: bool,
     now: OffsetDateTime,
 ) -> anyhow::Result<()> {
@@ -56,6 +117,8 @@ fn prepare_state(
     let renamed: Vec<_> =
         brokers.filter_map(|broker| Some((broker.old_name.as_deref()?, &*broker.name))).collect();
     data.rename_boards(&renamed)?;
+    drafts::hand_over_state(data, running_draft, now)
+        .context("unsaved work would lose its data")?;
     if wants_fresh_state {
         let archive = data.archive_state(now).context("the old state cannot be archived")?;
         if let Some(archive) = archive {
@@ -132,8 +195,8 @@ pub(crate) fn program_path() -> anyhow::Result<PathBuf> {
 #[derive(Debug, Args)]
 pub(crate) struct Scenario {
     /// A built-in scenario, the folder of one, a folder with config files or a compose file, or one such file
-    #[arg(default_value = "dual-board")]
-    pub scenario: String,
+    /// (default: dual-board)
+    pub scenario: Option<String>,
     #[command(flatten)]
     pub choices: ChoiceArgs,
 }
@@ -158,7 +221,7 @@ impl ChoiceArgs {
 
 impl Scenario {
     pub(crate) fn folder(&self) -> anyhow::Result<Folder> {
-        folder(&self.scenario, &self.choices.choices())
+        folder(self.scenario.as_deref().unwrap_or("dual-board"), &self.choices.choices())
     }
 }
 

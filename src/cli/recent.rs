@@ -12,13 +12,13 @@ use crate::files::folder::draft_time;
 const FOLDERS_FILE: &str = "recent-folders";
 const MAX_FOLDERS: usize = 5;
 
-/// The folders that still exist, the last opened one first.
+/// The folders and config files that still exist, the last opened one first.
 pub(crate) fn folders(root: &Path) -> Vec<String> {
     // Nothing was opened yet, or the list cannot be read: then there are no proposals.
     let text = fs::read_to_string(root.join(FOLDERS_FILE)).unwrap_or_default();
     let folders = text
         .lines()
-        .filter(|folder| draft_time(folder.as_ref()).is_none() && Path::new(folder).is_dir());
+        .filter(|folder| draft_time(folder.as_ref()).is_none() && Path::new(folder).exists());
     folders.map(str::to_owned).collect()
 }
 

@@ -63,9 +63,15 @@ pub(crate) fn run(run: &Run, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     }
     let mut folder = run.scenario.folder()?;
     let root = run.scenario_args.data_root()?;
-    let (system, data, _lock) = open::open(&mut folder, &run.scenario_args, &root, offset)?;
-    run.check_consent(&system)?;
+    let purpose = open::Purpose::Script(&|system| run.check_consent(system));
+    let open::Opened { system, data, lock: _lock, has_state_of_other_files, .. } =
+        open::open(&mut folder, &run.scenario_args, &root, offset, purpose)?;
     LastUse::note_script(&data, &system);
+    if has_state_of_other_files {
+        errln!(
+            "The files have changed, and the earlier states are restored; `--fresh` starts without them."
+        );
+    }
     if data.settings_file().exists() {
         errln!("This run changes the data that the windows use; `--data DIR` gives it other data.");
     }

@@ -22,24 +22,24 @@ use clap::Args;
 use crossbeam_channel::Sender;
 use time::{OffsetDateTime, UtcOffset};
 
-use super::data::DataRoot;
 use super::data::keeper::Keeper;
+use super::data::{DataRoot, drafts};
 use super::process::signals;
 use super::script::trace_files::{TraceFiles, TraceSink};
 use super::{DATA, ERROR_WINDOW, ONE_WINDOW, PORTS, Ports, ScenarioArgs, open, recent};
-use crate::cli::open::Scenario;
+use crate::cli::open::{Opened, Purpose, Scenario};
 use crate::conf::EngineOverride;
+use crate::files::folder::Folder;
 use crate::files::folder::transaction::real;
-use crate::files::folder::{Folder, draft_time};
-use crate::files::save::draft::Draft;
+use crate::files::save::draft::{Draft, Status};
 use crate::files::save::in_place;
+use crate::gui::DataKeeper;
 use crate::report::jsonl::Header;
 use crate::run::lesson;
 use crate::run::spec::{HOST, RunSpec};
 use crate::run::timeline::{self, Timeline};
 use crate::system::{Command, NodeName, System};
 use crate::world::RunningWorld;
-use crate::world::live::data::Data;
 use crate::world::live::data::last_use::LastUse;
 use crate::world::live::{self, LabOptions, Options, PortChoice};
 use crate::world::request::Request;
@@ -89,9 +89,10 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
     signals::on_stop(quit(requests))?;
     let private = gui::PrivateOptions { only: None, data_keeper: Some(lab.keeper.clone()) };
     let shown = gui::open_with(options, private, snapshots.clone(), requests.clone(), ready);
+    let keeper = Arc::clone(&lab.keeper);
     lab.end();
     match shown? {
-        Some(next) => open_next(&next, &windows.scenario_args.engine, &windows.variables()),
+        Some(next) => open_next(&next, &keeper.engines_for(&next), &windows.variables()),
         None => Ok(ExitCode::SUCCESS),
     }
 }
@@ -124,7 +125,9 @@ impl Windows {
         changed: Box<dyn Fn() + Send>,
     ) -> anyhow::Result<(RunningLab, gui::Options)> {
         let args = &self.scenario_args;
-        let (system, data, lock) = open::open(&mut folder, args, &root, offset)?;
+        let opened = open::open(&mut folder, args, &root, offset, Purpose::Windows)?;
+        let start_notes = if args.fresh { Vec::new() } else { start_notes(&opened) };
+        let Opened { system, data, lock, draft, .. } = opened;
         let has_ports_option = args.ports.is_some();
         let ports = if has_ports_option { PortChoice::Conf } else { PortChoice::ConfOrFree };
         let auto_ports = has_ports_option && args.uses_free_ports(&folder, &system);
@@ -132,15 +135,15 @@ impl Windows {
             ports,
             folder: working_folder(&folder),
             lock: Some(lock),
-            start_notes: if args.fresh {
-                Vec::new()
-            } else {
-                start_notes(&root, &data, &folder, &system)
-            },
+            start_notes,
             unassigned: root.unassigned(&data),
             ..LabOptions::default()
         };
-        let keeper = Arc::new(Keeper::new(root, data.clone(), gui::Mode::Real, offset));
+        let mut keeper = Keeper::new(root, data.clone(), gui::Mode::Real, offset);
+        keeper.found_draft = draft;
+        keeper.engines.clone_from(&args.engine);
+        keeper.follow_last_work(&folder, self.scenario.scenario.is_none());
+        let keeper = Arc::new(keeper);
         let options = gui::Options {
             title: system.title.clone(),
             one_window: self.one_window,
@@ -185,14 +188,13 @@ fn working_folder(folder: &Folder) -> Option<PathBuf> {
     draft.as_ref().map_or(folder, |draft| &draft.folder).path().map(Path::to_owned)
 }
 
-fn start_notes(root: &DataRoot, data: &Data, folder: &Folder, system: &System) -> Vec<StartNote> {
+fn start_notes(opened: &Opened) -> Vec<StartNote> {
+    let Opened { system, data, .. } = opened;
     let mut notes = LastUse::read(data).notes(system);
-    if !data.has_state()
-        && !folder.is_draft()
-        && let Some(path) = folder.path().or(folder.originals.as_deref())
-    {
-        notes.extend(root.perhaps_moved(system, &real(path)).map(StartNote::MayHaveMoved));
+    if opened.has_state_of_other_files {
+        notes.push(StartNote::FilesChanged);
     }
+    notes.extend(opened.offered_data.clone().map(StartNote::MayHaveMoved));
     notes
 }
 
@@ -228,7 +230,7 @@ fn open_next(
     start_again(program)
 }
 
-/// The command line that opens a choice. Unsaved work keeps the engine that all boards have now.
+/// The command line that opens a choice.
 fn next_arguments(next: &gui::Choice, engines: &[EngineOverride]) -> Vec<String> {
     let scenario = next.scenario.as_str();
     let seed = RunSpec::WINDOW_SEED.to_string();
@@ -238,9 +240,8 @@ fn next_arguments(next: &gui::Choice, engines: &[EngineOverride]) -> Vec<String>
         gui::Mode::Lesson => &["lesson", scenario],
     };
     let mut arguments: Vec<_> = words.iter().map(ToString::to_string).collect();
-    if next.mode == gui::Mode::Real && draft_time(scenario.as_ref()).is_some() {
-        let for_all_boards = engines.iter().filter(|choice| choice.board.is_none());
-        arguments.extend(for_all_boards.map(|choice| format!("--engine={choice}")));
+    if next.mode == gui::Mode::Real {
+        arguments.extend(engines.iter().map(|choice| format!("--engine={choice}")));
     }
     arguments
 }
@@ -300,7 +301,12 @@ impl SimWindows {
         gui::display_available()?;
         let keeper = DataRoot::from_environment().and_then(|root| {
             let data = root.find(&mut folder, OffsetDateTime::now_utc().to_offset(offset))?;
-            Ok(Keeper::new(root, data, gui::Mode::Simulated, offset))
+            let mut keeper = Keeper::new(root, data, gui::Mode::Simulated, offset);
+            if !folder.is_draft() {
+                keeper.found_draft = drafts::offer_in_simulation(&keeper.first, &folder);
+            }
+            keeper.follow_last_work(&folder, false);
+            Ok(keeper)
         });
         let keeper =
             keeper.inspect_err(|error| tracing::warn!(%error, "unsaved work is not kept")).ok();
@@ -323,12 +329,18 @@ impl SimWindows {
 fn source(folder: Folder, host: &str, keeper: Option<&Keeper>) -> gui::Source {
     let path = folder.path().or(folder.originals.as_deref());
     if let (Some(keeper), Some(path)) = (keeper, path) {
-        recent::add(&keeper.root.path, path);
+        let file = folder.opened_file.as_deref().map(|file| path.join(file));
+        recent::add(&keeper.root.path, file.as_deref().unwrap_or(path));
     }
     let draft = keeper.map(|keeper| {
+        // Simulated time works on a copy of the draft to which the real brokers' data belongs.
+        if !keeper.is_live() && Draft::of(&folder).is_some_and(|draft| draft.status == Status::Live)
+        {
+            return keeper.new_draft();
+        }
         let mut drafts = keeper.first.drafts().into_iter();
         let opened = drafts.find(|draft| Some(real(draft)) == path.map(real));
-        opened.unwrap_or_else(|| keeper.first.new_draft(keeper.now()))
+        opened.unwrap_or_else(|| keeper.new_draft())
     });
     let disk = gui::Disk {
         save_as: Folder::save_as,
@@ -376,7 +388,7 @@ fn show_simulated(
     let worker = timeline::play(timeline, net::page_address(net::PAGE_PORT), changed)
         .context("the simulation cannot be started")?;
     signals::on_stop_of_simulation(quit(&worker.requests))?;
-    let data_keeper = keeper.map(|keeper| Arc::new(keeper) as Arc<dyn gui::DataKeeper>);
+    let data_keeper = keeper.map(|keeper| Arc::new(keeper) as Arc<dyn DataKeeper>);
     let private = gui::PrivateOptions { only: None, data_keeper };
     let shown =
         gui::open_with(options, private, worker.snapshots.clone(), worker.requests.clone(), ready);

@@ -1,4 +1,5 @@
-//! Adopts the data of the releases up to `8d8e5fc9`. They found a system's data by its name, and
+//! Adopts the data of earlier releases. Up to `e1b8269a`, a folder shared its data with each config
+//! file in it. Those up to `8d8e5fc9` found a system's data by its name, and
 //! that of an edited system by a digest of its files.
 //!
 //! ```text
@@ -28,7 +29,8 @@ use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::{Engine, builtin};
 use crate::files::folder::transaction::real;
 use crate::files::folder::{DRAFT, Folder};
-use crate::files::save::draft::Draft;
+use crate::files::save::draft::{Draft, Status};
+use crate::files::save::in_place::forget;
 use crate::text::hex;
 use crate::world::live::data::{
     Data, DataError, copy_folder, error, free_name, json, last_change, move_folder, subfolders,
@@ -204,6 +206,51 @@ pub(crate) fn adopt_by_name(root: &DataRoot, owner: &Owner, data: &Data) -> Resu
         copy_folder(&old.state(), &copy.state()).map_err(error("cannot copy", &old.state()))?;
         move_folder(copy.folder(), data.folder())?;
     }
+    Ok(())
+}
+
+/// Gives a config file without data a copy of what it has shared with its folder, and its drafts.
+pub(crate) fn adopt_shared_data(
+    root: &DataRoot,
+    owner: &Owner,
+    files: &Folder,
+    now: OffsetDateTime,
+) -> Result<(), DataError> {
+    let data = root.data_of(owner);
+    let whole = Owner { file: None, ..owner.clone() };
+    let shared = root.data_of(&whole);
+    let (Some(own), Some(record)) = (Record::of(owner), Record::of(&whole)) else { return Ok(()) };
+    if shared.folder() == data.folder() {
+        return Ok(());
+    }
+    root.follow_move(&own, &data, now)?;
+    if data.folder().exists() {
+        return Ok(());
+    }
+    root.follow_move(&record, &shared, now)?;
+    adopt_by_name(root, &whole, &shared)?;
+    if !shared.folder().exists() {
+        return Ok(());
+    }
+    record.write(&shared);
+    if Record::read(&shared).is_some_and(|record| record.is_unshared) {
+        return Ok(());
+    }
+    // Windows does not copy a locked file.
+    drop(shared.lock()?);
+    let copy = Data::at(root.path.join(".copying").join("data"));
+    forget(copy.folder());
+    copy_folder(shared.folder(), copy.folder()).map_err(error("cannot copy", shared.folder()))?;
+    let is_own = |path: &PathBuf| {
+        Draft::read(path).is_ok_and(|draft| {
+            draft.status == Status::Offered
+                && draft.origin.files.keys().eq(files.own_files().keys())
+        })
+    };
+    copy.drafts().iter().filter(|draft| !is_own(draft)).for_each(|draft| forget(draft));
+    own.write(&copy);
+    move_folder(copy.folder(), data.folder())?;
+    shared.drafts().iter().filter(|draft| is_own(draft)).for_each(|draft| forget(draft));
     Ok(())
 }
 

@@ -57,7 +57,7 @@ pub use self::dialogs::chooser::{Choice, Mode, Scenarios};
 #[cfg(not(target_arch = "wasm32"))]
 pub use crate::compat::windows::run;
 #[cfg(feature = "live")]
-pub(crate) use editor::{DataKeeper, NewData};
+pub(crate) use editor::keeper::{DataKeeper, FoundDraft, NotStarted};
 pub use editor::{Disk, Source};
 
 /// The environment variable with the first theme: Dark, Light or System.

@@ -16,6 +16,8 @@ mod console;
 pub mod name;
 #[cfg(feature = "live")]
 mod one_program;
+#[cfg(feature = "live")]
+mod reach;
 mod relays;
 mod remote;
 mod rumqttd;

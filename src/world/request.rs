@@ -2,11 +2,12 @@
 //! in simulated time, and `commands` carries them out.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use crate::conf::scenario::PrivateStep;
 use crate::mqtt::Message;
 use crate::system::consent::Code;
-use crate::system::{CableName, Command, HostName, NodeName};
+use crate::system::{CableName, Command, HostName, NodeName, System};
 use crate::verdict::ledger::SessionKey;
 
 /// So many requests may wait for a world.
@@ -26,7 +27,7 @@ pub(crate) enum Request {
 
 /// What only a person at a window or a test can ask for, and only of a live world. No script can do
 /// it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) enum LiveRequest {
     /// Allows this code until the world ends, and starts the nodes that wait for that.
     Allow(Vec<Launch>),
@@ -46,7 +47,27 @@ pub(crate) enum LiveRequest {
     SendHttp(HostName, HttpCall),
     /// After *Save as*: copies the state to this data folder, and goes on there.
     CopyDataTo(PathBuf),
+    /// Changes the system and its state while all nodes are stopped, so that no files run on the
+    /// state of others.
+    ChangeWithState(Arc<System>, StateSwap),
     Trial(TrialRequest),
+}
+
+/// How the brokers' state changes together with the files. The old state is archived.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct StateSwap {
+    /// The draft that gets a copy of the old state.
+    pub copy_for: Option<PathBuf>,
+    pub next: NextState,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum NextState {
+    Empty,
+    /// That of the draft at this path, which runs from now on.
+    OfDraft(PathBuf),
+    /// That of a draft which keeps it, too.
+    CopyOfDraft(PathBuf),
 }
 
 /// The steps that only `twinboard test` needs.

@@ -17,8 +17,10 @@ pub(crate) enum StartNote {
     },
     /// `twinboard run` has used the data since the windows did.
     ScriptRan,
+    /// Another program has changed the system's files since they made the data.
+    FilesChanged,
     Renamed(RenamedSensor),
-    /// The system has no data, and a folder with the same boards has vanished.
+    /// The system began without data, and a folder with the same boards has vanished.
     MayHaveMoved(Unassigned),
 }
 
@@ -28,6 +30,8 @@ pub(crate) struct Unassigned {
     /// The last path of its system, or else what is known of it.
     pub label: String,
     pub state: PathBuf,
-    /// The newest draft of its system.
+    /// The draft that has made this state.
     pub draft: Option<PathBuf>,
+    /// Whether that draft reaches further beyond the lab than its saved files.
+    pub reaches_out: bool,
 }

@@ -1,18 +1,23 @@
-//! Follows the system of the open windows from one data folder to the next, at each *Save as*.
+//! Tells the windows what their start has found, and follows their system from one data folder to
+//! the next, at each *Save as*.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 use time::{OffsetDateTime, UtcOffset};
 
-use super::DataRoot;
+use super::last_work::LastWork;
 use super::owner::{Owner, Record};
+use super::saved_files::SavedFiles;
+use super::{DataRoot, unassigned};
 use crate::cli::recent;
 use crate::conf::paths::name;
 use crate::conf::{EngineOverride, builtin};
+use crate::files::folder::{Folder, draft_time};
+use crate::files::save::draft::Draft;
 use crate::files::save::in_place::forget;
-use crate::gui::{DataKeeper, Mode, NewData};
+use crate::gui::{Choice, DataKeeper, FoundDraft, Mode};
 use crate::world::live::data::Data;
 
 #[derive(Debug)]
@@ -20,6 +25,10 @@ pub(in crate::cli) struct Keeper {
     pub root: DataRoot,
     /// The data folder with which the windows have opened.
     pub first: Data,
+    pub found_draft: Option<FoundDraft>,
+    /// The options `--engine` of this start.
+    pub engines: Vec<EngineOverride>,
+    last_work: Option<LastWork>,
     present: Mutex<Data>,
     mode: Mode,
     offset: UtcOffset,
@@ -27,10 +36,46 @@ pub(in crate::cli) struct Keeper {
 
 impl Keeper {
     pub(in crate::cli) fn new(root: DataRoot, data: Data, mode: Mode, offset: UtcOffset) -> Self {
-        Self { root, first: data.clone(), present: Mutex::new(data), mode, offset }
+        Self {
+            root,
+            first: data.clone(),
+            found_draft: None,
+            engines: Vec::new(),
+            last_work: None,
+            present: Mutex::new(data),
+            mode,
+            offset,
+        }
     }
 
-    pub(in crate::cli) fn now(&self) -> OffsetDateTime {
+    /// A plain start offers the last work. So does that of a new system or a link, if the work began
+    /// with the same files. Any other system is the last work from now on.
+    pub(in crate::cli) fn follow_last_work(&mut self, opened: &Folder, is_plain: bool) {
+        if !is_plain && Owner::of(opened).is_some() {
+            return self.note_work();
+        }
+        let began_here = |work: &LastWork| {
+            let path = work.scenario.as_ref();
+            draft_time(path).is_some()
+                && Draft::read(path).is_ok_and(|draft| draft.origin.has_files_of(opened))
+        };
+        self.last_work =
+            self.root.last_work(&self.first).filter(|work| is_plain || began_here(work));
+    }
+
+    /// The engines with which a choice is opened. The last work gets its own again, and other unsaved
+    /// work keeps the one that all boards have now.
+    pub(in crate::cli) fn engines_for(&self, next: &Choice) -> Vec<EngineOverride> {
+        if let Some(work) = self.last_work.as_ref().filter(|work| work.scenario == next.scenario) {
+            return work.engines.clone();
+        }
+        if draft_time(next.scenario.as_ref()).is_none() {
+            return Vec::new();
+        }
+        self.engines.iter().filter(|choice| choice.board.is_none()).cloned().collect()
+    }
+
+    fn now(&self) -> OffsetDateTime {
         OffsetDateTime::now_utc().to_offset(self.offset)
     }
 
@@ -61,18 +106,53 @@ impl Keeper {
 }
 
 impl DataKeeper for Keeper {
-    fn options(&self, engines: &[EngineOverride]) -> Vec<String> {
+    fn is_live(&self) -> bool {
+        self.mode == Mode::Real
+    }
+
+    fn found_draft(&self) -> Option<&FoundDraft> {
+        self.found_draft.as_ref()
+    }
+
+    fn last_work(&self) -> Option<&str> {
+        Some(&self.last_work.as_ref()?.scenario)
+    }
+
+    fn reaches_out(&self, draft: &Draft) -> bool {
+        super::drafts::reaches_out(draft)
+    }
+
+    fn note_work(&self) {
+        self.root.note_work(&self.present.lock(), &self.engines);
+    }
+
+    fn end_offer_of_data(&self) {
+        if self.is_live() {
+            unassigned::end_offer(&self.first);
+        }
+    }
+
+    fn new_draft(&self) -> PathBuf {
+        self.present.lock().new_draft(self.now())
+    }
+
+    fn saved(&self, files: &Folder) {
+        // Files that were saved in simulated time have not made the data.
+        if self.is_live() {
+            SavedFiles::note(&self.present.lock(), files);
+        }
+    }
+
+    fn options(&self) -> Vec<String> {
         let mut options = Vec::new();
         if self.root.is_by_name {
             options.extend(["--data".to_owned(), self.root.path.display().to_string()]);
         }
-        if self.mode == Mode::Real {
-            options.extend(engines.iter().map(|choice| format!("--engine={choice}")));
-        }
+        options.extend(self.engines.iter().map(|choice| format!("--engine={choice}")));
         options
     }
 
-    fn saved_as(&self, folder: &Path) -> Result<NewData, String> {
+    fn saved_as(&self, folder: &Path) -> Result<PathBuf, String> {
         recent::add(&self.root.path, folder);
         let owner = Owner::at(folder);
         let data = self.root.data_of(&owner);
@@ -81,11 +161,11 @@ impl DataKeeper for Keeper {
             // What is there belongs to an earlier folder.
             self.root.set_aside(&data, self.now()).map_err(|error| error.to_string())?;
         }
-        if let Some(path) = &owner.path {
-            Record::of(path).write(&data);
+        if let Some(record) = Record::of(&owner) {
+            record.write(&data);
         }
+        self.root.note_work(&data, &self.engines);
         *present = data;
-        let folder = if self.mode == Mode::Real { Some(present.folder().to_owned()) } else { None };
-        Ok(NewData { draft: present.new_draft(self.now()), folder })
+        Ok(present.folder().to_owned())
     }
 }

@@ -3,13 +3,16 @@
 //!
 //! ```text
 //! ROOT/dual-board/                  a built-in system, by its name
-//! ROOT/lab-<hash of its path>/      a folder, by its full path; with --data ROOT, it has ROOT/lab/
+//! ROOT/lab-<hash of its path>/      a folder or a config file, by its full path; with --data, by the folder's name
 //! ROOT/new-system <day and time>/   a new system or a link: each start has its own
 //! ROOT/_unassigned/<name>/          data whose system has lost its place to another one
 //! ```
 
+pub(super) mod drafts;
 pub(super) mod keeper;
+mod last_work;
 pub(crate) mod owner;
+pub(super) mod saved_files;
 mod unassigned;
 
 use std::fs::{self, File};
@@ -22,7 +25,7 @@ use time::OffsetDateTime;
 use self::owner::{Owner, Record};
 use crate::compat;
 use crate::conf::builtin;
-use crate::conf::paths::{name, parent};
+use crate::conf::paths::name;
 use crate::files::folder::Folder;
 use crate::files::folder::transaction::real;
 use crate::files::save::draft::Draft;
@@ -56,7 +59,7 @@ impl DataRoot {
 
     /// The rule. It does not look at the disk.
     pub(crate) fn data_of(&self, owner: &Owner) -> Data {
-        match &owner.path {
+        match &owner.system_path() {
             Some(path) if !self.is_by_name => {
                 let start: String = name(path).chars().take(MAX_NAME).collect();
                 let hash = Sha256::digest(path.as_os_str().as_encoded_bytes());
@@ -83,6 +86,7 @@ impl DataRoot {
         let Some(owner) = Owner::of(folder) else {
             return Ok(self.data_of_new_system(&exact_time(now)));
         };
+        compat::data_folders::adopt_shared_data(self, &owner, folder, now)?;
         let data = self.claim(&owner, now)?;
         compat::data_folders::adopt_saved_edit(self, folder, &data, now)?;
         Ok(data)
@@ -91,9 +95,8 @@ impl DataRoot {
     /// Prepares the data folder of `owner`.
     pub(crate) fn claim(&self, owner: &Owner, now: OffsetDateTime) -> Result<Data, DataError> {
         let data = self.data_of(owner);
-        let Some(path) = &owner.path else { return Ok(data) };
-        let record = Record::of(path);
-        if !self.is_by_name && Record::read(&data).as_ref() != Some(&record) {
+        let Some(record) = Record::of(owner) else { return Ok(data) };
+        if !self.is_by_name {
             self.follow_move(&record, &data, now)?;
             compat::data_folders::adopt_by_name(self, owner, &data)?;
         }
@@ -101,20 +104,38 @@ impl DataRoot {
         Ok(data)
     }
 
-    /// Gives a folder the data that it had at another path, and not that of an earlier folder at this
-    /// path. If the file system does not tell folders apart, the path decides.
-    fn follow_move(
+    /// Sets aside what an earlier folder has left at a path where a new system is. Returns whether
+    /// there was anything.
+    pub(in crate::cli) fn vacate(
+        &self,
+        path: &Path,
+        now: OffsetDateTime,
+    ) -> Result<bool, DataError> {
+        let owner = Owner::at(path);
+        let data = self.data_of(&owner);
+        if Record::read(&data).map(|record| record.path) != owner.path {
+            return Ok(false);
+        }
+        let _lock = self.lock()?;
+        self.set_aside(&data, now)?;
+        Ok(true)
+    }
+
+    /// Gives a folder the data that it had at another path, if the file system shows that. Otherwise
+    /// the path decides, also for a folder that was made anew, as git does.
+    pub(crate) fn follow_move(
         &self,
         present: &Record,
         data: &Data,
         now: OffsetDateTime,
     ) -> Result<(), DataError> {
+        if Record::read(data).is_some_and(|old| old.is_same_system(present)) {
+            return Ok(());
+        }
         let has_moved = |old: &Data| Record::read(old).is_some_and(|old| old.has_moved_to(present));
         if let Some(old) = self.all().find(has_moved) {
             self.set_aside(data, now)?;
-            move_data(&old, data, Some(&present.path))?;
-        } else if Record::read(data).is_some_and(|old| old.is_replaced_by(present)) {
-            self.set_aside(data, now)?;
+            move_data(&old, data, Some(&present.system_path()))?;
         }
         Ok(())
     }
@@ -137,7 +158,7 @@ impl DataRoot {
         if !folder.is_draft() {
             return None;
         }
-        let around = real(parent(parent(folder.path()?)));
+        let around = real(Data::around(folder.path()?).folder());
         self.all().find(|data| real(data.folder()) == around)
     }
 

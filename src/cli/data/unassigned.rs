@@ -1,14 +1,18 @@
 //! Lists the stored states that no system would open, so that the user can still restore them.
 
-use std::path::Path;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 
 use super::DataRoot;
-use super::owner::{Owner, Record};
+use super::owner::{Record, is_built_in};
 use crate::conf::paths::{name, parent};
-use crate::files::folder::Folder;
+use crate::files::save::draft::Draft;
 use crate::system::System;
-use crate::world::live::data::{Data, last_change};
+use crate::world::live::data::{Data, json, last_change};
 use crate::world::stored_data::Unassigned;
+
+/// The file with the path of the vanished system whose data is offered.
+const OFFER: &str = "offered-data.json";
 
 impl DataRoot {
     /// The states and the archives of all systems that are gone or unknown. `own` is that which runs.
@@ -17,13 +21,19 @@ impl DataRoot {
         for data in self.all().filter(|data| data.folder() != own.folder()) {
             let Some(label) = self.label_if_unassigned(&data) else { continue };
             if data.has_state() {
-                found.push(Unassigned { label: label.clone(), state: data.state(), draft: None });
+                found.push(Unassigned {
+                    label: label.clone(),
+                    state: data.state(),
+                    draft: None,
+                    reaches_out: false,
+                });
             }
             for state in data.archived_states() {
                 found.push(Unassigned {
                     label: format!("{label}, {}", name(&state)),
                     state,
                     draft: None,
+                    reaches_out: false,
                 });
             }
         }
@@ -36,37 +46,63 @@ impl DataRoot {
         if is_built_in(name) {
             return None;
         }
-        match Record::read(data) {
-            Some(record) if is_set_aside => Some(format!("the earlier {}", record.path.display())),
-            Some(record) if !record.path.exists() => Some(record.path.display().to_string()),
+        match Record::read(data).map(|record| record.system_path()) {
+            Some(path) if is_set_aside => Some(format!("the earlier {}", path.display())),
+            Some(path) if !path.exists() => Some(path.display().to_string()),
             // A new system is opened by its draft.
             None if data.drafts().is_empty() => Some(name.to_owned()),
             _ => None,
         }
     }
 
-    /// The data of a vanished folder that has the same boards as `system`, which is at `path`. A
-    /// folder that was moved to another disk, or restored from a backup, cannot be told from a copy.
-    /// So this data is only offered.
-    pub(in crate::cli) fn perhaps_moved(&self, system: &System, path: &Path) -> Option<Unassigned> {
+    /// The data of a vanished folder that has the same boards as `system`, which is at `path` and has
+    /// the data folder `own`. A move that the file system does not show cannot be told from a copy.
+    /// So this data is only offered: from the first start until [`end_offer`].
+    pub(in crate::cli) fn perhaps_moved(
+        &self,
+        system: &System,
+        path: &Path,
+        own: &Data,
+    ) -> Option<Unassigned> {
         system.brokers().find(|(.., broker)| broker.uses_disk())?;
-        let vanished = self.all().filter_map(|data| Some((Record::read(&data)?.path, data)));
-        let fitting = vanished.filter(|(old, data)| {
+        let offer = own.folder().join(OFFER);
+        let offered: Option<PathBuf> =
+            if own.has_state() { Some(json::read(&offer)?) } else { None };
+        let known = self.all().filter_map(|data| Some((Record::read(&data)?.system_path(), data)));
+        let fitting = known.filter(|(old, data)| {
             let mut boards =
                 system.brokers().filter(|(_, host, broker)| broker.uses_disk() && !host.spare);
-            (!old.exists() || old == path)
+            let is_set_aside = parent(data.folder()) == self.unassigned_folder();
+            let has_vanished = !old.exists() || (is_set_aside && old != path);
+            has_vanished
+                && offered.as_ref().is_none_or(|offered| offered == old)
                 && data.has_state()
                 && !is_built_in(name(data.folder()))
                 && boards.all(|(_, host, _)| parent(&data.store(&host.name)).exists())
         });
+        // After a parent was renamed, the end of the path is still the same.
         let (old, data) = fitting.max_by_key(|(old, data)| {
-            (old == path, name(old) == name(path), last_change(data.folder()))
+            let ends = old.iter().rev().zip(path.iter().rev());
+            (ends.take_while(|(old, new)| old == new).count(), last_change(data.folder()))
         })?;
-        let label = old.display().to_string();
-        Some(Unassigned { label, state: data.state(), draft: data.drafts().pop() })
+        json::write(&offer, &old);
+        let draft = super::drafts::with_present_state(&data);
+        let stored = draft.as_deref().and_then(|path| Draft::read(path).ok());
+        let reaches_out = stored.as_ref().is_some_and(super::drafts::reaches_out);
+        Some(Unassigned {
+            label: old.display().to_string(),
+            state: data.state(),
+            draft,
+            reaches_out,
+        })
     }
 }
 
-fn is_built_in(name: &str) -> bool {
-    Folder::builtin(name).is_some_and(|folder| Owner::of(&folder).is_some())
+/// Notes that the user has answered the offer of [`DataRoot::perhaps_moved`], if there was one.
+pub(super) fn end_offer(own: &Data) {
+    if let Err(error) = std::fs::remove_file(own.folder().join(OFFER))
+        && error.kind() != ErrorKind::NotFound
+    {
+        tracing::warn!(%error, "the next start offers the data again");
+    }
 }

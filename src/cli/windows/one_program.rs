@@ -125,7 +125,7 @@ fn open_system(args: &Windows, name: &NodeName) -> anyhow::Result<(System, Data)
         .map_err(|why| anyhow!(why))?;
     // Each program has a data folder of its own, so that several can run at the same time.
     let path = Owner::of(&folder).and_then(|owner| Some(owner.path?.join(name.as_str())));
-    let owner = Owner { name: system.name.clone(), path };
+    let owner = Owner { name: system.name.clone(), path, file: None };
     let root = args.scenario_args.data_root()?;
     let data = root.data_of(&owner);
     compat::data_folders::adopt_by_name(&root, &owner, &data)?;

@@ -39,17 +39,19 @@ pub struct Folder {
     /// Names and texts: [`SCENARIO_FILE`] and the conf files.
     pub files: BTreeMap<String, String>,
     /// Put before a file's name in messages: the folder's path and a slash, or empty.
-    prefix: String,
+    prefix: Box<str>,
     /// The folder on the disk; none if the scenario is built in.
     path: Option<PathBuf>,
     /// If the config files are copies: the addresses of bridges that fit several of the brokers.
     pub unclear_addresses: Option<Vec<UnclearAddress>>,
     /// If the config files are copies: the folder on the disk with the files that the user wrote.
     pub originals: Option<PathBuf>,
+    /// The name of the file in that folder, if the user has opened only one.
+    pub(crate) opened_file: Option<Box<str>>,
     /// For the name of each copy, the path of its original in that folder, and the original's text.
     pub original_texts: BTreeMap<String, (String, String)>,
     /// The language of its lesson, if that is a translation.
-    language: Option<String>,
+    language: Option<Box<str>>,
     /// The brokers of which the conf files are copies, as they were opened.
     pub(crate) project: Option<Arc<Project>>,
     /// How the copies differ from them, in a few words each.
@@ -86,7 +88,7 @@ impl Folder {
         self.files.retain(|file, _| language_of(file).is_none());
         if let Some(text) = translation {
             self.files.insert(LESSON_FILE.to_owned(), text);
-            self.language = Some(language.to_owned());
+            self.language = Some(language.into());
         }
         self
     }
@@ -96,10 +98,11 @@ impl Folder {
         Self {
             name: name.to_owned(),
             files,
-            prefix: String::new(),
+            prefix: Box::default(),
             path: None,
             unclear_addresses: None,
             originals: None,
+            opened_file: None,
             original_texts: BTreeMap::new(),
             language: None,
             project: None,
@@ -137,7 +140,8 @@ impl Folder {
 
     /// Sets the folder on the disk in which further files, such as included ones, are looked up.
     pub(crate) fn set_path(&mut self, path: Option<PathBuf>) {
-        self.prefix = path.as_ref().map(|path| with_slashes(path.join(""))).unwrap_or_default();
+        self.prefix =
+            path.as_ref().map(|path| with_slashes(path.join(""))).unwrap_or_default().into();
         self.path = path;
     }
 

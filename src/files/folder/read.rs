@@ -78,7 +78,8 @@ impl Folder {
         let name = scenario_name(&absolute);
         if path.exists() && !is_scenario(path) {
             let copies = Self::of_project(name, Project::read(&[path], choices, host)?)?;
-            return Ok(Self { originals: Some(folder.to_owned()), ..copies });
+            let opened_file = if path.is_file() { Some(self::name(path).into()) } else { None };
+            return Ok(Self { originals: Some(folder.to_owned()), opened_file, ..copies });
         }
         let addresses = choices.addresses.iter().map(|address| format!("--address {address}"));
         let variants = choices.variants.iter().map(|file| format!("--variant {file}"));
@@ -88,7 +89,7 @@ impl Folder {
         }
         let files = read_scenario_files(folder)?;
         Ok(Self {
-            prefix: format!("{shown}/"),
+            prefix: format!("{shown}/").into(),
             path: Some(absolute.clone()),
             ..Self::with_home(name, files)?
         })

@@ -1,7 +1,7 @@
 //! Reads and writes a draft, and applies it to files that may have changed since. The caller
 //! chooses its place on the disk.
 //!
-//! A draft's folder is a scenario with the files that ran last, so it can always be opened. Text
+//! A draft's folder is a scenario with the files as they were applied, so it can be opened. Text
 //! that was typed but not applied may have mistakes, and is in `origin.json`, with the [`Origin`].
 
 use std::collections::BTreeSet;
@@ -10,10 +10,14 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::origin::{Origin, Texts};
+use super::summary;
+use crate::conf::paths::is_conf;
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::text_file;
 use crate::files::folder::home::{HOME_FILE, ORIGIN_FILE};
+use crate::files::folder::transaction::real;
 use crate::files::folder::{Folder, transaction};
+use crate::text::{joined, visible};
 
 #[derive(Debug, Clone)]
 pub(crate) struct Draft {
@@ -22,6 +26,20 @@ pub(crate) struct Draft {
     /// The files with typed text that was not applied.
     pub typed: Texts,
     pub origin: Origin,
+    pub status: Status,
+}
+
+/// What the next start may do with a draft.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Status {
+    /// It ran on the system's data, and may start by itself unless other files have run since.
+    Live,
+    /// It is from simulated time, or from a release that did not note what ran last.
+    #[default]
+    Offered,
+    /// The user has declined it, or left it for other files, so only *Open* lists it.
+    PutAway,
 }
 
 /// The content of [`ORIGIN_FILE`].
@@ -31,6 +49,8 @@ struct OriginFile {
     origin: Origin,
     #[serde(default)]
     typed: Texts,
+    #[serde(default)]
+    status: Status,
 }
 
 impl OriginFile {
@@ -59,9 +79,9 @@ impl Draft {
         if !stored.is_draft() {
             return None;
         }
-        let (origin, typed) = match OriginFile::read(stored.path()?) {
-            Some(OriginFile { origin, typed }) => (origin, typed),
-            None => (Origin::unknown(), Texts::new()),
+        let (origin, typed, status) = match OriginFile::read(stored.path()?) {
+            Some(OriginFile { origin, typed, status }) => (origin, typed, status),
+            None => (Origin::unknown(), Texts::new(), Status::Offered),
         };
         let place = origin.place.clone().filter(|place| place.is_dir());
         let mut folder = stored.clone();
@@ -74,25 +94,29 @@ impl Draft {
         }
         folder.originals.clone_from(&origin.originals);
         folder.set_path(place);
-        Some(Self { folder, typed, origin })
+        Some(Self { folder, typed, origin, status })
     }
 
     /// The files that are written to the draft's folder.
     pub(crate) fn stored(&self) -> Result<Folder, String> {
-        let file = OriginFile { origin: self.origin.clone(), typed: self.typed.clone() };
-        file.add_to(self.folder.clone())
+        let Self { folder, typed, origin, status } = self.clone();
+        OriginFile { origin, typed, status }.add_to(folder)
     }
 
-    /// Tells the draft at `path` where its system's folder is now, or that this is not known.
+    /// Tells the draft at `path` where its system is now, or that this is not known.
     #[cfg(feature = "live")]
     pub(crate) fn redirect(path: &Path, system: Option<&Path>) -> Result<(), String> {
         let Some(mut file) = OriginFile::read(path) else { return Ok(()) };
-        let system = system.map(Path::to_owned);
-        if system.as_deref().is_some_and(crate::files::folder::is_scenario) {
-            file.origin.place = system;
+        if system.is_some_and(crate::files::folder::is_scenario) {
+            file.origin.place = system.map(Path::to_owned);
         } else {
+            let folder = if system.is_some_and(Path::is_file) {
+                system.and_then(Path::parent)
+            } else {
+                system
+            };
             file.origin.place = None;
-            file.origin.originals = system;
+            file.origin.originals = folder.map(Path::to_owned);
         }
         file.add_to(Folder::read(path).map_err(|error| error.to_string())?)?.keep(path)
     }
@@ -102,6 +126,43 @@ impl Draft {
         let mut folder = self.folder.clone();
         folder.files.extend(self.typed.clone());
         folder
+    }
+
+    /// The files that ran, with the name and the place of `saved`.
+    pub(crate) fn in_place_of(&self, saved: &Folder) -> Folder {
+        let mut folder = saved.clone();
+        folder.files.clone_from(&self.folder.files);
+        folder.home.clone_from(&self.folder.home);
+        folder
+    }
+
+    /// Names the edits that ran, or else the files with typed text.
+    pub(crate) fn summary(&self) -> String {
+        let edits = summary::of_edits(&self.origin.files, &self.folder.own_files());
+        if edits.is_empty() && !self.typed.is_empty() {
+            return visible(format!("text is typed into {}", joined(self.typed.keys(), "and")));
+        }
+        if edits.is_empty() { "its settings are changed".to_owned() } else { edits }
+    }
+
+    /// Whether a draft in the data folder of `saved` is of that system. With `--data`, folders with
+    /// one name share a data folder, and so do the config files of one folder.
+    pub(crate) fn is_of(&self, saved: &Origin) -> bool {
+        let has_same_path = match (self.origin.path(), saved.path()) {
+            (Some(its), Some(saved)) => real(its) == real(saved) || !its.exists(),
+            (its, saved) => its == saved,
+        };
+        let mut confs = self.origin.files.keys().filter(|name| is_conf(name.as_ref()));
+        has_same_path
+            && (self.origin.originals.is_none() || confs.any(|name| saved.files.contains_key(name)))
+    }
+
+    /// Whether it has edits that the saved files lack.
+    #[cfg(feature = "live")]
+    pub(crate) fn has_edits_for(&self, saved: &Origin) -> bool {
+        !self
+            .applied_to(saved)
+            .is_ok_and(|now| saved.has_files_of(&now.folder) && saved.has_files_of(&now.edited()))
     }
 
     /// The same edits of the files that `saved` has. A file that this draft has not changed keeps
@@ -118,7 +179,11 @@ impl Draft {
         let mut files = saved.files.clone();
         for name in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
             let edited = self.typed.get(name).or(after.get(name));
+            // The scenario of the user's config files is not on the disk, and follows their folder's name.
+            let is_generated =
+                name == SCENARIO_FILE && saved.place.is_none() && saved.originals.is_some();
             if let Some(on_disk) = saved.files.get(name)
+                && !is_generated
                 && edited != before.get(name)
                 && ![before.get(name), edited].contains(&Some(on_disk))
             {
@@ -134,6 +199,6 @@ impl Draft {
             }
         }
         let folder = Folder::with_home(&saved.name, files).map_err(|why| why.to_string())?;
-        Ok(Self { folder, typed: self.typed.clone(), origin })
+        Ok(Self { folder, typed: self.typed.clone(), origin, status: self.status })
     }
 }

@@ -11,5 +11,6 @@ pub(crate) mod draft;
 pub(crate) mod in_place;
 pub(crate) mod machines;
 pub(crate) mod origin;
+mod summary;
 mod without_secrets;
 pub(crate) mod zip;

@@ -131,8 +131,9 @@ pub(crate) fn open_with(
             App::new(&creation.egui_ctx, snapshots, requests, one_window, creation.storage);
         app.only_program = only.map(|(name, _)| name);
         on_ready(Waker { ctx: creation.egui_ctx.clone(), feed: Arc::clone(&app.feed) });
+        let title = options.title.clone();
         app.take_options(options, data_keeper, next);
-        Ok(Box::new(DesktopApp { app, platform }))
+        Ok(Box::new(DesktopApp { app, platform, title, window_title: String::new() }))
     });
     platform.run(native_options, create).map_err(|error| DisplayError::from_eframe(&error))?;
     // eframe only logs why no window opened.
@@ -185,6 +186,9 @@ fn undo_guessed_scale(creation: &CreationContext<'_>) {
 struct DesktopApp<'a> {
     app: App,
     platform: &'a Platform,
+    /// The title of the system, and the text that the Lab's title bar has now.
+    title: String,
+    window_title: String,
 }
 
 impl eframe::App for DesktopApp<'_> {
@@ -201,6 +205,17 @@ impl eframe::App for DesktopApp<'_> {
     fn ui(&mut self, ui: &mut Ui, frame: &mut Frame) {
         self.platform.need_frame(frame, false);
         self.app.show(ui);
+        // The system may have started with an edited title.
+        if self.app.lab.editor.data_keeper().is_some_and(DataKeeper::is_live)
+            && let Some(latest) = &self.app.latest
+        {
+            self.title.clone_from(&latest.system.title);
+        }
+        let window_title = self.app.lab.window_title(&self.title);
+        if self.app.only_program.is_none() && window_title != self.window_title {
+            ui.ctx().send_viewport_cmd(egui::ViewportCommand::Title(window_title.clone()));
+            self.window_title = window_title;
+        }
         if let Some(storage) = frame.storage_mut()
             && self.app.lab.note_answers()
         {

@@ -234,7 +234,19 @@ impl Page {
     }
 
     fn show(&mut self, ui: &mut Ui) {
+        let counts =
+            |app: &App| (app.lab.editor.edits(), app.lab.editor.files().map(|files| files.resets));
+        let (edits_before, resets_before) = counts(&self.app);
         self.app.show(ui);
+        let (edits, resets) = counts(&self.app);
+        if resets != resets_before
+            && let Some((original, _)) = self.app.lab.editor.folder()
+        {
+            let label = self.drafts.put_away(original);
+            self.app.lab.chooser.remember(label);
+        } else if edits != edits_before {
+            self.keep_draft();
+        }
         self.show_title();
         if let Some((_, question)) = &mut self.question {
             let shown = dialog::show(ui, question.title(), dialog::SMALL, |ui| question.show(ui));
@@ -629,6 +641,18 @@ mod tests {
             page.harness.run_steps(20);
             assert_eq!(shape(&mut page), expected);
         }
+    }
+
+    #[test]
+    fn reset_keeps_an_unsaved_system_under_open() {
+        let mut page = TestPage::open("http://localhost/");
+        for button in ["Open", "New system", "Add board", "Sensor board", "Reset"] {
+            page.click(button);
+        }
+        assert_eq!(page.count_buttons("Click "), 0);
+        page.click("Open");
+        page.click("Unsaved, from ");
+        assert_eq!(page.count_buttons("Click "), 1);
     }
 
     #[test]

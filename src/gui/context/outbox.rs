@@ -14,7 +14,7 @@ use crossbeam_channel::{Receiver, SendTimeoutError, Sender, TrySendError};
 use egui::{Context, ViewportId};
 
 use crate::system::{Command, HostName, NodeName};
-use crate::world::request::Request;
+use crate::world::request::{LiveRequest, Request};
 
 /// How long to wait until a busy world takes the last command.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -95,6 +95,10 @@ impl Outbox {
                 }
                 _ => {}
             }
+        }
+        if matches!(request, Request::Live(LiveRequest::ChangeWithState(..))) {
+            self.has_just_published.store(false, Ordering::Relaxed);
+            *self.publisher() = None;
         }
         match self.world.try_send(request) {
             Ok(()) => {}

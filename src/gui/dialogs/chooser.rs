@@ -4,6 +4,7 @@
 //! version.
 
 use std::fmt;
+use std::path::{Path, PathBuf};
 
 use egui::{ThemePreference, Ui};
 
@@ -63,6 +64,8 @@ pub(crate) struct Chooser {
     lessons: Option<Lessons>,
     /// What was chosen without a dialog.
     chosen: Option<(String, Mode)>,
+    /// The draft into which the present edits go.
+    draft: Option<PathBuf>,
     /// The unsaved systems that were discarded.
     pub discarded: Vec<String>,
     /// Whether the user has asked to forget all lessons, until the Lab has done its part.
@@ -167,6 +170,20 @@ impl Chooser {
             }
         }
         None
+    }
+
+    /// Lists the drafts that were put away, and not the `present` one, which must not be discarded.
+    pub(crate) fn follow_draft(&mut self, present: Option<&Path>) {
+        if self.draft.as_deref() == present {
+            return;
+        }
+        let old = std::mem::replace(&mut self.draft, present.map(Path::to_owned));
+        self.remember(old.map(|path| path.display().to_string()));
+        let is_other = |path: &String| Some(Path::new(path)) != present;
+        self.discarded.retain(is_other);
+        if let Some(scenarios) = &mut self.scenarios {
+            scenarios.recent.retain(is_other);
+        }
     }
 
     /// Offers the folder in which the system was saved, too.

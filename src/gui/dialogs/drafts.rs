@@ -49,6 +49,13 @@ impl Drafts {
         self.shown = Some(draft);
     }
 
+    /// Keeps the draft that was shown until a reset to `original`, and returns its label.
+    pub(crate) fn put_away(&mut self, original: &Folder) -> Option<String> {
+        let kept = self.shown.take();
+        self.update(original, false);
+        kept.map(|draft| draft.label).filter(|label| !label.is_empty())
+    }
+
     pub(crate) fn discard(&mut self, label: &str) {
         self.all.retain(|draft| draft.label != label);
     }
@@ -76,6 +83,12 @@ pub(crate) fn label(folder: &Folder, time: &str) -> String {
         "Unsaved, from {time}: {} ({boards})",
         scenario.get("title").and_then(toml::Value::as_str).unwrap_or_default()
     )
+}
+
+/// The label of a draft that knows its origin, so that the drafts of one system differ.
+pub(crate) fn label_with_edits(draft: &crate::files::save::draft::Draft, time: &str) -> String {
+    let system = draft.origin.path().map_or(draft.origin.name.as_str(), crate::conf::paths::name);
+    format!("Unsaved, from {time}: {} ({})", crate::text::visible(system), draft.summary())
 }
 
 fn now() -> String {

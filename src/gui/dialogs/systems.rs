@@ -13,6 +13,7 @@ use super::folder_picker::FolderPicker;
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::files::folder::{Folder, draft_time};
+use crate::files::save::draft::Draft;
 use crate::files::save::in_place;
 use crate::gui::map::Picture;
 use crate::gui::style::text::{how_many, times};
@@ -31,6 +32,8 @@ use crate::world::sim::World;
 /// The size of a picture, and the least width of a card; in points.
 const PICTURE: egui::Vec2 = vec2(96.0, 64.0);
 const CARD_WIDTH: f32 = 380.0;
+/// So many drafts are listed at first. Each reset of an edited system adds one.
+const FIRST_DRAFTS: usize = 4;
 
 #[derive(Debug)]
 pub(super) struct Systems {
@@ -45,6 +48,7 @@ pub(super) struct Systems {
     /// The paths of the last folders and of the unsaved systems. Only an unsaved system has a
     /// label.
     recent: Vec<(String, Option<String>)>,
+    shows_all_drafts: bool,
     /// The unsaved system whose *Discard* was clicked once.
     to_discard: Option<String>,
     /// Why the folder cannot be opened.
@@ -65,7 +69,11 @@ fn draft_label(scenarios: &Scenarios, path: &str) -> Option<String> {
         return Some(path.to_owned());
     }
     let time = draft_time(path.as_ref())?;
-    Some(drafts::label(&(scenarios.read)(path).ok()?, &time))
+    let folder = (scenarios.read)(path).ok()?;
+    Some(match Draft::of(&folder) {
+        Some(draft) => drafts::label_with_edits(&draft, &time),
+        None => drafts::label(&folder, &time),
+    })
 }
 
 /// The path of a folder, and how it is opened, if its files have no mistakes.
@@ -95,6 +103,7 @@ impl Systems {
             folder: String::new(),
             picker: FolderPicker::default(),
             recent: recent.collect(),
+            shows_all_drafts: false,
             to_discard: None,
             error: None,
         }
@@ -211,7 +220,14 @@ impl Systems {
     /// The last folders and the unsaved systems. Returns the one that is chosen.
     fn show_recent(&mut self, ui: &mut Ui, discarded: &mut Vec<String>) -> Option<String> {
         let mut chosen = None;
+        let mut drafts = 0;
         for (path, label) in self.recent.clone() {
+            if label.is_some() && !self.shows_all_drafts {
+                drafts += 1;
+                if drafts > FIRST_DRAFTS {
+                    continue;
+                }
+            }
             // Discarding a draft takes two clicks.
             let is_sure = self.to_discard.as_ref() == Some(&path);
             let discard = label.as_ref().map(|label| {
@@ -243,6 +259,10 @@ impl Systems {
                     }
                 }
             });
+        }
+        if drafts > FIRST_DRAFTS {
+            let text = format!("Show older unsaved work ({})", drafts - FIRST_DRAFTS);
+            self.shows_all_drafts = Button::quiet(text).clicked(ui);
         }
         chosen
     }

@@ -103,12 +103,13 @@ fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
 mod tests {
     use super::*;
     use crate::files::folder::{DRAFT, Folder};
+    use crate::files::save::draft::Status;
     use crate::files::save::origin::Origin;
 
     fn draft(typed: &str) -> Draft {
         let folder = Folder::builtin("dual-board").expect("built in");
         let typed = [("board1.conf".to_owned(), typed.to_owned())].into();
-        Draft { origin: Origin::of(&folder), folder, typed }
+        Draft { origin: Origin::of(&folder), folder, typed, status: Status::Live }
     }
 
     #[test]

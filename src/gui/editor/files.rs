@@ -2,11 +2,13 @@
 //! *Undo*. [`Files::change`] edits them, checks the result, and tells the running system to follow.
 //! Text that the user types is different: it does not run until it is applied.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::Suggestion;
 use super::draft_writer::DraftWriter;
+use super::keeper::DataKeeper;
 use crate::conf::EngineOverride;
 use crate::files::folder::Folder;
 use crate::files::folder::home::Home;
@@ -19,6 +21,7 @@ use crate::run::spec::RunSpec;
 use crate::system::sensor_keys::SensorKeys;
 use crate::system::{Command, System};
 use crate::text::joined;
+use crate::world::request::{LiveRequest, NextState, StateSwap};
 
 /// How many changes can be undone.
 const MAX_UNDO: usize = 100;
@@ -106,7 +109,8 @@ pub(crate) struct Files {
     pub source: Source,
     pub(super) origin: Origin,
     pub(super) draft_writer: DraftWriter,
-    /// Whether the system was opened as a draft.
+    pub keeper: Option<Arc<dyn DataKeeper>>,
+    /// Whether the system has started with a draft.
     pub is_resumed: bool,
     /// The texts that run now.
     pub(super) running: Texts,
@@ -120,6 +124,8 @@ pub(crate) struct Files {
     pub error: Option<String>,
     /// How often the running system was changed, which includes each undo and redo.
     pub changes: u64,
+    /// How many of these changes were resets.
+    pub resets: u64,
 }
 
 /// What the line at the bottom of the Lab says after a change.
@@ -163,9 +169,15 @@ enum Kind {
     Edit,
     /// The texts were only typed, and have never run.
     Typed,
-    /// *Reset* or *Continue*, which also replaces all of `home`. If the user had typed texts that did not run yet, they are kept here;
-    /// they may have mistakes.
-    Replacement(Option<Texts>),
+    /// *Reset*, which also replaces all of `home`.
+    Reset {
+        /// The texts that the user had typed, and that did not run yet. They may have mistakes.
+        typed: Option<Texts>,
+        /// The draft that it has put away.
+        draft: Option<PathBuf>,
+        /// Its [conflicts](Origin::conflicts), which later edits do not have.
+        conflicts: BTreeSet<String>,
+    },
 }
 
 impl Change {
@@ -193,6 +205,7 @@ impl Files {
         Self {
             origin,
             draft_writer: DraftWriter::default(),
+            keeper: None,
             is_resumed,
             source,
             running,
@@ -202,6 +215,7 @@ impl Files {
             message: None,
             error: None,
             changes: 0,
+            resets: 0,
         }
     }
 
@@ -272,7 +286,7 @@ impl Files {
                     self.remember(Change::new(APPLIED_TEXT, self.running.clone(), &before));
                     self.remember(Change::new(what, before.files.clone(), &before));
                 }
-                self.send(Operation::Change, what, &system, outbox);
+                self.send(Operation::Change, what, &system, None, outbox);
                 self.keep_draft();
                 Ok(result)
             }
@@ -286,7 +300,7 @@ impl Files {
     /// Runs `system`, which is that of the edited texts.
     pub(crate) fn run(&mut self, what: &str, system: &Arc<System>, outbox: &Outbox) {
         self.remember(Change::new(what, self.running.clone(), &self.source.folder));
-        self.send(Operation::Change, what, system, outbox);
+        self.send(Operation::Change, what, system, None, outbox);
         self.keep_draft();
     }
 
@@ -298,7 +312,8 @@ impl Files {
         self.redo.clear();
     }
 
-    /// Returns to the original files, as one change. Returns false if there is no difference.
+    /// Returns to the original files, as one change, and puts the draft away. Live brokers get an
+    /// empty state. Returns false, and does nothing, if there is no difference.
     ///
     /// # Errors
     /// When these files cannot run.
@@ -313,21 +328,38 @@ impl Files {
         source.folder.files = original.files;
         source.folder.home = original.home;
         let system = source.system()?;
-        self.replace(RESET, source, system, outbox);
+        let (kind, state) = self.begin_reset();
+        self.remember(Change {
+            kind,
+            ..Change::new(RESET, self.running.clone(), &self.source.folder)
+        });
+        self.source.folder = source.folder;
+        self.send(Operation::Change, RESET, &Arc::new(system), Some(state), outbox);
         self.keep_draft();
         Ok(true)
     }
 
-    /// Replaces all files by those of `source`, as one change, and runs their `system`.
-    pub(super) fn replace(&mut self, what: &str, source: Source, system: System, outbox: &Outbox) {
+    /// Puts the draft away. Returns what the undo needs, and what becomes of the state.
+    fn begin_reset(&mut self) -> (Kind, StateSwap) {
+        self.resets += 1;
         let typed = if self.is_edited() { Some(self.source.folder.files.clone()) } else { None };
-        let kind = Kind::Replacement(typed);
-        self.remember(Change {
-            kind,
-            ..Change::new(what, self.running.clone(), &self.source.folder)
-        });
-        self.source = source;
-        self.send(Operation::Change, what, &Arc::new(system), outbox);
+        let draft = self.put_draft_away();
+        let state = StateSwap { copy_for: draft.clone(), next: NextState::Empty };
+        let conflicts = std::mem::take(&mut self.origin.conflicts);
+        (Kind::Reset { typed, draft, conflicts }, state)
+    }
+
+    /// Runs `system`, which is that of another draft. The earlier changes were not made in that one.
+    pub(super) fn run_without_history(
+        &mut self,
+        system: &Arc<System>,
+        state: StateSwap,
+        outbox: &Outbox,
+    ) {
+        self.undo.clear();
+        self.redo.clear();
+        self.running_system = Some(Arc::clone(system));
+        self.tell_world(system, Some(state), outbox);
     }
 
     /// Gives the last change a short name.
@@ -383,7 +415,7 @@ impl Files {
         let mut source = self.source.clone();
         source.folder.files.clone_from(&change.texts);
         match change.kind {
-            Kind::Replacement(_) => source.folder.home = Arc::clone(&change.home),
+            Kind::Reset { .. } => source.folder.home = Arc::clone(&change.home),
             // Passwords and TLS that the user has chosen since then stay.
             _ => {
                 Arc::make_mut(&mut source.folder.home).originals.clone_from(&change.home.originals);
@@ -396,20 +428,29 @@ impl Files {
                 return Err(why);
             }
         };
+        let (kind, typed, state) = match change.kind {
+            Kind::Reset { typed, draft, conflicts } if is_undo => {
+                self.origin.conflicts = conflicts;
+                let next = draft.map(|path| self.return_to_draft(path));
+                let state = next.map(|next| StateSwap { copy_for: None, next });
+                (Kind::Reset { typed: None, draft: None, conflicts: BTreeSet::new() }, typed, state)
+            }
+            Kind::Reset { .. } => {
+                let (kind, state) = self.begin_reset();
+                (kind, None, Some(state))
+            }
+            kind => (kind, None, None),
+        };
         // The present texts go onto the other stack, so that this step can be taken back.
         let opposite_changes = if is_undo { &mut self.redo } else { &mut self.undo };
-        let (kind, typed) = match change.kind {
-            Kind::Replacement(typed) => (Kind::Replacement(None), typed),
-            kind => (kind, None),
-        };
         opposite_changes.push(Change {
             name: change.name.clone(),
             kind,
             ..Change::new(&change.what, self.running.clone(), &self.source.folder)
         });
-        self.source = source;
+        self.source.folder = source.folder;
         let operation = if is_undo { Operation::Undo } else { Operation::Redo };
-        self.send(operation, &change.what, &system, outbox);
+        self.send(operation, &change.what, &system, state, outbox);
         // The undo of a reset also brings back the text that was typed, but not applied.
         if let Some(typed) = typed {
             self.source.folder.files = typed;
@@ -419,12 +460,17 @@ impl Files {
     }
 
     /// Lets the world run `system`, which is that of the edited texts, and leaves a message about it.
-    fn send(&mut self, operation: Operation, what: &str, system: &Arc<System>, outbox: &Outbox) {
-        let new = self.source.folder.files.clone();
-        let old_texts = std::mem::replace(&mut self.running, new);
+    fn send(
+        &mut self,
+        operation: Operation,
+        what: &str,
+        system: &Arc<System>,
+        state: Option<StateSwap>,
+        outbox: &Outbox,
+    ) {
         let old = self.running_system.replace(Arc::clone(system)).or_else(|| {
             let mut old = self.source.clone();
-            old.folder.files = old_texts;
+            old.folder.files.clone_from(&self.running);
             old.system().ok().map(Arc::new)
         });
         let effects = old.map(|old| effects(&old, system)).unwrap_or_default();
@@ -435,9 +481,19 @@ impl Files {
         };
         let text = format!("{title}{what}.{effects}");
         self.message = Some(Message { text, suggestion: None });
+        self.tell_world(system, state, outbox);
+    }
+
+    fn tell_world(&mut self, system: &Arc<System>, state: Option<StateSwap>, outbox: &Outbox) {
+        self.running.clone_from(&self.source.folder.files);
         self.changes += 1;
-        let files = Arc::new(self.source.folder.clone());
-        outbox.send(Command::ChangeSystem(Arc::clone(system), files));
+        let system = Arc::clone(system);
+        match state {
+            Some(state) if self.is_live() => {
+                outbox.send(LiveRequest::ChangeWithState(system, state));
+            }
+            _ => outbox.send(Command::ChangeSystem(system, Arc::new(self.source.folder.clone()))),
+        }
     }
 }
 

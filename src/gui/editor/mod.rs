@@ -19,6 +19,7 @@ mod draft_writer;
 mod effects;
 mod files;
 mod files_tab;
+pub(crate) mod keeper;
 mod new_board;
 pub(crate) mod program;
 mod reading;
@@ -42,12 +43,9 @@ use self::board::{BoardForm, add_bridge};
 use self::files::Message;
 pub use self::files::{Disk, Source};
 pub(crate) use self::files::{Files, Step};
+pub(crate) use self::keeper::DataKeeper;
 use self::new_board::NewBoard;
 use self::reading::{BridgeIndex, Reading};
-#[cfg(not(target_arch = "wasm32"))]
-pub(crate) use self::saving::DataKeeper;
-#[cfg(feature = "live")]
-pub(crate) use self::saving::NewData;
 pub(crate) use self::saving::SaveAction;
 use self::saving::Saving;
 pub(crate) use self::suggestion::Suggestion;
@@ -58,6 +56,7 @@ use super::widgets::rule_switch::Switch;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::files::edit::NewTile;
 use crate::files::folder::Folder;
+use crate::files::save::draft::{Draft, Status};
 use crate::mqtt::BridgeRule;
 use crate::system::{BridgeName, HostName, System};
 use crate::text::counted;
@@ -246,8 +245,42 @@ impl SystemEditor {
 
     #[cfg(not(target_arch = "wasm32"))]
     pub(crate) fn set_data_keeper(&mut self, keeper: Option<Arc<dyn DataKeeper>>) {
+        if let (Some(editor), Some(keeper)) = (&mut self.editor, keeper) {
+            editor.files.set_keeper(keeper);
+            editor.files_changed();
+        }
+    }
+
+    pub(crate) fn data_keeper(&self) -> Option<&dyn DataKeeper> {
+        self.files()?.keeper.as_deref()
+    }
+
+    /// The name of the folder or the config file in which the system is saved.
+    pub(crate) fn saved_name(&self) -> Option<&str> {
+        let Files { origin, source, .. } = self.files()?;
+        match &source.folder.opened_file {
+            Some(file) if origin.place.is_none() => Some(file),
+            _ => origin.path().map(crate::conf::paths::name),
+        }
+    }
+
+    /// Puts the offered draft away. A "no" in simulated time does not count for the real brokers.
+    pub(crate) fn decline_found_draft(&mut self) {
+        if let Some(Editor { files, .. }) = &mut self.editor
+            && let Some(keeper) = &files.keeper
+            && let Some(found) = keeper.found_draft()
+            && (keeper.is_live() || found.draft.status != Status::Live)
+            && found.path.exists()
+        {
+            let draft = Draft { status: Status::PutAway, ..found.draft.clone() };
+            files.draft_writer.put(&found.path, Some(draft), files.source.disk);
+        }
+    }
+
+    /// Waits until the drafts are written, so that they can be listed.
+    pub(crate) fn wait_for_drafts(&mut self) {
         if let Some(editor) = &mut self.editor {
-            editor.saving.data_keeper = keeper;
+            editor.files.draft_writer.finish();
         }
     }
 

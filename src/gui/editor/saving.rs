@@ -5,14 +5,12 @@
 //! If another program has changed a file meanwhile, the user is asked before it is overwritten.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use egui::{Label, Ui};
 use lucide_icons::Icon;
 
 use super::files::{Files, Message};
 use super::save_dialog::Dialog;
-use crate::conf::EngineOverride;
 use crate::files::discover::listed;
 use crate::files::folder::Folder;
 use crate::files::folder::transaction::Transaction;
@@ -33,26 +31,9 @@ pub(crate) struct Saving {
     saved: Folder,
     /// Its folder; none for a built-in scenario, a lesson, or copies of conf files.
     place: Option<PathBuf>,
-    pub(super) data_keeper: Option<Arc<dyn DataKeeper>>,
     pub(super) dialog: Option<Dialog>,
     /// A save that waits for the user's answer, and the names of the files that another program has changed meanwhile.
     pub(super) conflict: Option<(Transaction, Vec<String>)>,
-}
-
-/// Knows where systems keep their data. A browser and a lesson have none.
-pub(crate) trait DataKeeper: std::fmt::Debug + Send + Sync {
-    /// Makes room for the data of a system that was just saved in a new folder.
-    fn saved_as(&self, folder: &Path) -> Result<NewData, String>;
-
-    /// The options that a later start needs to find the data of these engines.
-    fn options(&self, engines: &[EngineOverride]) -> Vec<String>;
-}
-
-/// Where a system goes on after *Save as*.
-pub(crate) struct NewData {
-    pub draft: PathBuf,
-    /// The data folder for its brokers; `None` in simulated time.
-    pub folder: Option<PathBuf>,
 }
 
 /// The entries of the menu.
@@ -70,7 +51,6 @@ impl Saving {
         Self {
             saved: before_draft.unwrap_or_else(|| folder.clone()),
             place: files.origin.place.clone(),
-            data_keeper: None,
             dialog: None,
             conflict: None,
         }
@@ -230,6 +210,13 @@ impl Saving {
             [] => "No file needed a change.".to_owned(),
             _ => format!("Saved in {}: {names}.", changes.folder.display()),
         };
+        let has_new_readme = texts.iter().any(|(path, _)| path.ends_with(README));
+        let saved = if has_new_readme { with_readme(&saved) } else { saved };
+        if written.is_ok()
+            && let Some(keeper) = &files.keeper
+        {
+            keeper.saved(&files.source.folder);
+        }
         match written {
             Ok(()) if removed.is_empty() => self.done(saved, files),
             Ok(()) => self.done(format!("{saved} Removed: {removed}."), files),
@@ -238,14 +225,11 @@ impl Saving {
     }
 
     /// Notes that the present files are saved, and says so with `message`.
-    fn done(&mut self, mut message: String, files: &mut Files) {
-        if (self.place.is_some() || IN_BROWSER) && files.source.folder.has_machine_confs() {
-            message = format!("For the real machines, read {README}. {message}");
-        }
+    fn done(&mut self, message: String, files: &mut Files) {
         self.saved = files.source.folder.clone();
         files.message = Some(Message { text: message, suggestion: None });
         files.origin = Origin::saved(self.place.clone(), &self.saved);
-        files.keep_draft();
+        files.remove_draft();
     }
 
     /// Shows the dialog or the question while it is open.
@@ -314,10 +298,12 @@ impl Saving {
                 let message = if IN_BROWSER {
                     format!("Saved as {}", path.display())
                 } else {
-                    format!("Saved. To run it: {}", self.start_command(&path, files))
+                    format!("Saved. To run it: {}", Self::start_command(&path, files))
                 };
-                self.done(message, files);
-                self.take_data_along(&path, files, outbox);
+                let is_for_machines =
+                    dialog.is_about_machines && files.source.folder.has_machine_confs();
+                self.done(if is_for_machines { with_readme(&message) } else { message }, files);
+                Self::take_data_along(&path, files, outbox);
             }
             (None, Some(changes)) => self.write_or_ask(changes, files),
             (None, None) => {}
@@ -326,21 +312,22 @@ impl Saving {
     }
 
     /// The command line that opens the system at `place` with its present data.
-    fn start_command(&self, place: &Path, files: &Files) -> String {
+    fn start_command(place: &Path, files: &Files) -> String {
         let mut words = vec!["twinboard".to_owned(), path_argument(place)];
-        if let Some(keeper) = &self.data_keeper {
-            words.extend(keeper.options(&files.source.engines).iter().map(shell_word));
+        if let Some(keeper) = &files.keeper {
+            words.extend(keeper.options().iter().map(shell_word));
         }
         words.join(" ")
     }
 
     /// Lets the draft and the brokers go on in the data folder of the system's new `place`.
-    fn take_data_along(&self, place: &Path, files: &mut Files, outbox: &Outbox) {
-        let Some(keeper) = &self.data_keeper else { return };
+    fn take_data_along(place: &Path, files: &mut Files, outbox: &Outbox) {
+        let Some(keeper) = &files.keeper else { return };
         match keeper.saved_as(place) {
-            Ok(NewData { draft, folder }) => {
-                files.source.draft = Some(draft);
-                if let Some(folder) = folder {
+            Ok(folder) => {
+                keeper.saved(&files.source.folder);
+                files.source.draft = Some(keeper.new_draft());
+                if keeper.is_live() {
                     outbox.send(LiveRequest::CopyDataTo(folder));
                 }
             }
@@ -354,6 +341,10 @@ impl Saving {
     pub(crate) fn place(&self) -> Option<&PathBuf> {
         self.place.as_ref()
     }
+}
+
+fn with_readme(message: &str) -> String {
+    format!("For the real machines, read {README}. {message}")
 }
 
 /// A machine's file is made from its board's file. If they differ, either one may have been changed.

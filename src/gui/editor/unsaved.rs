@@ -1,91 +1,142 @@
-//! Keeps the [draft](crate::files::save::draft) of the edited files up to date, and continues that
-//! of an earlier start. Each start has a draft of its own, so ignoring an offer discards nothing.
+//! Keeps the [draft](crate::files::save::draft) of the edited files up to date, puts it away at a
+//! reset, and continues another one. In real time, the brokers' state goes with its draft.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use super::files::{Files, Message};
-use crate::conf::builtin;
-use crate::conf::paths::is_conf;
+use super::keeper::DataKeeper;
 use crate::files::folder::transaction::real;
-use crate::files::save::draft::Draft;
+use crate::files::save::draft::{Draft, Status};
 use crate::gui::context::outbox::Outbox;
 use crate::text::joined;
+use crate::world::request::{NextState, StateSwap};
 
 const CONTINUED: &str = "Continued the unsaved work";
 
 impl Files {
-    /// Has the texts written to the draft, or has the draft removed if nothing is unsaved.
-    pub(super) fn keep_draft(&mut self) {
-        let Some(path) = &self.source.draft else { return };
-        if self.origin.has_files_of(&self.source.folder) {
-            return self.draft_writer.put(path, None, self.source.disk);
+    /// Takes the keeper, and the draft with which it has started the system.
+    #[cfg_attr(target_arch = "wasm32", expect(dead_code, reason = "a browser has no keeper"))]
+    pub(super) fn set_keeper(&mut self, keeper: Arc<dyn DataKeeper>) {
+        if let Some(found) = keeper.found_draft().filter(|found| found.not_started.is_none()) {
+            self.source.draft = Some(found.path.clone());
+            self.source.folder = found.draft.in_place_of(&self.source.folder);
+            self.running.clone_from(&self.source.folder.files);
+            self.source.folder.files.extend(found.draft.typed.clone());
+            self.origin = found.draft.origin.clone();
+            self.is_resumed = true;
         }
+        self.keeper = Some(keeper);
+        // A draft that was opened by its path may have been put away.
+        if self.is_live() && self.source.draft.as_deref().is_some_and(Path::exists) {
+            self.keep_draft();
+        }
+    }
+
+    /// Whether brokers run on the system's data.
+    pub(crate) fn is_live(&self) -> bool {
+        self.keeper.as_ref().is_some_and(|keeper| keeper.is_live())
+    }
+
+    fn has_unsaved_work(&self) -> bool {
+        self.is_edited() || !self.origin.has_files_of(&self.source.folder)
+    }
+
+    /// The present files as a draft.
+    pub(crate) fn draft(&self) -> Draft {
         let mut folder = self.source.folder.clone();
         let mut typed = std::mem::replace(&mut folder.files, self.running.clone());
         typed.retain(|name, text| self.running.get(name) != Some(text));
-        let draft = Draft { folder, typed, origin: self.origin.clone() };
-        self.draft_writer.put(path, Some(draft), self.source.disk);
+        let status = if self.is_live() { Status::Live } else { Status::Offered };
+        Draft { folder, typed, origin: self.origin.clone(), status }
+    }
+
+    /// Has the texts written to the draft, or has the draft removed if nothing is unsaved.
+    pub(super) fn keep_draft(&mut self) {
+        let Some(path) = &self.source.draft else { return };
+        let draft = if self.has_unsaved_work() { Some(self.draft()) } else { None };
+        self.draft_writer.put(path, draft, self.source.disk);
+    }
+
+    /// Has the draft removed after a save, which also writes the text that was only typed.
+    pub(super) fn remove_draft(&mut self) {
+        if let Some(path) = &self.source.draft {
+            self.draft_writer.put(path, None, self.source.disk);
+        }
+    }
+
+    /// Keeps the present files under *Open*, and begins a new draft. Returns the path of the old one.
+    pub(super) fn put_draft_away(&mut self) -> Option<PathBuf> {
+        let new = self.keeper.as_ref()?.new_draft();
+        let old = self.source.draft.replace(new)?;
+        let draft = Draft { status: Status::PutAway, ..self.draft() };
+        self.draft_writer.put(&old, Some(draft), self.source.disk);
+        Some(old)
+    }
+
+    /// Goes on in the draft at `path`, and returns how to get its state. The draft of another
+    /// system stays as it is.
+    pub(super) fn return_to_draft(&mut self, path: PathBuf) -> NextState {
+        if !self.is_beside_own_draft(&path) {
+            return NextState::CopyOfDraft(path);
+        }
+        if let Some(unused) = self.source.draft.replace(path.clone()) {
+            self.draft_writer.put(&unused, None, self.source.disk);
+        }
+        NextState::OfDraft(path)
+    }
+
+    fn is_beside_own_draft(&self, path: &Path) -> bool {
+        let own_folder = self.source.draft.as_deref().and_then(Path::parent);
+        path.parent().map(real) == own_folder.map(real)
     }
 
     /// Whether the draft at `path` is of this system.
     pub(crate) fn owns(&self, path: &Path, draft: &Draft) -> bool {
-        let own_folder = self.source.draft.as_deref().and_then(Path::parent);
-        if path.parent().map(real) != own_folder.map(real) {
-            return false;
-        }
-        // With `--data`, folders with one name share their data folder.
-        let has_same_path = match (draft.origin.path(), self.origin.path()) {
-            (Some(its), Some(ours)) => real(its) == real(ours) || !its.exists(),
-            (its, ours) => its == ours,
-        };
-        // The user may have opened another config file of the same folder.
-        let mut confs = draft.origin.files.keys().filter(|name| is_conf(name.as_ref()));
-        has_same_path
-            && (draft.origin.originals.is_none()
-                || confs.any(|name| self.origin.files.contains_key(name)))
+        self.is_beside_own_draft(path) && draft.is_of(&self.origin)
     }
 
-    /// Whether a draft has edits that the saved files lack.
-    pub(crate) fn lacks_edits_of(&self, draft: &Draft) -> bool {
-        !draft.applied_to(&self.origin).is_ok_and(|now| self.origin.has_files_of(&now.edited()))
-    }
-
-    /// Whether this start offers the draft of a new system or a link, which cannot be started again
-    /// by a name. The same files do that, and for a new system, also the default one.
-    pub(crate) fn stands_in_for(&self, draft: &Draft) -> bool {
-        if !self.origin.may_be_built_in || draft.origin.path().is_some() {
-            return false;
-        }
-        if draft.origin.name == builtin::EMPTY {
-            return [builtin::EMPTY, builtin::NAMES[0]].contains(&self.origin.name.as_str());
-        }
-        draft.origin.may_be_built_in && draft.origin.files == self.origin.files
-    }
-
-    /// Applies a draft to the running system, as one change. What was only typed is typed again,
-    /// and so is all of a draft that cannot run any more: the editor then shows its mistakes.
+    /// Runs a draft in place of the present files, whose edits are put away. What was only typed is
+    /// typed again. So is all of a draft that cannot run, and the editor shows its mistakes; that
+    /// draft and its state then stay under *Open*.
     pub(super) fn resume(&mut self, path: &Path, outbox: &Outbox) -> Result<(), String> {
+        if self.source.draft.as_deref().map(real) == Some(real(path)) {
+            return Ok(());
+        }
         self.draft_writer.finish();
-        let stored = Draft::read(path)?;
-        let Draft { folder, typed, origin } = stored.applied_to(&self.origin)?;
-        if self.owns(path, &stored) {
-            self.source.draft = Some(path.to_owned());
-        }
-        self.origin = origin;
+        let draft = Draft::read(path)?.applied_to(&self.origin)?;
+        let edited = draft.in_place_of(&self.source.folder);
         let mut source = self.source.clone();
-        source.folder.files = folder.files;
-        source.folder.home = folder.home;
-        let mut text = format!("{CONTINUED}.");
-        if source.folder.files != self.running
-            && let Ok(system) = source.system()
-        {
-            self.replace(CONTINUED, source, system, outbox);
-            text = self.message.take().map_or(text, |message| message.text);
-        } else {
-            self.source = source;
+        source.folder = edited.clone();
+        let system = source.system();
+        let can_run = system.is_ok();
+        if !can_run {
+            source.folder = self.draft().folder;
         }
-        self.source.folder.files.extend(typed);
-        self.keep_draft();
+        let system = system.or_else(|_| source.system())?;
+        let copy_for = if self.has_unsaved_work() { self.put_draft_away() } else { None };
+        let path = path.to_owned();
+        // Simulated time works on a copy of the draft to which the real brokers' data belongs.
+        let goes_on_in_it = can_run && (self.is_live() || draft.status != Status::Live);
+        let next =
+            if goes_on_in_it { self.return_to_draft(path) } else { NextState::CopyOfDraft(path) };
+        self.source.folder = source.folder;
+        self.origin = draft.origin;
+        self.run_without_history(&Arc::new(system), StateSwap { copy_for, next }, outbox);
+        self.source.folder = edited;
+        self.source.folder.files.extend(draft.typed);
+        if self.is_live() {
+            self.keep_draft();
+        }
+        let data = if self.is_live() { ", with its data" } else { "" };
+        let text = format!("{CONTINUED}{data}.{}", self.remarks_on_draft());
+        self.message = Some(Message { text, suggestion: None });
+        Ok(())
+    }
+
+    /// What the user must know about a draft that is back. Each sentence has a space before it.
+    pub(crate) fn remarks_on_draft(&self) -> String {
+        let mut text = String::new();
         if self.is_edited() {
             text += " \"Files\" has text that is not applied.";
         }
@@ -93,7 +144,6 @@ impl Files {
             let names = joined(&self.origin.conflicts, "and");
             text += &format!(" It lacks later changes of {names} on the disk.");
         }
-        self.message = Some(Message { text, suggestion: None });
-        Ok(())
+        text
     }
 }

@@ -1,6 +1,6 @@
-//! Tells the user, after a start, what earlier starts have left: it offers a
-//! [draft](crate::files::save::draft), and says what else has happened to the system's data. Both
-//! end when the user begins to work.
+//! Tells the user, after a start, what earlier starts have left: it names the edits of a
+//! [draft](crate::files::save::draft) that runs, or offers one, offers the system of the last work,
+//! and says what else has happened to the data. All of that ends when the user begins to work.
 
 use std::path::Path;
 
@@ -11,7 +11,7 @@ use super::{FrameContext, Lab};
 use crate::files::folder::draft_time;
 use crate::files::save::draft::Draft;
 use crate::gui::dialogs::chooser::{Choice, Mode, Scenarios};
-use crate::gui::dialogs::drafts::label;
+use crate::gui::editor::keeper::{DataKeeper, FoundDraft, NotStarted};
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::Button;
 use crate::system::Command;
@@ -19,52 +19,105 @@ use crate::text::{joined, visible};
 use crate::world::Snapshot;
 use crate::world::stored_data::{StartNote, Unassigned};
 
+const REACHES_OUT: &str =
+    "changes a connection to the outside, an open port, a command or a plugin";
+
 #[derive(Debug, Default)]
 pub(super) struct EarlierWork {
-    /// The path and the label of the draft that is offered.
-    draft: Option<(String, String)>,
-    /// The path of the last draft that the user did not want to continue.
-    pub declined_draft: String,
-    pub is_closed: bool,
+    /// The sentences about the draft with which the system has started.
+    edits: Option<String>,
+    /// The draft that has not started.
+    draft: Option<Offer>,
+    last_work: Option<Offer>,
+    is_closed: bool,
+}
+
+#[derive(Debug)]
+struct Offer {
+    /// The path or the built-in name that opens it.
+    scenario: String,
+    text: String,
+}
+
+impl Offer {
+    fn of_draft(found: &FoundDraft) -> Option<Self> {
+        let reason = match found.not_started.as_ref()? {
+            NotStarted::CannotStart(why) => {
+                format!(" It cannot start: {}.", visible(why.lines().next().unwrap_or_default()))
+            }
+            NotStarted::ReachesOut => {
+                format!(" It has not started by itself, because it {REACHES_OUT}.")
+            }
+            NotStarted::FilesChanged => " The original files have changed since.".to_owned(),
+            NotStarted::OtherFilesRun => String::new(),
+        };
+        let time = draft_time(&found.path)?;
+        let text = format!("Unsaved, from {time}: {}.{reason}", found.draft.summary());
+        Some(Self { scenario: found.path.display().to_string(), text })
+    }
+
+    fn of_last_work(keeper: &dyn DataKeeper) -> Option<Self> {
+        let scenario = keeper.last_work()?;
+        let text = match read_draft(scenario) {
+            Some(draft) => format!(
+                "You last worked on an unsaved system: {}.{}",
+                draft.summary(),
+                warning_of_reach(keeper.reaches_out(&draft))
+            ),
+            None => format!("You last worked on {}.", visible(scenario)),
+        };
+        Some(Self { scenario: scenario.to_owned(), text })
+    }
 }
 
 impl EarlierWork {
-    /// Adds the notes and the offer to an `urgent` notice, which would otherwise hide them until
+    /// Adds the notes and the offers to an `urgent` notice, which would otherwise hide them until
     /// they end. Without one, they are a notice of their own.
-    pub(super) fn notice(&mut self, urgent: Option<Notice>, snapshot: &Snapshot) -> Option<Notice> {
-        self.is_closed |= snapshot.commands_done > 0;
+    pub(super) fn notice(&self, urgent: Option<Notice>, snapshot: &Snapshot) -> Option<Notice> {
         let notes = snapshot.lab.live.as_ref().map_or(&[][..], |live| &live.start_notes);
-        if self.is_closed || (self.draft.is_none() && notes.is_empty()) {
+        let has_offer = self.draft.is_some() || self.last_work.is_some();
+        if self.is_closed || (self.edits.is_none() && !has_offer && notes.is_empty()) {
             return urgent;
         }
+        let is_alone = urgent.is_none();
         let mut notice = urgent.unwrap_or_else(|| {
-            let (title, close) = match self.draft {
-                Some(_) => ("Continue your work?", "Not now. You can open it later with \"Open\""),
-                None => ("", "Close the note about the data"),
+            let (title, close) = if has_offer {
+                ("Continue your work?", "Not now. You can open it later with \"Open\"")
+            } else {
+                ("", "Close the note about this start")
             };
             Notice::new(Level::Normal, "").titled(title).closable(close, Action::CloseEarlierWork)
         });
-        if let Some((_, label)) = &self.draft {
-            notice.text += &format!(" {label}.");
-            let button = Button::primary("Continue").of("the unsaved work");
-            notice.buttons.insert(0, (button, Action::ContinueDraft));
+        if let Some(edits) = &self.edits {
+            let title = "This system is edited:";
+            if is_alone {
+                notice = Notice {
+                    level: Some(Level::Warn),
+                    text: edits.clone(),
+                    ..notice.titled(title)
+                };
+            } else {
+                notice.text += &format!(" {title} {edits}");
+            }
+        }
+        let mut buttons = Vec::new();
+        if let Some(offer) = &self.draft {
+            notice.text += &format!(" {}", offer.text);
+            buttons
+                .push((Button::primary("Continue").of("the unsaved work"), Action::ContinueDraft));
         }
         for note in notes {
             notice.text += &format!(" {}", visible(sentence(note)));
             if let StartNote::MayHaveMoved(data) = note {
-                let action = Action::UseData(data.clone());
-                notice.buttons.insert(0, (Button::primary("Use its data"), action));
+                buttons.push((Button::primary("Use its data"), Action::UseData(data.clone())));
             }
         }
-        notice.text = notice.text.trim_start().to_owned();
-        Some(notice)
-    }
-
-    pub(super) fn decline(&mut self) {
-        self.is_closed = true;
-        if let Some((path, _)) = self.draft.take() {
-            self.declined_draft = path;
+        if let Some(offer) = &self.last_work {
+            notice.text += &format!(" {}", offer.text);
+            buttons.push((Button::primary("Continue there"), Action::OpenLastWork));
         }
+        notice.buttons.splice(0..0, buttons);
+        Some(Notice { text: notice.text.trim_start().to_owned(), ..notice })
     }
 }
 
@@ -79,12 +132,20 @@ fn sentence(note: &StartNote) -> String {
             "\"twinboard run\" has used this data last, so its script may have changed the states."
                 .to_owned()
         }
+        StartNote::FilesChanged => String::from(
+            "The states were restored from a start with other files at this path; \"Reset\" starts without them.",
+        ),
         StartNote::Renamed(renamed) => renamed.to_string(),
-        StartNote::MayHaveMoved(Unassigned { label, draft, .. }) => format!(
-            "An earlier folder {label} has left data{}. Use that if you have moved or restored the folder here.",
-            if draft.is_some() { " and unsaved work" } else { "" }
+        StartNote::MayHaveMoved(Unassigned { label, draft, reaches_out, .. }) => format!(
+            "An earlier folder {label} has left data{}. Use that if you have moved or restored the folder here.{}",
+            if draft.is_some() { " and unsaved work" } else { "" },
+            warning_of_reach(*reaches_out)
         ),
     }
+}
+
+fn warning_of_reach(reaches_out: bool) -> String {
+    if reaches_out { format!(" That work {REACHES_OUT}.") } else { String::new() }
 }
 
 fn engine_title(name: &str) -> &str {
@@ -96,44 +157,53 @@ fn engine_title(name: &str) -> &str {
 }
 
 impl Lab {
-    /// Lists these scenarios in the chooser, and offers the newest draft among them that belongs
-    /// here, unless the user has declined it before.
+    /// Lists these scenarios in the chooser, and prepares the notice about what the start has found.
     pub(crate) fn offer(&mut self, scenarios: Scenarios) {
-        if self.editor.files().is_some_and(|files| files.is_resumed) {
-            self.show_resumed();
-        } else {
-            self.earlier_work.draft = self.draft_to_offer(&scenarios.recent);
-        }
         self.chooser.offer(scenarios);
+        if let Some(files) = self.editor.files().filter(|files| files.is_resumed) {
+            self.earlier_work.edits = Some(format!(
+                "{}.{} \"Reset\" returns to the original.",
+                files.draft().summary(),
+                files.remarks_on_draft()
+            ));
+            self.show_resumed();
+        }
+        let Some(keeper) = self.editor.data_keeper() else { return };
+        self.earlier_work.draft = keeper.found_draft().and_then(Offer::of_draft);
+        self.earlier_work.last_work = Offer::of_last_work(keeper);
     }
 
-    /// The system's own draft comes before that of a system for which it only stands in.
-    fn draft_to_offer(&self, recent: &[String]) -> Option<(String, String)> {
-        let files = self.editor.files()?;
-        let drafts = || recent.iter().filter_map(|path| Some((path, read_draft(path)?)));
-        let own = drafts()
-            .find(|(path, draft)| files.owns(path.as_ref(), draft) && files.lacks_edits_of(draft));
-        let other = || {
-            drafts().find(|(path, draft)| {
-                !files.owns(path.as_ref(), draft) && files.stands_in_for(draft)
-            })
-        };
-        // A draft keeps its name when its data folder moves.
-        let declined = Path::new(&self.earlier_work.declined_draft).file_name();
-        let (path, draft) = own.or_else(other)?;
-        if Path::new(path).file_name() == declined {
-            return None;
+    /// Ends the notice, because the user works on this system now.
+    pub(super) fn begin_work(&mut self) {
+        if !std::mem::replace(&mut self.earlier_work.is_closed, true)
+            && let Some(keeper) = self.editor.data_keeper()
+        {
+            keeper.note_work();
         }
-        Some((path.clone(), label(&draft.folder, &draft_time(path.as_ref())?)))
+    }
+
+    /// Declines all that the notice offers.
+    pub(super) fn decline_earlier_work(&mut self) {
+        self.begin_work();
+        if self.earlier_work.draft.take().is_some() {
+            self.editor.decline_found_draft();
+        }
+        if let Some(keeper) = self.editor.data_keeper() {
+            keeper.end_offer_of_data();
+        }
     }
 
     /// Carries out *Continue*.
     pub(super) fn continue_draft(&mut self, frame: FrameContext<'_>) {
-        let Some((path, _)) = self.earlier_work.draft.take() else { return };
-        if self.is_own_draft(&path) {
-            self.resume(path.as_ref(), frame);
-        } else {
-            self.chooser.open_folder(&path, frame.cx.run_status.is_some());
+        if let Some(offer) = self.earlier_work.draft.take() {
+            self.resume(offer.scenario.as_ref(), frame);
+        }
+    }
+
+    /// Carries out *Continue there*.
+    pub(super) fn open_last_work(&mut self, frame: FrameContext<'_>) {
+        if let Some(offer) = &self.earlier_work.last_work {
+            self.chooser.open_folder(&offer.scenario, frame.cx.run_status.is_some());
         }
     }
 
@@ -149,10 +219,13 @@ impl Lab {
 
     /// Carries out *Use its data*.
     pub(super) fn use_data(&mut self, data: Unassigned, frame: FrameContext<'_>) {
-        if let Some(draft) = &data.draft {
-            self.resume(draft, frame);
+        match &data.draft {
+            Some(draft) => self.resume(draft, frame),
+            None => frame.outbox.send(Command::RestoreState { aside: data.state }),
         }
-        frame.outbox.send(Command::RestoreState { aside: data.state });
+        if let Some(keeper) = self.editor.data_keeper() {
+            keeper.end_offer_of_data();
+        }
     }
 
     fn is_own_draft(&self, path: &str) -> bool {
@@ -162,12 +235,13 @@ impl Lab {
 
     fn resume(&mut self, draft: &Path, frame: FrameContext<'_>) {
         self.line.failure = self.editor.resume(draft, frame.outbox).err();
+        if self.line.failure.is_none() {
+            self.before_reset = None;
+        }
         self.show_resumed();
     }
 
     fn show_resumed(&mut self) {
-        // An earlier "no" is forgotten, so that the next start offers this work again.
-        self.earlier_work.declined_draft.clear();
         if self.editor.show_typed_text() {
             self.tab = Tab::Files;
         }

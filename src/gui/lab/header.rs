@@ -1,7 +1,7 @@
 //! Shows the bar at the top of the Lab, and carries out its buttons. As the window narrows, the
 //! buttons first lose their texts, and then move into the menu.
 
-use egui::{Align2, Id, Rect, ThemePreference, Ui};
+use egui::{Align2, Id, Rect, ThemePreference, Ui, vec2};
 use lucide_icons::Icon;
 
 use super::notice_line::Action;
@@ -12,8 +12,8 @@ use crate::gui::dialogs::why_restore::{self, WhyRestore};
 use crate::gui::editor::{SaveAction, Step};
 use crate::gui::style::tokens::{NARROW, space};
 use crate::gui::style::{text, theme};
-use crate::gui::widgets::IN_BROWSER;
 use crate::gui::widgets::button::{self, Button};
+use crate::gui::widgets::{IN_BROWSER, controls};
 use crate::text::{shortened, visible};
 use crate::world::Snapshot;
 
@@ -22,6 +22,10 @@ const VERDICT_WIDTH: f32 = 230.0;
 /// The room that is kept for *Undo*, so that no other button moves when it comes.
 const UNDO_WIDTH: f32 = 150.0;
 const MENU_WIDTH: f32 = 270.0;
+/// So many characters of its folder's name stand with the title.
+const MAX_FOLDER_NAME: usize = 24;
+/// The mark of a system with changes that are not saved.
+const EDITED: &str = "edited";
 
 /// What a button of the header or of its menu does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -107,21 +111,73 @@ fn fitting_buttons(
         .unwrap_or_else(|| buttons(TextPriority::High).into_iter().map(Button::compact).collect())
 }
 
-/// Shows the system's title at the left edge of `room`, at most `width` points wide. Returns its place.
-fn show_title(ui: &Ui, id: Id, room: Rect, width: f32, snapshot: &Snapshot) -> Rect {
-    let font = theme::sizes(ui).heading_font();
-    let colour = theme::palette(ui).text;
-    let title = text::line(ui.painter(), &snapshot.system.title, font, width);
-    let place = text::put(ui.painter(), room.left_center(), Align2::LEFT_CENTER, title, colour);
-    let hint = match &snapshot.run_status {
-        None => format!("Data folder: {}", snapshot.data.display()),
-        Some(run) => format!("Simulated time, seed {}: no data is saved", run.seed),
-    };
-    ui.interact(place, id, egui::Sense::hover()).on_hover_text(hint);
-    place
-}
-
 impl Lab {
+    fn is_edited(&self) -> bool {
+        !self.is_teaching() && self.editor.folder().is_some_and(|(_, is_changed)| is_changed)
+    }
+
+    /// The name of the system's folder, unless the title is the same.
+    fn folder_name(&self, title: &str) -> Option<String> {
+        let name = self.editor.saved_name().filter(|name| ![title, ""].contains(name))?;
+        Some(shortened(&visible(name), MAX_FOLDER_NAME))
+    }
+
+    /// The text of the window's title bar: "Twinboard - Dual board - my-lab (edited)".
+    #[cfg(not(target_arch = "wasm32"))]
+    pub(crate) fn window_title(&self, title: &str) -> String {
+        let folder = self.folder_name(title).map(|name| format!(" - {name}")).unwrap_or_default();
+        let mark = if self.is_edited() { format!(" ({EDITED})") } else { String::new() };
+        format!("Twinboard - {title}{folder}{mark}")
+    }
+
+    /// The room for the title and the line below it. An edit does not change it.
+    fn title_width(&self, ui: &Ui, title: &str) -> f32 {
+        let sizes = theme::sizes(ui);
+        let width = |text: &str, font| text::line(ui.painter(), text, font, f32::INFINITY).size().x;
+        let folder =
+            self.folder_name(title).map_or(0.0, |name| width(&name, sizes.small_font()) + space::S);
+        width(title, sizes.heading_font())
+            .max(folder + width(EDITED, sizes.small_font()) + space::S)
+            .ceil()
+    }
+
+    /// Shows the system's title in `room`, and below it its folder and whether it is edited.
+    fn show_title(&self, ui: &Ui, id: Id, room: Rect, snapshot: &Snapshot) {
+        let sizes = theme::sizes(ui);
+        let palette = theme::palette(ui);
+        let painter = ui.painter();
+        let folder = self.folder_name(&snapshot.system.title);
+        let is_edited = self.is_edited();
+        let mark = text::line(painter, EDITED, sizes.small_font(), f32::INFINITY);
+        let mark_size = mark.size() + vec2(space::S, 0.0);
+        let raised_by = if folder.is_some() || is_edited { mark_size.y / 2.0 } else { 0.0 };
+        let title = text::line(painter, &snapshot.system.title, sizes.heading_font(), room.width());
+        let left = room.left_center() - vec2(0.0, raised_by);
+        let mut next =
+            text::put(painter, left, Align2::LEFT_CENTER, title, palette.text).left_bottom();
+        if let Some(name) = folder {
+            let line = text::line(painter, &name, sizes.small_font(), room.width() - mark_size.x);
+            let place = text::put(painter, next, Align2::LEFT_TOP, line, palette.weak);
+            controls::name_painted(ui, id.with("folder"), place, &name);
+            next.x = place.right() + space::S;
+        }
+        if is_edited {
+            let place = Rect::from_min_size(next, mark_size);
+            painter.rect_filled(place, space::XS, palette.warn_fill);
+            text::put(painter, place.center(), Align2::CENTER_CENTER, mark, palette.warn);
+            controls::name_painted(ui, id.with("edited"), place, EDITED);
+        }
+        ui.interact(room, id, egui::Sense::hover()).on_hover_ui(|ui| {
+            if is_edited && let Some(files) = self.editor.files() {
+                ui.label(format!("Not saved: {}.", files.draft().summary()));
+            }
+            ui.label(match &snapshot.run_status {
+                None => format!("Data folder: {}", snapshot.data.display()),
+                Some(run) => format!("Simulated time, seed {}: no data is saved", run.seed),
+            });
+        });
+    }
+
     /// Shows the header in `rect`, and carries out the button that was clicked.
     pub(super) fn header(
         &mut self,
@@ -136,21 +192,21 @@ impl Lab {
         let id = ui.scope_id().with("header");
         let is_narrow = rect.width() < NARROW;
         let room = rect.with_min_x(rect.left() + space::L).with_max_x(rect.right() - space::S);
-        let title =
-            text::line(ui.painter(), &snapshot.system.title, sizes.heading_font(), f32::INFINITY);
+        let title_width = self.title_width(ui, &snapshot.system.title);
         // The buttons at the right are measured first. The title, *Undo*, the verdict and the
         // findings then share the room at their left.
         let mut shown = self.main_items(ui, frame);
         let hidden =
             shown.extract_if(.., |item| is_narrow && item.entry != Entry::Lessons).collect();
         let verdict_width = if self.is_teaching() { 0.0 } else { VERDICT_WIDTH };
-        let free = room.width() - title.size().x - verdict_width - UNDO_WIDTH - space::XL;
+        let free = room.width() - title_width - verdict_width - UNDO_WIDTH - space::XL;
         let buttons = fitting_buttons(ui, &shown, demo::can_play(snapshot), free);
         let mut left = room.with_max_x(room.right() - button::row_width(ui, &buttons) - space::S);
         // On a phone, the verdict matters more than the title.
         if !is_narrow || self.is_teaching() {
             let width = (left.width() - verdict_width).max(left.width() / 3.0);
-            let place = show_title(ui, id.with("title"), left, width, snapshot);
+            let place = left.with_max_x(left.left() + width.min(title_width));
+            self.show_title(ui, id.with("title"), place, snapshot);
             left.min.x = place.right() + space::L;
         }
         let undo = self.undo_button(ui, left.width() - verdict_width).map(|button| {
@@ -333,7 +389,10 @@ impl Lab {
             Entry::Demo => self.play_demo(frame),
             Entry::Reset => self.reset(ui, frame),
             Entry::AddBoard => self.editor.open_new_board(),
-            Entry::Open => self.chooser.open(),
+            Entry::Open => {
+                self.editor.wait_for_drafts();
+                self.chooser.open();
+            }
             Entry::Export => self.export.open(outbox),
             Entry::Lessons => self.chooser.open_lessons(),
             Entry::Enlarge => theme::toggle_enlarged(ui.ctx()),

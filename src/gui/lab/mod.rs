@@ -140,8 +140,6 @@ struct Saved {
     grid: Option<Grid>,
     /// Whether the hints are not needed any more.
     knows_hints: bool,
-    /// The unsaved system that the user did not want to open.
-    declined_draft: String,
     answers: BTreeMap<String, Answers>,
     /// The lines of the console that have a button.
     console_buttons: Vec<String>,
@@ -154,11 +152,9 @@ impl Lab {
     /// A Lab with what an earlier one has saved.
     pub(crate) fn load(storage: Option<&dyn Storage>) -> Self {
         let saved = storage.and_then(|storage| eframe::get_value::<Saved>(storage, KEY));
-        let Saved { grid, knows_hints, declined_draft, answers, console_buttons } =
-            saved.unwrap_or_default();
+        let Saved { grid, knows_hints, answers, console_buttons } = saved.unwrap_or_default();
         let mut lab = Self { answers, ..Self::default() };
         lab.hints.are_done = knows_hints;
-        lab.earlier_work.declined_draft = declined_draft;
         lab.map.layout.rearrange(grid);
         lab.console.kept = console_buttons;
         lab
@@ -168,7 +164,6 @@ impl Lab {
         let saved = Saved {
             grid: self.map.layout.custom_grid().cloned(),
             knows_hints: self.hints.are_done,
-            declined_draft: self.earlier_work.declined_draft.clone(),
             answers: self.answers.clone(),
             console_buttons: self.console.lines_to_save(),
         };
@@ -283,6 +278,8 @@ impl Lab {
         }
         let saved_in_folder = self.editor.place();
         self.chooser.remember(saved_in_folder);
+        self.chooser
+            .follow_draft(self.editor.files().and_then(|files| files.source.draft.as_deref()));
         self.chooser.open_dropped(ui, cx.run_status.is_some());
         self.chooser.show(ui)
     }

@@ -133,6 +133,7 @@ pub(super) enum Action {
     Demo(DemoAction),
     Help,
     ContinueDraft,
+    OpenLastWork,
     UseData(Unassigned),
     CloseEarlierWork,
     ToggleWindows,
@@ -317,7 +318,10 @@ impl Lab {
         let command = self.line.command(ui, snapshot);
         self.make_way_for_callout(ui);
         let urgent = self.urgent_notice(ui, frame, &errors);
-        self.earlier_work.is_closed |= self.line.confirmation.is_some();
+        if self.line.confirmation.is_some() || snapshot.commands_done > 0 || self.editor.edits() > 0
+        {
+            self.begin_work();
+        }
         if let Some(urgent) = self.earlier_work.notice(urgent, snapshot) {
             return Some(urgent);
         }
@@ -510,7 +514,8 @@ impl Lab {
             Action::Help => self.shows_help = true,
             Action::ContinueDraft => self.continue_draft(frame),
             Action::UseData(data) => self.use_data(data, frame),
-            Action::CloseEarlierWork => self.earlier_work.decline(),
+            Action::CloseEarlierWork => self.decline_earlier_work(),
+            Action::OpenLastWork => self.open_last_work(frame),
             Action::ToggleWindows => outbox.request(AppRequest::ToggleWindows),
             Action::Close(hint) => self.hints.close(hint),
             Action::Step(action) => self.step_slowly(ui, action, frame),

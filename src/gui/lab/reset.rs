@@ -2,7 +2,8 @@
 //!
 //! The editor keeps the history of the files. A reset changes two more things: the layout of the
 //! map, and the brokers' data, which a fresh start moves into an archive. So this file remembers
-//! those two, and brings them back when the reset is undone.
+//! those two, and brings them back when the reset is undone. The exception is the data of an edited
+//! system in real time, which the editor exchanges together with the files.
 
 use std::path::PathBuf;
 
@@ -12,6 +13,7 @@ use super::demo::DemoAction;
 use super::{FrameContext, Lab};
 use crate::gui::editor::{Files, Step};
 use crate::gui::map::Grid;
+use crate::gui::widgets::IN_BROWSER;
 use crate::run::timeline::MAX_ARCHIVED;
 use crate::system::Command;
 use crate::world::Snapshot;
@@ -56,7 +58,13 @@ impl Lab {
         self.line.failure = None;
         self.line.closed = None;
         self.editor.take_message();
-        self.line.confirm(ui, "Reset the system to its original files, state and layout.");
+        let mut text = "Reset the system to its original files, state and layout.".to_owned();
+        let keeps_drafts = IN_BROWSER || self.editor.data_keeper().is_some();
+        if keeps_drafts && self.before_reset.as_ref().is_some_and(|before| before.has_changed_files)
+        {
+            text += " Your edits are kept under \"Open\".";
+        }
+        self.line.confirm(ui, text);
     }
 
     /// Resets the files, orders a fresh start, and remembers what the undo needs.
@@ -72,7 +80,7 @@ impl Lab {
             outbox.send(Command::FreshStart);
         }
         let has_changed_files = self.editor.reset(outbox)?;
-        if !is_simulated {
+        if !is_simulated && !self.has_editor_changed_data(has_changed_files) {
             outbox.send(Command::FreshStart);
         }
         self.export.keep(cx, outbox);
@@ -85,6 +93,10 @@ impl Lab {
             sent: outbox.sent(),
         });
         Ok(())
+    }
+
+    fn has_editor_changed_data(&self, has_changed_files: bool) -> bool {
+        has_changed_files && self.editor.files().is_some_and(Files::is_live)
     }
 
     /// Finds the archive of the last reset: the oldest of those that were made since.
@@ -146,7 +158,9 @@ impl Lab {
             return;
         }
         let Some(BeforeReset { grid, archive, .. }) = self.before_reset.take() else { return };
-        if let Some(aside) = archive {
+        if let Some(aside) = archive
+            && !self.has_editor_changed_data(changes_files)
+        {
             outbox.send(Command::RestoreState { aside });
         }
         self.map.layout.rearrange(grid);

@@ -1,12 +1,12 @@
-//! Tests how the Lab opens other systems and lessons, how it offers unsaved work at the next start,
-//! and how *Reset* returns to the original system and is undone.
+//! Tests how the Lab opens other systems and lessons, and how *Reset* returns to the original
+//! system and is undone.
 
 use egui::ThemePreference;
 
 use super::*;
 use crate::gui::app::test_app::scenarios;
-use crate::gui::fixtures::{Dropped, MemoryStorage};
-use crate::gui::{Choice, Mode, Scenarios};
+use crate::gui::fixtures::Dropped;
+use crate::gui::{Choice, Mode};
 
 #[test]
 fn another_scenario_is_chosen_and_the_windows_close() {
@@ -57,39 +57,6 @@ fn a_laptop_shows_all_lessons_without_scrolling() {
     app.click(&format!("{}. *", lessons.len()));
     let chosen = next.get().map(|choice| (&*choice.scenario, choice.mode));
     assert_eq!(chosen, lessons.last().map(|(name, _)| (*name, Mode::Lesson)));
-}
-
-#[test]
-fn the_next_start_offers_unsaved_work_until_it_is_declined() {
-    let root = tempfile::tempdir().expect("a folder");
-    let draft = root.path().join(crate::files::folder::DRAFT);
-    Folder::builtin("counting").expect("a scenario").keep(&draft).expect("a draft");
-    let start_system = |name: &str, storage: &MemoryStorage| {
-        let mut app = TestApp::new(&fixtures::dual_board());
-        app.harness.state_mut().lab = crate::gui::lab::Lab::load(Some(storage));
-        let files = Folder::builtin(name).expect("a scenario");
-        app.harness.state_mut().edit_rules(crate::gui::Source::new(files, "lab"));
-        let read = |path: &str| Folder::read(path.as_ref()).map_err(|why| why.to_string());
-        let next =
-            app.offer(Scenarios { recent: vec![draft.display().to_string()], read, ..scenarios() });
-        (app, next)
-    };
-    // This draft does not know its origin, so it belongs to the default system.
-    let start = |storage: &MemoryStorage| start_system("dual-board", storage);
-    let mut storage = MemoryStorage::default();
-    assert!(!start_system("gateway", &storage).0.shows_part("Continue your work?"));
-    let (mut app, _) = start(&storage);
-    app.choose("Arrange the map");
-    app.click("Close the confirmation");
-    assert!(!app.shows_part("Continue your work?"), "it does not come back");
-    let (mut app, next) = start(&storage);
-    app.expect(&["Continue your work?"]);
-    app.click("Continue the unsaved work");
-    assert_eq!(next.get().map(|choice| choice.scenario.as_ref()), Some(draft.as_path()));
-    let (mut app, _) = start(&storage);
-    app.click("Not now*");
-    app.harness.state().save(&mut storage);
-    assert!(!start(&storage).0.shows_part("Continue your work?"));
 }
 
 /// One sample each of what *Reset* must restore: the files, the state and the layout.

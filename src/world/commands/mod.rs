@@ -460,6 +460,20 @@ async fn restore_state<W: WorldBackend>(world: &mut W, aside: &Path) -> Result<(
     restart_everything(world, moved).await
 }
 
+/// Restarts with another system. `exchange_state` is called while no node runs, and returns the
+/// note that says what it has done.
+#[cfg(feature = "live")]
+pub(super) async fn change_with_state<W: WorldBackend>(
+    world: &mut W,
+    new: Arc<System>,
+    exchange_state: impl FnOnce(&mut W) -> Result<String, String>,
+) -> Result<(), String> {
+    stop_everything(world).await;
+    let moved = exchange_state(world);
+    let replaced = world.replace_system(new).await;
+    restart_everything(world, moved).await.and(replaced)
+}
+
 /// Starts all nodes after their stored state was exchanged. `moved` is the note that says so, or an
 /// error if they still have the old state.
 async fn restart_everything<W: WorldBackend>(

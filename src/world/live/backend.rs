@@ -433,7 +433,7 @@ impl World {
     }
 
     /// Removes what belongs to the old state, and records its last reports before new ones come.
-    fn forget_old_state(&mut self) {
+    pub(super) fn forget_old_state(&mut self) {
         self.archived_states = self.data.archived_states();
         self.last_states = LastStatesFile::open(&self.data, self.clock.now());
         for node in self.hosts.iter_mut().flat_map(|host| &mut host.nodes) {

@@ -1,7 +1,7 @@
 //! Carries out the requests that only the live world has (`LiveRequest`). A person at a window can
 //! allow or decline the programs that a scenario wants to execute, cut off one client from outside,
-//! open a board's broker to the network, send an HTTP request to it, and save the system under
-//! another name.
+//! open a board's broker to the network, send an HTTP request to it, save the system under another
+//! name, and change between its drafts.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -19,8 +19,8 @@ use crate::system::{CableName, HostName, NodeIndex, NodeName};
 use crate::trace::Event;
 use crate::verdict::ledger::SessionKey;
 use crate::world::backend::WorldBackend;
-use crate::world::commands::restart_disk_users;
-use crate::world::request::{HttpCall, Launch, LiveRequest};
+use crate::world::commands::{change_with_state, restart_disk_users};
+use crate::world::request::{HttpCall, Launch, LiveRequest, NextState, StateSwap};
 
 /// The timeout of an HTTP request. A listener answers sooner, unless a fault swallows its packets.
 const HTTP_LIMIT: Duration = Duration::from_secs(35);
@@ -51,9 +51,28 @@ impl World {
             }
             LiveRequest::SendHttp(board, call) => self.send_http(&board, call)?,
             LiveRequest::CopyDataTo(folder) => self.copy_data_to(Data::at(folder)).await?,
+            LiveRequest::ChangeWithState(system, change) => {
+                change_with_state(self, system, |world| world.exchange_state(&change)).await?;
+            }
             LiveRequest::Trial(request) => self.carry_out_trial_step(request).await?,
         }
         Ok(())
+    }
+
+    /// Returns a note that says which state the brokers have now.
+    fn exchange_state(&mut self, change: &StateSwap) -> Result<String, String> {
+        let now = self.local_time();
+        let copied =
+            change.copy_for.iter().try_for_each(|draft| self.data.leave_state_to(draft, now));
+        let copied = copied.map_err(|error| error.to_string());
+        let restored = match &change.next {
+            NextState::Empty => return copied.and(self.archive_state()),
+            NextState::OfDraft(draft) => self.data.take_state_of(draft, now),
+            NextState::CopyOfDraft(draft) => self.data.copy_state_of(draft, now),
+        };
+        self.forget_old_state();
+        restored.map_err(|error| error.to_string()).and(copied)?;
+        Ok("The state of the unsaved work is back".to_owned())
     }
 
     /// Goes on with a copy of the state in another data folder. After an error, the world goes on

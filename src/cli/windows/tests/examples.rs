@@ -2,14 +2,13 @@
 
 use std::fs;
 
-use super::model::{BUILT_IN, Place, Step};
+use super::model::{BUILT_IN, Place, Step, folders_have_ids};
 use super::play;
 use super::user::User;
 use crate::world::live::data::last_use::LastUse;
 use crate::world::live::data::{Data, subfolders};
 use Step::{
-    AddBoard, Continue, Copy, Delete, EditRule, Move, New, Quit, Reset, Save, SaveAs, TypeMistake,
-    Undo,
+    AddBoard, Continue, Delete, EditRule, Move, New, Quit, Reset, Save, SaveAs, TypeMistake, Undo,
 };
 
 pub(super) const LAB: Place = "monday/lab";
@@ -25,15 +24,15 @@ pub(super) fn click(sensor: &str) -> Step {
 }
 
 #[test]
-fn a_click_after_continue_and_reset_stays() {
+fn a_click_after_the_reset_of_a_draft_stays() {
     let open = || start(BUILT_IN);
-    play(&[open(), EditRule, Quit, open(), Continue, Reset, click("2"), Quit, open()]);
+    play(&[open(), EditRule, Quit, open(), Reset, click("2"), Quit, open()]);
 }
 
 #[test]
-fn continue_keeps_the_states_of_a_folder() {
+fn a_draft_keeps_the_states_of_a_folder() {
     let edit = [New(LAB), start(LAB), click("2"), EditRule, Quit];
-    let resume = [start(LAB), Continue, click("3"), Save, EditRule, Quit, start(LAB)];
+    let resume = [start(LAB), click("3"), Save, EditRule, Quit, start(LAB)];
     play(&[&edit[..], &resume].concat());
 }
 
@@ -55,28 +54,9 @@ fn after_save_as_clicks_and_edits_belong_to_the_new_folder() {
 #[cfg(target_os = "linux")]
 #[test]
 #[ignore = "needs mosquitto"]
-fn continue_keeps_the_engine() {
+fn a_draft_starts_with_the_engine_of_the_command_line() {
     let open = || Step::Start { place: BUILT_IN, engine: "mosquitto", is_fresh: false };
-    play(&[open(), click("2"), EditRule, Quit, open(), Continue, Quit, start(BUILT_IN)]);
-}
-
-#[test]
-fn a_moved_folder_keeps_its_states_and_its_draft_and_a_new_one_in_its_place_has_none() {
-    let edit = [New(LAB), start(LAB), click("2"), EditRule, TypeMistake, Quit];
-    let moved = [Move { from: LAB, to: NAMESAKE }, New(LAB), start(LAB), Quit];
-    let resume = [start(NAMESAKE), Continue, Undo, Save, Quit, start(LAB)];
-    play(&[&edit[..], &moved, &resume].concat());
-}
-
-#[test]
-fn a_folder_that_was_copied_and_deleted_is_offered_its_data_and_its_draft() {
-    let edit = [New(LAB), start(LAB), click("2"), EditRule, Quit];
-    let moved = [Copy { from: LAB, to: MINE }, Delete(LAB), start(MINE)];
-    let mut user = play(&[&edit[..], &moved].concat());
-    user.press(&["Use its data"]);
-    user.take_all(&[Quit, start(MINE), Continue]);
-    assert!(user.lab().view().design.has_qos_1);
-    assert_eq!(user.failed_sensors(), "2");
+    play(&[open(), click("2"), EditRule, Quit, open(), Quit, start(BUILT_IN)]);
 }
 
 #[test]
@@ -107,20 +87,23 @@ fn save_does_not_create_a_folder_again_that_was_renamed() {
 fn save_asks_before_a_draft_undoes_a_later_change_of_its_file() {
     let mut user = play(&[New(LAB), start(LAB), EditRule, Quit]);
     user.replace_in(LAB, "board2.conf", "restart_timeout 1 5", "restart_timeout 1 4");
-    user.take_all(&[start(LAB), Continue, Quit, start(LAB), Continue]);
+    user.take_all(&[start(LAB), Continue, Quit, start(LAB)]);
     user.lab().app.expect(&["It lacks later changes of board2.conf"]);
     user.press(&["Menu", "Save"]);
     user.lab().app.expect(&["Another program has changed board2.conf"]);
 }
 
 #[test]
-fn an_ignored_draft_stays_under_open() {
-    let open = || start(BUILT_IN);
-    let mut user = play(&[open(), EditRule, Quit, open(), click("2"), AddBoard, Quit, open()]);
-    // The older one is the last.
+fn a_declined_draft_stays_under_open() {
+    let edit = [New(LAB), start(LAB), click("2"), EditRule, Quit];
+    let mut user = play(&[&edit[..], &[Step::EditOutside(LAB), start(LAB)]].concat());
+    user.press(&["Not now*"]);
+    user.take_all(&[Quit, start(LAB)]);
+    assert!(!user.lab().app.shows_part("Continue"));
+    user.take_all(&[click("3"), AddBoard, Quit, start(LAB)]);
     user.press(&["Open", "Unsaved, from *"]);
     let design = user.lab().view().design;
-    assert!(design.has_qos_1 && design.added_sensor.is_none());
+    assert!(design.rule.has_qos_1 && design.added.is_empty());
     assert_eq!(user.failed_sensors(), "2");
 }
 
@@ -131,7 +114,7 @@ fn a_draft_that_is_opened_from_another_system_has_the_data_of_its_own() {
     user.press(&["Open", "Unsaved, from *"]);
     assert!(user.lab().view().has_typed_mistake);
     user.take_all(&[click("3"), Undo, Save, Quit, start(LAB)]);
-    assert!(user.lab().view().design.has_qos_1);
+    assert!(user.lab().view().design.rule.has_qos_1);
     assert_eq!(user.failed_sensors(), "2 3");
 }
 
@@ -145,7 +128,8 @@ fn each_new_system_has_data_of_its_own_until_it_is_saved() {
     assert_eq!(user.failed_sensors(), "");
     user.take_all(&[SaveAs(LAB), Quit]);
     user.start(["new-system"]);
-    user.take_all(&[Continue, SaveAs(MINE), Quit, start(MINE)]);
+    user.press(&["Open", "Unsaved, from *"]);
+    user.take_all(&[SaveAs(MINE), Quit, start(MINE)]);
     assert_eq!(user.failed_sensors(), "sensor1");
     assert_eq!(subfolders(&user.data_root().path).len(), 2, "only the saved systems have data");
 }
@@ -154,8 +138,13 @@ fn each_new_system_has_data_of_its_own_until_it_is_saved() {
 fn the_draft_of_config_files_is_continued_and_saved_into_them() {
     let mut user = play(&[New(LAB)]);
     fs::remove_file(user.path(LAB).join("scenario.toml")).expect("removed");
-    user.take_all(&[start(LAB), EditRule, Quit, Move { from: LAB, to: MINE }]);
-    user.take_all(&[Step::EditOutside(MINE), start(MINE), Continue]);
+    user.take_all(&[start(LAB), EditRule, Quit, start(LAB)]);
+    assert!(user.lab().view().design.rule.has_qos_1);
+    user.take_all(&[Quit, Move { from: LAB, to: MINE }, Step::EditOutside(MINE)]);
+    user.start_moved(MINE);
+    if folders_have_ids() {
+        user.take(&Continue);
+    }
     user.press(&["Menu", "Save"]);
     let read = |file| fs::read_to_string(user.path(MINE).join(file)).expect("a file");
     assert!(read("board2.conf").contains("topic sensors/card1 in 1"));
@@ -170,7 +159,7 @@ fn with_the_option_data_a_system_is_found_by_its_name_but_a_draft_is_not() {
     assert!(user.path("chosen/lab/state/board1/broker.db").is_file());
     user.start([user.path(NAMESAKE), "--data".into(), user.path("chosen")]);
     assert_eq!(user.failed_sensors(), "2");
-    assert!(!user.lab().app.shows_part("Continue"));
+    assert!(!user.lab().app.shows_part("Continue") && !user.lab().app.shows("edited"));
 }
 
 #[test]
@@ -188,13 +177,13 @@ fn a_start_tells_once_of_a_script_and_of_a_sensor_that_an_editor_has_renamed() {
 }
 
 #[test]
-fn a_note_about_lost_states_does_not_hide_the_offer() {
+fn a_note_about_lost_states_does_not_hide_the_edit() {
     let mut user = play(&[New(LAB)]);
     for file in ["board1.conf", "board2.conf"] {
         user.replace_in(LAB, file, "persistence true", "persistence false");
     }
     user.take_all(&[start(LAB), EditRule, click("2"), Quit, start(LAB)]);
-    user.lab().app.expect(&["Sensor 2 has lost its KO", "Continue the unsaved work"]);
+    user.lab().app.expect(&["Sensor 2 has lost its KO", "This system is edited"]);
 }
 
 #[cfg(target_os = "linux")]

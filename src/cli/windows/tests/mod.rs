@@ -9,8 +9,10 @@
 //!
 //! `TWINBOARD_LIVES=0..1000` chooses the seeds.
 
+mod drafts;
 mod examples;
 mod model;
+mod paths;
 mod released;
 mod user;
 
@@ -31,16 +33,25 @@ fn play(steps: &[Step]) -> User {
         let Some(expected) = model.view() else { continue };
         let lab = user.lab();
         let done = &steps[..=index];
+        lab.await_view(&expected);
         assert_eq!(lab.view(), expected, "the system after {done:?}");
         assert_eq!(lab.snapshot.last_error, None, "after {done:?}");
         let texts = lab.app.names();
         let says = |words: &str| texts.iter().any(|text| text.contains(words));
         for alarm in ["has lost its", "have lost their", "Not possible"] {
-            assert!(!says(alarm), "a false alarm after {done:?}: {texts:?}");
+            let is_true = |text: &String| {
+                alarm == "has lost its"
+                    && model.lost.iter().any(|name| text.to_lowercase().contains(name))
+            };
+            let mut alarms = texts.iter().filter(|text| text.contains(alarm));
+            assert!(alarms.all(is_true), "a false alarm after {done:?}: {texts:?}");
         }
+        assert_eq!(lab.app.shows("edited"), model.is_edited(), "the title after {done:?}");
         if matches!(step, Step::Start { .. } | Step::Open(_)) {
             let offers = says("Continue the unsaved work");
             assert_eq!(offers, model.offered_draft.is_some(), "the offer after {done:?}");
+            let names_edit = says("This system is edited");
+            assert_eq!(names_edit, model.is_edited(), "the edit after {done:?}");
             let names_engine = says("Each engine has its own");
             assert_eq!(names_engine, model.has_other_engine, "the engine after {done:?}");
         }

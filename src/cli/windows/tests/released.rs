@@ -30,12 +30,13 @@ fn rename(user: &User, from: &str, to: &str) {
     move_folder(&user.path(from), &user.path(to)).expect("moved");
 }
 
-/// Continues the draft, and checks the sensors of the state and of the only archive.
+/// Continues the draft, and checks the sensors of the state and of the oldest archive. The other
+/// archive is what the saved files have made of the state meanwhile.
 fn expect_both_states(user: &mut User, present: &str, archived: &str) {
     user.take_all(&[start(BUILT_IN), Continue]);
-    assert!(user.lab().view().design.has_qos_1);
+    assert!(user.lab().view().design.rule.has_qos_1);
     assert_eq!(user.failed_sensors(), present);
-    assert_eq!(user.lab().snapshot.archived_states.len(), 1);
+    assert_eq!(user.lab().snapshot.archived_states.len(), 2);
     user.press(&["Menu", "Stored data…", "Restore 2*"]);
     assert_eq!(user.failed_sensors(), archived);
 }
@@ -63,7 +64,7 @@ fn a_migration_goes_on_after_each_step_that_has_failed() {
 fn a_draft_opens_by_its_old_path() {
     let mut user = user_of_release("system");
     user.start([user.path(DRAFT)]);
-    assert!(user.lab().view().design.has_qos_1);
+    assert!(user.lab().view().design.rule.has_qos_1);
     assert_eq!(user.failed_sensors(), "1 2 3");
 }
 

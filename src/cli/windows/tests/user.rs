@@ -2,6 +2,7 @@
 //! The brokers and the data folder are real. Only the windows are not, and a new process is a new
 //! world in this one.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs;
 use std::path::PathBuf;
@@ -13,19 +14,44 @@ use egui::{Event, Key, Modifiers};
 use tempfile::TempDir;
 use time::UtcOffset;
 
-use super::model::{BUILT_IN, Design, Step, View};
+use super::model::{BUILT_IN, Design, Rule, Sensor, Step, View};
 use crate::cli::Cli;
 use crate::cli::data::DataRoot;
-use crate::cli::windows::{RunningLab, Windows, next_arguments};
+use crate::cli::windows::{RunningLab, next_arguments};
 use crate::files::folder::Folder;
 use crate::gui::{Choice, TestApp};
 use crate::system::{Action, Command};
 use crate::world::Snapshot;
 use crate::world::request::Request;
+use crate::world::snapshot::BridgeState;
+use crate::world::snapshot::BrokerView;
 
 const COMMENT: &str = "# From an editor\n";
 const MISTAKE: &str = "listner 1\n";
-const RULES: [&str; 2] = ["topic sensors/card1 in 2", "topic sensors/card1 in 1"];
+
+fn line_of(rule: Rule) -> String {
+    let direction = if rule.is_out { "out" } else { "in" };
+    format!("\ntopic sensors/card1 {direction} {}", if rule.has_qos_1 { 1 } else { 2 })
+}
+
+/// The sensors that have failed in a broker's retained messages. Board 1's copy of `sensors/all`
+/// does not count.
+fn failed_at(broker: &BrokerView, added: &[Sensor]) -> BTreeSet<String> {
+    let mut failed = BTreeSet::new();
+    for message in &broker.retained {
+        let topic = message.topic.as_str();
+        let payload = String::from_utf8_lossy(&message.payload);
+        if topic == "sensors/card1" || (topic == "sensors/all" && broker.name.as_str() == "board2")
+        {
+            let is_ko = |number: &u8| payload.contains(&format!("_{number}\": false"));
+            failed.extend((1..=6).filter(is_ko).map(|number| number.to_string()));
+        } else if ["false", "open"].contains(&&*payload) {
+            let sensor = added.iter().find(|sensor| topic.ends_with(&sensor.name));
+            failed.extend(sensor.map(|sensor| sensor.name.clone()));
+        }
+    }
+    failed
+}
 
 /// A person with a home folder, and at most one open Lab.
 pub(super) struct User {
@@ -36,7 +62,6 @@ pub(super) struct User {
 pub(super) struct OpenLab {
     pub app: TestApp,
     pub snapshot: Arc<Snapshot>,
-    command_line: Windows,
     running: RunningLab,
     next: Arc<OnceLock<Choice>>,
     /// How many requests the world has got.
@@ -87,7 +112,7 @@ impl User {
         let (running, options) = started.expect("it starts");
         let snapshot = running.world.snapshots.recv().expect("a snapshot");
         let (app, next) = TestApp::opened(options, running.keeper.clone(), &snapshot);
-        let mut lab = OpenLab { app, snapshot, command_line, running, next, sent: 0 };
+        let mut lab = OpenLab { app, snapshot, running, next, sent: 0 };
         lab.settle();
         lab
     }
@@ -104,6 +129,14 @@ impl User {
             Step::New(place) => {
                 let files = Folder::builtin(BUILT_IN).expect("built in");
                 files.save_as(&self.path(place)).expect("a new folder");
+                let now = time::OffsetDateTime::now_utc();
+                self.data_root().vacate(&self.path(place), now).expect("no Lab uses its data");
+            }
+            Step::Recreate(place) => {
+                let old = self.path("old");
+                fs::rename(self.path(place), &old).expect("moved");
+                crate::world::live::data::copy_folder(&old, &self.path(place)).expect("a copy");
+                fs::remove_dir_all(old).expect("deleted");
             }
             Step::Copy { from, to } => {
                 let files = Folder::read(&self.path(from)).expect("a system");
@@ -163,11 +196,30 @@ impl User {
         Vec::from_iter(self.lab().view().failed_sensors).join(" ")
     }
 
+    /// The failed sensors in the retained messages of board 2.
+    pub(super) fn failed_at_board_2(&mut self) -> String {
+        Vec::from_iter(self.lab().view().retained.remove(1)).join(" ")
+    }
+
+    /// Starts a system after a move, and accepts its data where that is only offered.
+    pub(super) fn start_moved(&mut self, place: &str) {
+        self.start([self.path(place)]);
+        if !super::model::folders_have_ids() {
+            self.press(&["Use its data"]);
+        }
+    }
+
+    /// Replaces text in `board2.conf`, and applies it.
+    pub(super) fn apply_text(&mut self, old: &str, new: &str) {
+        self.lab().apply_text(old, new);
+        self.wait();
+    }
+
     /// Waits for the effect of the last clicks, which may be that another system opens.
     fn wait(&mut self) {
         let Some(lab) = &mut self.lab else { return };
         let Some(next) = lab.next.get() else { return lab.settle() };
-        let arguments = next_arguments(next, &lab.command_line.scenario_args.engine);
+        let arguments = next_arguments(next, &lab.running.keeper.engines_for(next));
         self.quit();
         self.start(arguments);
     }
@@ -195,14 +247,26 @@ impl OpenLab {
         let brokers: Vec<_> = self.snapshot.system.brokers().map(|(.., broker)| broker).collect();
         let programs = self.snapshot.programs();
         let sensors: Vec<_> = programs.flat_map(|(_, view)| &view.state.own_sensors).collect();
-        let failed = sensors.iter().filter(|sensor| sensor.state == Some(false));
+        let failed =
+            sensors.iter().filter(|sensor| sensor.state == Some(false) || sensor.words() == "open");
+        let added = sensors.iter().skip(6).map(|sensor| Sensor {
+            name: sensor.name.to_string(),
+            has_texts: ["shut", "open"].contains(&sensor.words()),
+        });
+        let added: Vec<_> = added.collect();
+        let reporting = self.snapshot.brokers().filter(|(_, broker)| broker.reports_status);
+        let mut lines = brokers.iter().flat_map(|broker| broker.conf.text.lines());
+        let rule = lines.find_map(|line| line.strip_prefix("topic sensors/card1 ")).unwrap_or("");
         let text = self.app.find("Text of board2.conf").and_then(|field| field.value());
         View {
-            engine: brokers[0].engine.name(),
+            engine: brokers.first().map_or("", |broker| broker.engine.name()),
+            retained: reporting.map(|(_, broker)| failed_at(broker, &added)).collect(),
             design: Design {
-                has_qos_1: brokers.iter().any(|broker| broker.conf.text.contains(RULES[1])),
-                added_sensor: sensors.get(6).map(|sensor| sensor.name.to_string()),
-                comments: brokers[0].conf.text.matches(COMMENT).count(),
+                rule: Rule { has_qos_1: rule.ends_with('1'), is_out: rule.starts_with("out") },
+                added,
+                comments: brokers
+                    .first()
+                    .map_or(0, |first| first.conf.text.matches(COMMENT).count()),
             },
             failed_sensors: failed.map(|sensor| sensor.name.to_string()).collect(),
             has_typed_mistake: text.is_some_and(|text| text.contains(MISTAKE)),
@@ -211,36 +275,30 @@ impl OpenLab {
 
     /// Takes a step that stays within the open system.
     fn work(&mut self, step: &Step) {
+        let Design { rule, added, .. } = self.view().design;
         match step {
             Step::Continue => self.app.click("Continue the unsaved work"),
             Step::Click(sensor) => self.click_sensor(sensor),
-            Step::EditRule => {
-                let qos = if self.view().design.has_qos_1 { 2 } else { 1 };
-                let switch = format!("QoS {qos} for *");
-                if self.app.find(&switch).is_none() {
-                    self.app.select("bridge_to_broker1");
-                }
-                let is_first = |name: &String| name.starts_with(&format!("QoS {qos} for "));
-                let first = self.app.names().into_iter().find(is_first);
-                self.app.click(&first.unwrap_or(switch));
+            Step::EditRule => self.switch_rule(if rule.has_qos_1 { "QoS 2" } else { "QoS 1" }),
+            Step::TurnRule => {
+                self.switch_rule(if rule.is_out { "Direction in" } else { "Direction out" });
             }
             Step::TypeRule => {
-                let old = usize::from(self.view().design.has_qos_1);
-                self.type_text(|text| text.replace(RULES[old], RULES[1 - old]));
-                while self.app.shows("Checking…") {
-                    self.app.frames(1);
-                }
-                self.app.click_all(&["Apply", "Console"]);
+                let new = Rule { has_qos_1: !rule.has_qos_1, ..rule };
+                self.apply_text(&line_of(rule), &line_of(new));
             }
             Step::TypeMistake => self.type_text(|text| format!("{text}{MISTAKE}")),
             Step::AddBoard => self.app.click_all(&["Add board", "Sensor board"]),
+            Step::AddSensor => {
+                self.show_added_board();
+                self.app.click("Add sensor to *");
+            }
+            Step::ChangeValues => {
+                let values = if added[0].has_texts { " " } else { "shut, open" };
+                self.fill_in(&format!("Values of sensor {}", added[0].name), values);
+            }
             Step::RenameSensor(name) => {
-                if self.app.find("Name of sensor *").is_none() {
-                    self.app.select("Board 3");
-                }
-                self.app.target("Name of sensor *").focus();
-                self.replace_text(name.clone());
-                self.app.press(Key::Enter);
+                self.fill_in(&format!("Name of sensor {}", added[0].name), name);
             }
             Step::Undo => self.app.click("Undo: *"),
             Step::Reset => self.app.click("Reset"),
@@ -257,6 +315,38 @@ impl OpenLab {
             }
             _ => unreachable!("{step:?} leaves the system"),
         }
+    }
+
+    /// Clicks a switch of the first rule.
+    fn switch_rule(&mut self, switch: &str) {
+        let start = format!("{switch} for ");
+        if self.app.find(&format!("{start}*")).is_none() {
+            self.app.select("bridge_to_broker1");
+        }
+        let first = self.app.names().into_iter().find(|name| name.starts_with(&start));
+        self.app.click(&first.unwrap_or(start));
+    }
+
+    fn show_added_board(&mut self) {
+        if self.app.find("Name of sensor *").is_none() {
+            self.app.select("Board 3");
+        }
+    }
+
+    /// Fills in a field of the third board.
+    fn fill_in(&mut self, field: &str, text: &str) {
+        self.show_added_board();
+        self.app.target(field).focus();
+        self.replace_text(text.to_owned());
+        self.app.press(Key::Enter);
+    }
+
+    fn apply_text(&mut self, old: &str, new: &str) {
+        self.type_text(|text| text.replace(old, new));
+        while self.app.shows("Checking…") {
+            self.app.frames(1);
+        }
+        self.app.click_all(&["Apply", "Console"]);
     }
 
     pub(super) fn click_sensor(&mut self, sensor: &str) {
@@ -302,16 +392,34 @@ impl OpenLab {
         self.sent += 1;
     }
 
-    /// Waits until each sensor has a state, its broker has that, and all programs show the same.
+    /// Waits until the brokers have reported their retained messages, if all else is as expected.
+    pub(super) fn await_view(&mut self, expected: &View) {
+        let deadline = Instant::now() + Duration::from_mins(1);
+        while self.view().retained != expected.retained
+            && self.view().failed_sensors == expected.failed_sensors
+            && self.view().design == expected.design
+            && let Ok(snapshot) = self.running.world.snapshots.recv_deadline(deadline)
+        {
+            self.snapshot = snapshot;
+        }
+    }
+
+    /// Waits until the bridge is connected, each sensor has a state, its broker has that, and all
+    /// programs that it reaches show the same.
     fn settle(&mut self) {
         self.wait_until(|lab| {
             let programs = || lab.snapshot.programs().map(|(_, program)| program);
-            let sensors = || programs().flat_map(|program| program.state.sensors());
-            programs().all(|program| program.state.connection.is_online())
-                && sensors().all(|sensor| {
-                    let mut copies = sensors().filter(|other| other.name == sensor.name);
+            let is_out = lab.view().design.rule.is_out;
+            let mut bridges = lab.snapshot.brokers().flat_map(|(_, broker)| &broker.bridges);
+            let bridge = bridges.find(|bridge| bridge.name.as_str() == "bridge_to_broker1");
+            bridge.is_none_or(|bridge| matches!(bridge.state, BridgeState::Connected { .. }))
+                && programs().all(|program| program.state.connection.is_online())
+                && programs().flat_map(|program| &program.state.own_sensors).all(|sensor| {
+                    let all = programs().flat_map(|program| program.state.sensors());
+                    let mut copies = all.filter(|other| other.name == sensor.name);
+                    let stays = is_out && ["1", "2", "3"].contains(&sensor.name.as_str());
                     let is_stored = sensor.state.is_some() && !sensor.unsent;
-                    is_stored && copies.all(|copy| copy.state == sensor.state)
+                    is_stored && (stays || copies.all(|copy| copy.state == sensor.state))
                 })
         });
         self.app.update(&self.snapshot);

@@ -8,12 +8,16 @@
 //! state/.sensors.json              what the sensors showed last, to name those that a start has lost
 //! aside/<day and time>/…           a state that a fresh start archived
 //! unsaved/system <day and time>/…  a draft
+//! unsaved-states/<its name>/…      the state of a draft that does not run
+//! saved-files.json                 the digests of the system's files, when they last ran
+//! offered-data.json                the data of a vanished folder, until the user accepts or declines it
 //! owner.json                       the path of the system's folder
 //! last-use.json                    its last engines and sensors, and whether a script has run since
 //! windows.ron                      the places of the windows, and the console's buttons
 //! in-use                           locked by the process that runs the system
 //! ```
 
+mod draft_states;
 pub(crate) mod json;
 pub(crate) mod last_use;
 
@@ -270,13 +274,19 @@ impl Data {
         from: &Path,
         now: OffsetDateTime,
     ) -> Result<(), DataError> {
-        // The copy becomes the state only when it is complete.
+        self.restore_state(&self.complete_copy(from)?, now)
+    }
+
+    /// Copies a state to a temporary place, from which one rename puts all of it to use.
+    fn complete_copy(&self, from: &Path) -> Result<PathBuf, DataError> {
         let copy = self.folder.join("copying");
         if copy.exists() {
             fs::remove_dir_all(&copy).map_err(error("cannot remove", &copy))?;
         }
-        copy_folder(from, &copy).map_err(error("cannot copy the state from", from))?;
-        self.restore_state(&copy, now)
+        // A system that has stored nothing has no folder for its state.
+        let copied = if from.exists() { copy_folder(from, &copy) } else { fs::create_dir(&copy) };
+        copied.map_err(error("cannot copy the state from", from))?;
+        Ok(copy)
     }
 
     /// The archived states, newest first. Empty if the folder cannot be read.

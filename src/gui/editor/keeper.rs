@@ -1,0 +1,63 @@
+//! What the windows know of the places where systems keep their data and their drafts. The command
+//! line chooses those. A browser and a lesson have none.
+
+use std::path::{Path, PathBuf};
+
+use crate::files::folder::Folder;
+use crate::files::save::draft::Draft;
+
+pub(crate) trait DataKeeper: std::fmt::Debug + Send + Sync {
+    /// Whether brokers run on the system's data. In simulated time, they do not.
+    fn is_live(&self) -> bool;
+
+    /// The draft of this system that runs since the start, or is offered.
+    fn found_draft(&self) -> Option<&FoundDraft>;
+
+    /// The name or the path of another system that this start offers.
+    fn last_work(&self) -> Option<&str>;
+
+    /// Whether a draft reaches further beyond the lab than the files with which it began.
+    fn reaches_out(&self, draft: &Draft) -> bool;
+
+    /// Notes that the last work was on this system.
+    fn note_work(&self);
+
+    /// Notes that the user has accepted or declined the data of a folder that has vanished.
+    fn end_offer_of_data(&self);
+
+    /// The folder for a draft that begins now.
+    fn new_draft(&self) -> PathBuf;
+
+    /// Notes that the Lab has written these files into the system's folder.
+    fn saved(&self, files: &Folder);
+
+    /// Makes room for the data of a system that was just saved in a new folder. Returns its data
+    /// folder.
+    fn saved_as(&self, folder: &Path) -> Result<PathBuf, String>;
+
+    /// The options that a later start needs to find the present data.
+    fn options(&self) -> Vec<String>;
+}
+
+/// The draft that a start has found for its system.
+#[derive(Debug)]
+pub(crate) struct FoundDraft {
+    pub path: PathBuf,
+    pub draft: Draft,
+    /// `None` if it runs.
+    pub not_started: Option<NotStarted>,
+}
+
+/// Why a draft is only offered.
+#[derive(Debug)]
+#[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only a desktop has a keeper"))]
+pub(crate) enum NotStarted {
+    /// With the mistakes in its files.
+    CannotStart(String),
+    /// It reaches further beyond the lab than the saved files do.
+    ReachesOut,
+    /// The saved or built-in files have changed since it ran.
+    FilesChanged,
+    /// The user has asked for the saved files, now or since it ran.
+    OtherFilesRun,
+}
