@@ -22,6 +22,7 @@ use crate::report::jsonl::{ReadError, Reader};
 use crate::report::ladder::Measures;
 use crate::report::pcapng::PcapNg;
 use crate::report::{self, VerdictReport, message_path};
+use crate::trace::wall_clock::WallClock;
 use crate::trace::{Entry, Event};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::judge;
@@ -99,6 +100,7 @@ impl Trace {
         let mut pcapng = pcapng.transpose()?;
         let prints_lines = !self.needs_ledger() && !self.ladder && self.pcapng.is_none();
         let mut is_complete = true;
+        let mut wall_clock = WallClock::default();
         for entry in reader.by_ref() {
             let entry = match entry {
                 Ok(entry) => Arc::new(entry),
@@ -109,6 +111,7 @@ impl Trace {
                 }
                 Err(error) => return Err(anyhow!(error).context(name.to_string())),
             };
+            wall_clock.record(&entry);
             if let Some(ledger) = &mut ledger {
                 ledger.record(&entry);
             }
@@ -119,7 +122,11 @@ impl Trace {
                 if let Some(painter) = &mut painter {
                     out.write_all(painter.draw(&entry).as_bytes())?;
                 } else if prints_lines {
-                    writeln!(out, "{}", report::entry_text::text(&entry, offset))?;
+                    writeln!(
+                        out,
+                        "{}",
+                        report::entry_text::text_with(&entry, &wall_clock, offset)
+                    )?;
                 }
             }
         }

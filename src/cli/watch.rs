@@ -31,6 +31,7 @@ use crate::report::{VerdictReport, entry_text};
 use crate::text::brief;
 use crate::trace::Entry;
 use crate::trace::fact::{Conclusion, Fact};
+use crate::trace::wall_clock::WallClock;
 use crate::verdict::ledger::Ledger;
 use crate::verdict::{is_quiet, judge};
 use crate::world::watch::WatchedBrokers;
@@ -204,7 +205,9 @@ impl Watcher {
         for entry in entries {
             self.ledger.record(entry);
             self.trace_sink.record(entry);
-            self.printer.entry(entry, &mut self.out).map_err(output_closed)?;
+            self.printer
+                .entry(entry, &self.ledger.wall_clock, &mut self.out)
+                .map_err(output_closed)?;
         }
         // While more events wait, flushing each line would only slow the output down.
         if self.watched.events().is_empty() {
@@ -290,10 +293,17 @@ impl EntryPrinter {
         })
     }
 
-    fn entry(&mut self, entry: &Entry, out: &mut dyn Write) -> io::Result<()> {
+    fn entry(
+        &mut self,
+        entry: &Entry,
+        wall_clock: &WallClock,
+        out: &mut dyn Write,
+    ) -> io::Result<()> {
         match self {
             Self::Text(_) if entry.event.is_fact() => Ok(()),
-            Self::Text(offset) => writeln!(out, "{}", entry_text::text(entry, *offset)),
+            Self::Text(offset) => {
+                writeln!(out, "{}", entry_text::text_with(entry, wall_clock, *offset))
+            }
             Self::Ladder(ladder) => out.write_all(ladder.add_entry(entry).as_bytes()),
             Self::Json(header) => header.entry(entry, out),
         }

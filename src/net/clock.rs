@@ -36,9 +36,71 @@ impl Clock {
     }
 }
 
+/// Notices when the system's time moves away from a [`Clock`].
+#[derive(Debug)]
+pub(crate) struct JumpDetector {
+    clock: Clock,
+    /// How far the system's time was ahead at the last jump.
+    ahead_ms: i64,
+    /// When the two were last compared.
+    checked: Duration,
+}
+
+impl JumpDetector {
+    /// A smaller difference is no jump.
+    const TOLERANCE: Duration = Duration::from_millis(500);
+
+    pub(crate) fn new(clock: Clock) -> Self {
+        Self { clock, ahead_ms: 0, checked: clock.now() }
+    }
+
+    /// After a jump: the last time before it, and how many milliseconds the system's time is ahead now.
+    pub(crate) fn check(&mut self) -> Option<(Duration, i64)> {
+        let before = self.clock.now();
+        let system = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        self.compare(before, system, self.clock.now())
+    }
+
+    /// The system's time was read between `before` and `after`.
+    fn compare(
+        &mut self,
+        before: Duration,
+        system: Duration,
+        after: Duration,
+    ) -> Option<(Duration, i64)> {
+        // The thread was held up between its readings.
+        if after > before + Self::TOLERANCE / 10 {
+            return None;
+        }
+        let ms = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
+        let ahead_ms = ms(system) - ms(before);
+        let last_check = std::mem::replace(&mut self.checked, before);
+        if (ahead_ms - self.ahead_ms).abs() < ms(Self::TOLERANCE) {
+            return None;
+        }
+        self.ahead_ms = ahead_ms;
+        Some((last_check, ahead_ms))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_jump_is_reported_once_and_a_thread_that_was_held_up_sees_none() {
+        let mut detector = JumpDetector::new(Clock::start());
+        let ms = Duration::from_millis;
+        for (before, system, after, jump) in [
+            (1_000, 1_100, 1_000, None),
+            (2_000, 4_000, 4_000, None),
+            (5_000, 65_000, 5_000, Some((ms(1_000), 60_000))),
+            (6_000, 66_001, 6_001, None),
+            (7_000, 3_000, 7_000, Some((ms(6_000), -4_000))),
+        ] {
+            assert_eq!(detector.compare(ms(before), ms(system), ms(after)), jump, "at {before}");
+        }
+    }
 
     #[test]
     fn does_not_start_before_the_newest_time() {

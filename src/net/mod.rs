@@ -52,6 +52,7 @@ pub(crate) use self::transport::retained::RetainedQuery;
 pub(crate) use self::transport::tls;
 pub use balancer::{BalancedBroker, Balancer, BalancerOptions, ChangeHandler};
 pub use clock::Clock;
+pub(crate) use clock::JumpDetector;
 pub use handshakes::Translator;
 
 #[cfg(test)]

@@ -100,7 +100,7 @@ impl Detail {
         let (ways, times) = history.timings();
         Self {
             title: title.to_owned(),
-            began_s: began.as_secs(),
+            began_s: history.ledger.wall_clock.time(began).as_secs(),
             topology,
             timeline: history.marks.all.clone(),
             left_out: history.marks.left_out,

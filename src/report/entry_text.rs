@@ -6,11 +6,22 @@ use std::time::Duration;
 use time::{OffsetDateTime, UtcOffset};
 
 use crate::text::visible;
+use crate::trace::wall_clock::WallClock;
 use crate::trace::{Entry, Event, remark};
 
 /// An entry with its number and time of day: `12  10:04:42.123  counter -> board1: PUBLISH 1 …`.
 pub fn text(entry: &Entry, offset: UtcOffset) -> String {
-    format!("{:>6}  {}  {}", entry.number, clock(entry.at, offset), event_text(&entry.event))
+    text_with(entry, &WallClock::default(), offset)
+}
+
+/// As [`text`], for a trace in which the computer's clock may have jumped.
+pub(crate) fn text_with(entry: &Entry, wall_clock: &WallClock, offset: UtcOffset) -> String {
+    format!(
+        "{:>6}  {}  {}",
+        entry.number,
+        clock(wall_clock.time(entry.at), offset),
+        event_text(&entry.event)
+    )
 }
 
 /// `at` as HH:MM:SS.mmm.

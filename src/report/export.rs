@@ -33,6 +33,7 @@ fn time_text(snapshot: &Snapshot, at: Duration) -> String {
     match snapshot.run_status {
         Some(_) => format!("{:.1} s", at.as_secs_f64()),
         None => {
+            let at = snapshot.lab.wall_clock.time(at);
             format!("{}:{:02}", date_time(at.as_secs(), snapshot.epoch.offset()), at.as_secs() % 60)
         }
     }
@@ -58,6 +59,7 @@ pub(crate) fn coverage(snapshot: &Snapshot) -> String {
 pub(crate) async fn capture(snapshot: &Snapshot) -> Vec<u8> {
     const IN_MEMORY: &str = "writing to memory cannot fail";
     let mut format = PcapNg::new(&format!("{}: {}", snapshot.system.name, coverage(snapshot)));
+    format.wall_clock = snapshot.lab.wall_clock.clone();
     let mut bytes = Vec::new();
     format.begin(&mut bytes).expect(IN_MEMORY);
     for entry in snapshot.entries.iter() {
@@ -94,6 +96,7 @@ pub(crate) async fn report(snapshot: &Snapshot) -> String {
     let system = &snapshot.system;
     let verdict = snapshot.full_verdict();
     let mut history = RunHistory::default();
+    history.ledger.wall_clock = snapshot.lab.wall_clock.clone();
     for entry in snapshot.entries.iter() {
         history.record(entry);
         pause_at(entry).await;
@@ -122,11 +125,11 @@ pub(crate) async fn messages(snapshot: &Snapshot) -> String {
     let offset = snapshot.epoch.offset();
     let time = |at: Duration| match snapshot.run_status {
         Some(_) => format!("{:.6}", at.as_secs_f64()),
-        None => format!(
-            "{} {}",
-            date_time(at.as_secs(), offset).split(' ').next().unwrap_or_default(),
-            clock(at, offset)
-        ),
+        None => {
+            let at = snapshot.lab.wall_clock.time(at);
+            let date_time = date_time(at.as_secs(), offset);
+            format!("{} {}", date_time.split(' ').next().unwrap_or_default(), clock(at, offset))
+        }
     };
     // Without the byte order mark, Excel does not read UTF-8.
     let mut text = format!("\u{feff}{}\r\n", COLUMNS.join(","));

@@ -35,6 +35,7 @@ use crate::program::fence::is_internal;
 use crate::report::entry_text::{clock, event_text};
 use crate::system::name::HostName;
 use crate::text::visible;
+use crate::trace::wall_clock::WallClock;
 use crate::trace::{Entry, Event, payload_preview};
 use crate::verdict::journey::{Hop, HopState, Journey, Receiver, Visit, text::label};
 use crate::verdict::ledger::{Ledger, Message, MessageKey};
@@ -45,7 +46,7 @@ use crate::verdict::ledger::{Ledger, Message, MessageKey};
 pub fn text(ledger: &Ledger, key: MessageKey, offset: UtcOffset) -> Option<String> {
     let journeys = ledger.journeys();
     let journey = journeys.get(journeys.key_of_message(key)?)?;
-    Some(trees(&journey, &queue_reports(ledger), offset, |_| true).concat())
+    Some(trees(&journey, &queue_reports(ledger), &ledger.wall_clock, offset, |_| true).concat())
 }
 
 /// The paths of all messages that clients published to topics that `wanted` accepts, oldest first.
@@ -65,7 +66,8 @@ pub fn texts<'a>(
     };
     let keys: Vec<_> = journeys.since(0).map(|journey| journey.key).collect();
     let all = keys.into_iter().filter_map(move |key| journeys.get(key));
-    all.flat_map(move |journey| trees(&journey, &reports, offset, &wanted)).chain(note)
+    all.flat_map(move |journey| trees(&journey, &reports, &ledger.wall_clock, offset, &wanted))
+        .chain(note)
 }
 
 /// When and why native brokers queued messages, from their own events.
@@ -89,6 +91,7 @@ fn queue_reports(ledger: &Ledger) -> QueueReports {
 fn trees(
     journey: &Journey,
     reports: &QueueReports,
+    wall_clock: &WallClock,
     offset: UtcOffset,
     wanted: impl Fn(&Topic) -> bool,
 ) -> Vec<String> {
@@ -98,7 +101,7 @@ fn trees(
     });
     let trees = roots.filter_map(|(index, visit)| {
         let mut tree = Tree { journey, reports, text: String::new(), start: visit.at };
-        tree.root(index, visit.message.as_ref()?, offset);
+        tree.root(index, visit.message.as_ref()?, &clock(wall_clock.time(visit.at), offset));
         Some(tree.text)
     });
     trees.collect()
@@ -113,12 +116,11 @@ struct Tree<'a> {
 }
 
 impl Tree<'_> {
-    fn root(&mut self, visit: usize, message: &Message, offset: UtcOffset) {
+    fn root(&mut self, visit: usize, message: &Message, came: &str) {
         let Message { key, topic, payload, qos, broker, publisher, .. } = message;
         let number = key.0;
         let payload = payload_preview(payload);
         let retained = if message.retain { ", retained" } else { "" };
-        let came = clock(self.start, offset);
         self.line(
             "",
             format_args!(

@@ -96,6 +96,11 @@ pub(crate) enum Fact {
     Click {
         program: NodeName,
     },
+    /// The computer has slept, or its clock was set. For later entries, the
+    /// [time of day](super::wall_clock) is so far ahead of their times.
+    ClockJumped {
+        ahead_ms: i64,
+    },
     /// The final verdict was given at this point. It stands unless a command follows.
     Concluded(Conclusion),
 }

@@ -18,6 +18,7 @@ pub(crate) mod fault_text;
 pub(crate) mod names;
 mod packet;
 mod secrets;
+pub(crate) mod wall_clock;
 
 pub use crate::cable::PacketOutcome;
 pub use bridge::BridgeFacts;

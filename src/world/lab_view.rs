@@ -18,6 +18,7 @@ use crate::broker::status::TopicTable;
 use crate::mqtt::ClientId;
 use crate::system::{CableName, HostName, NodeName};
 use crate::text::{shortened, visible};
+use crate::trace::wall_clock::WallClock;
 use crate::trace::{Connection, PacketEvent};
 use crate::verdict::account::Account;
 use crate::verdict::journey::Journeys;
@@ -60,6 +61,7 @@ pub struct LabView {
     /// Why the goal of the last command was not reached. Unlike the last error, this is none if the
     /// goal already held.
     pub(crate) why_not_done: Option<String>,
+    pub(crate) wall_clock: WallClock,
     /// None in simulated time.
     pub(crate) live: Option<LiveView>,
 }

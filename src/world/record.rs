@@ -280,6 +280,7 @@ impl WorldRecord {
                 forwarded: self.observed.forwarded(),
                 console: self.console.runs(),
                 why_not_done: self.why_not_done.clone(),
+                wall_clock: self.ledger.wall_clock.clone(),
                 live: None,
             },
         }

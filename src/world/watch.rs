@@ -20,10 +20,11 @@ use tokio::runtime::Runtime;
 use crate::broker::Address;
 use crate::cable::{Cable, CableCommand, Direction, frame};
 use crate::net::{
-    CableEvent, CableEventKind, CableListener, Clock, ConnectionCounter, Observer, SharedCable,
-    Target,
+    CableEvent, CableEventKind, CableListener, Clock, ConnectionCounter, JumpDetector, Observer,
+    SharedCable, Target,
 };
 use crate::system::name::CableName;
+use crate::trace::fact::Fact;
 use crate::trace::{CableEnds, Endpoint, Entry, Event, TraceBuilder};
 
 use crate::world::cable_events;
@@ -41,6 +42,7 @@ pub struct WatchedBrokers {
     waiting: Arc<Backlog>,
     trace_builder: TraceBuilder,
     clock: Clock,
+    clock_jumps: JumpDetector,
     /// The number of the last entry.
     number: u64,
     /// A sentence for each broker that was dialled and has never answered, by its index.
@@ -114,6 +116,7 @@ impl WatchedBrokers {
             waiting,
             trace_builder: TraceBuilder::default(),
             clock,
+            clock_jumps: JumpDetector::new(clock),
             number: 0,
             unreachable: std::collections::BTreeMap::new(),
         })
@@ -164,12 +167,19 @@ impl WatchedBrokers {
         if lost > 0 {
             events.push(Event::Missed { packets: lost });
         }
-        events.into_iter().map(|event| self.entry(time, event)).collect()
+        let jump = self.clock_jump();
+        jump.into_iter().chain(events.into_iter().map(|event| self.entry(time, event))).collect()
+    }
+
+    /// The entry for a jump of the computer's clock since the last call.
+    fn clock_jump(&mut self) -> Option<Arc<Entry>> {
+        let (after, ahead_ms) = self.clock_jumps.check()?;
+        Some(self.entry(after, Fact::ClockJumped { ahead_ms }.into()))
     }
 
     /// Applies a command to all cables, or only to that with the index `only`.
     pub fn apply(&mut self, only: Option<usize>, command: &CableCommand) -> Vec<Arc<Entry>> {
-        let mut entries = Vec::new();
+        let mut entries = Vec::from_iter(self.clock_jump());
         for index in 0..self.brokers.len() {
             if only.is_some_and(|only| only != index) {
                 continue;

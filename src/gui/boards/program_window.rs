@@ -194,7 +194,7 @@ pub(super) fn head(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
 /// The state of the connection in a word or two, and in a sentence.
 fn connection(window: &ProgramWindow<'_>) -> (&'static str, Level, String) {
     let system = &window.cx.system;
-    let clock = window.cx.clock;
+    let clock = &window.cx.clock;
     let details = match &window.program.state.connection {
         ConnectionState::Online { .. } if parts::is_http_client(system, &window.program.name) => {
             format!("{}.", parts::http::CLIENT)

@@ -34,7 +34,7 @@ const LIFT: f32 = 3.0;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SensorFace<'a> {
     pub sensor: &'a SensorState,
-    pub clock: Clock,
+    pub clock: &'a Clock,
     /// Since when the state may be out of date. It is hatched then.
     pub old_since: Option<Duration>,
     /// Whether the shown state is the sensor's true state.
@@ -413,7 +413,7 @@ mod tests {
 
     #[test]
     fn the_accessible_name_of_a_sensor() {
-        let clock = Clock::new(&fixtures::dual_board());
+        let clock = &Clock::new(&fixtures::dual_board());
         let check = |state, origin: Option<Origin>, unsent, as_of: Option<u64>, expected: &str| {
             let origin = origin.map(|origin| (origin, Duration::from_secs(4)));
             let unknown = SensorState::unknown(2.into(), 0);

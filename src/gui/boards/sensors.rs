@@ -126,7 +126,7 @@ fn show_row(
         let rect = egui::Rect::from_min_size(corner, vec2(step - space::XS, height));
         let face = SensorFace {
             sensor,
-            clock: window.cx.clock,
+            clock: &window.cx.clock,
             old_since: window.old_since(sensor),
             accuracy: &accuracies.get(&window.program.name, &sensor.name),
             runs: true,

@@ -6,11 +6,13 @@ use std::time::{Duration, Instant};
 
 use time::OffsetDateTime;
 
+use crate::trace::wall_clock::WallClock;
 use crate::world::Snapshot;
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(crate) struct Clock {
     epoch: OffsetDateTime,
+    wall: WallClock,
     now: Duration,
     /// When the snapshot was received. `None` in simulated time, which does not pass by itself.
     received: Option<Instant>,
@@ -20,7 +22,12 @@ impl Clock {
     /// The clock of `snapshot`, which was received just now.
     pub(crate) fn new(snapshot: &Snapshot) -> Self {
         let received = snapshot.run_status.is_none().then(Instant::now);
-        Self { epoch: snapshot.epoch, now: snapshot.now, received }
+        Self {
+            epoch: snapshot.epoch,
+            wall: snapshot.lab.wall_clock.clone(),
+            now: snapshot.now,
+            received,
+        }
     }
 
     /// `at` as HH:MM:SS.
@@ -49,8 +56,8 @@ impl Clock {
         self.received.is_some()
     }
 
-    fn to_wall_time(self, at: Duration) -> OffsetDateTime {
-        self.epoch + at
+    fn to_wall_time(&self, at: Duration) -> OffsetDateTime {
+        self.epoch + self.wall.time(at)
     }
 }
 
@@ -74,6 +81,15 @@ mod tests {
         check(2, 61_005, "02:01:01.005");
         check(-1, 1_000, "23:00:01.000");
         check(0, 86_400_000 + 3_600_000, "01:00:00.000");
+    }
+
+    #[test]
+    fn a_sleep_moves_only_later_times_of_day() {
+        let mut snapshot = fixtures::dual_board();
+        snapshot.lab.wall_clock.add_jump(Duration::from_secs(5), 3 * 3_600_000);
+        let clock = Clock::new(&snapshot);
+        assert_eq!([4, 6].map(|at| clock.hms(Duration::from_secs(at))), ["12:00:04", "15:00:06"]);
+        assert!(clock.now() < snapshot.now + Duration::from_hours(3));
     }
 
     #[test]

@@ -106,7 +106,7 @@ impl Demos {
 
     pub(super) fn act(&mut self, action: DemoAction, FrameContext { cx, .. }: FrameContext<'_>) {
         let Some(demo) = &mut self.demo else { return };
-        let clock = cx.clock;
+        let clock = &cx.clock;
         match action {
             DemoAction::Play(plays) => demo.set_playing(plays, clock),
             DemoAction::Step => {
@@ -392,7 +392,7 @@ impl Demo {
     }
 
     /// The script's times do not pass during a pause.
-    fn set_playing(&mut self, plays: bool, clock: Clock) {
+    fn set_playing(&mut self, plays: bool, clock: &Clock) {
         self.is_playing = plays;
         if plays {
             if let Some(since) = self.paused_since.take() {

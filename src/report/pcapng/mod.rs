@@ -34,6 +34,7 @@ use super::format::Format;
 use crate::cable::{self, Direction};
 use crate::report::entry_text;
 use crate::system::name::CableName;
+use crate::trace::wall_clock::WallClock;
 use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent, PacketOutcome};
 
 /// The payload of one segment: with both headers, an IPv4 packet has at most 65,535 bytes.
@@ -55,6 +56,8 @@ pub struct PcapNg {
     streams: BTreeMap<u64, Stream>,
     /// Events since the last packet, for the comments of the next one.
     remarks: Vec<String>,
+    /// The caller sets it if the entries do not begin with the first one of their trace.
+    pub(super) wall_clock: WallClock,
 }
 
 impl PcapNg {
@@ -132,7 +135,7 @@ impl PcapNg {
     ) {
         let Some(stream) = self.streams.get_mut(&connection.number) else { return };
         let data = stream.send(direction, flags, payload);
-        let nanoseconds = u64::try_from(at.as_nanos()).unwrap_or(u64::MAX);
+        let nanoseconds = u64::try_from(self.wall_clock.time(at).as_nanos()).unwrap_or(u64::MAX);
         let block = Block::packet(stream.interface, nanoseconds, &data);
         let remarks = self.remarks.drain(..);
         remarks.fold(block, |block, text| block.comment(truncated(&text))).write(&mut self.blocks);
@@ -176,6 +179,7 @@ impl Format for PcapNg {
     }
 
     fn entry(&mut self, entry: &Entry, to: &mut dyn Write) -> io::Result<()> {
+        self.wall_clock.record(entry);
         match &entry.event {
             Event::Packet(packet) => self.packet(entry.at, packet),
             Event::ConnectionEnded { connection, reason } => {

@@ -105,6 +105,7 @@ impl Ledger {
             Fact::Attempts { cable, attempts } => {
                 Arc::make_mut(&mut self.totals).attempts.insert(cable, attempts);
             }
+            Fact::ClockJumped { ahead_ms } => self.wall_clock.add_jump(entry.at, ahead_ms),
             Fact::ReceiverClosed => self.unread.receiver_closed(entry),
             Fact::Forwarded { client, payload } => {
                 if let Some(forwarded) = self.journeys.follow_forward(client.as_ref(), payload) {

@@ -85,6 +85,7 @@ use crate::program;
 use crate::program::fence::is_fence;
 use crate::system::name::{CableName, NodeName};
 use crate::trace::fact::SystemFacts;
+use crate::trace::wall_clock::WallClock;
 use crate::trace::{BridgeFacts, Endpoint, Entry, EntryLog, Event};
 use crate::verdict::account::Account;
 use crate::verdict::causes::{Causes, Diagnosis};
@@ -101,6 +102,8 @@ use crate::verdict::{Counts, Verdict};
 pub struct Ledger {
     entries: EntryLog,
     now: Duration,
+    /// Only for showing times. The verdict does not depend on it.
+    pub(crate) wall_clock: WallClock,
     pub(super) system: Arc<SystemFacts>,
     protocol: ProtocolChecker,
     brokers: Brokers,
@@ -197,12 +200,14 @@ impl Ledger {
             }
             // The whole system starts again without its data.
             Event::Fresh => {
-                let Self { bridges, brokers, protocol, clients, system, .. } = std::mem::take(self);
+                let Self { bridges, brokers, protocol, clients, system, wall_clock, .. } =
+                    std::mem::take(self);
                 *self = Self {
                     brokers: brokers.into_fresh(),
                     clients,
                     protocol,
                     system,
+                    wall_clock,
                     ..Self::default()
                 };
                 self.set_bridges(&bridges.all);

@@ -70,6 +70,7 @@ use super::snapshot::Snapshot;
 use super::stored_data::{StartNote, Unassigned};
 use crate::engine::rumqttd;
 use crate::mqtt::ClientId;
+use crate::net::JumpDetector;
 use crate::net::{Clock, ConnectionCounter};
 use crate::system::{Command, HostName, NodeIndex, NodeName, System, Target};
 use crate::trace::{BridgeFacts, EntryHandler, Event};
@@ -253,6 +254,7 @@ struct World {
     unassigned: Arc<[Unassigned]>,
     clock: Clock,
     epoch: OffsetDateTime,
+    clock_jumps: JumpDetector,
     hosts: Vec<Host>,
     /// Where the nats-servers of a cluster listen for each other. These connections go through no
     /// cable: nats-server has its own protocol for them.
@@ -321,6 +323,7 @@ impl World {
         let world = Self {
             system: Arc::default(),
             clock,
+            clock_jumps: JumpDetector::new(clock),
             epoch: OffsetDateTime::UNIX_EPOCH.to_offset(offset),
             hosts: Vec::new(),
             nats_nodes: BTreeMap::new(),
@@ -508,7 +511,7 @@ impl World {
                     next_look = Instant::now() + LOOK_EVERY;
                 }
                 () = self.report_sender.changed(), if !dirty => dirty = true,
-                _ = end_checks.tick(), if !dirty => dirty = self.has_ended_node(),
+                _ = end_checks.tick(), if !dirty => dirty = self.record_clock_jump() || self.has_ended_node(),
                 _ = announcements.tick(), if self.record.membership.has_cluster() => {
                     announce_members(&mut self).await;
                 }
@@ -548,6 +551,7 @@ impl World {
     }
 
     async fn send_snapshot(&mut self) {
+        self.record_clock_jump();
         self.record_waiting_reports(MAX_REPORT_BATCH);
         self.check_programs().await;
         self.check_tasks().await;

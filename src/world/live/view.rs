@@ -103,6 +103,7 @@ impl World {
     /// without a status, the caller's handler, the loop protection, and the nodes of the user's
     /// programs.
     pub(super) fn add(&mut self, at: Duration, event: Event) {
+        self.record_clock_jump();
         if let Event::Packet(packet) = &event
             && packet.message().is_some()
         {
@@ -120,6 +121,13 @@ impl World {
         }
         cut_looping_bridge(self);
         self.observe(&entry);
+    }
+
+    /// Returns whether the computer's clock has jumped since the last call.
+    pub(super) fn record_clock_jump(&mut self) -> bool {
+        let Some((after, ahead_ms)) = self.clock_jumps.check() else { return false };
+        self.add(after, Fact::ClockJumped { ahead_ms }.into());
+        true
     }
 
     /// The part of a snapshot that a simulated world does not have.

@@ -78,7 +78,7 @@ impl WhyRestore {
     pub(crate) fn show(&mut self, ui: &Ui) -> bool {
         let content = |ui: &mut Ui| {
             scroll_with_keys(ui);
-            picture::show(ui, &self.cards, self.clock);
+            picture::show(ui, &self.cards, &self.clock);
             if let Some(remark) = &self.remark {
                 ui.add(Label::new(remark).wrap());
             }

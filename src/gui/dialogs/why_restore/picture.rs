@@ -101,14 +101,14 @@ impl Layout {
     }
 }
 
-pub(super) fn show(ui: &mut Ui, cards: &[Card], clock: Clock) {
+pub(super) fn show(ui: &mut Ui, cards: &[Card], clock: &Clock) {
     let layout = Layout::new(ui);
     for card in cards {
         show_card(ui, &layout, card, clock);
     }
 }
 
-fn show_card(ui: &mut Ui, layout: &Layout, card: &Card, clock: Clock) {
+fn show_card(ui: &mut Ui, layout: &Layout, card: &Card, clock: &Clock) {
     let palette = theme::palette(ui);
     let width = ui.available_width();
     let name_left = if layout.is_narrow { space::S } else { layout.tiles + layout.padding };
@@ -185,7 +185,7 @@ fn paint_arrow(ui: &Ui, layout: &Layout, row: &Row, rect: Rect) {
 }
 
 /// `response` is that of the whole row.
-fn paint_tiles(ui: &Ui, layout: &Layout, row: &Row, response: &Response, clock: Clock) {
+fn paint_tiles(ui: &Ui, layout: &Layout, row: &Row, response: &Response, clock: &Clock) {
     let (columns, step) = layout.grid(row);
     let corner = pos2(
         response.rect.left() + layout.source + layout.arrow + space::XS,

@@ -384,7 +384,7 @@ impl NodeCard {
         } + &accuracy.remark();
         let face = SensorFace {
             sensor,
-            clock: canvas.cx.clock,
+            clock: &canvas.cx.clock,
             old_since: *old_since,
             accuracy,
             runs: self.runs,

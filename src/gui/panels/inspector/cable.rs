@@ -96,7 +96,7 @@ fn show_bridge(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Outbox)
     let Some((host, bridge)) = cx.bridge_of(name) else { return };
     ui.spacing_mut().item_spacing.y = space::XS;
     let palette = theme::palette(ui);
-    show_bridge_state(ui, bridge, cx.clock, outbox);
+    show_bridge_state(ui, bridge, &cx.clock, outbox);
     show_rules(ui, cx, host, bridge);
     show_end_states(ui, palette, cx, host, bridge);
     // Only Twinboard's broker and the relay count the messages of a bridge.
@@ -303,7 +303,7 @@ fn show_next_packet_faults(ui: &mut Ui, name: &CableName, what: &str, outbox: &O
 }
 
 /// The bridge's state, with the countdown to the next attempt.
-fn show_bridge_state(ui: &mut Ui, bridge: &BridgeView, clock: Clock, outbox: &Outbox) {
+fn show_bridge_state(ui: &mut Ui, bridge: &BridgeView, clock: &Clock, outbox: &Outbox) {
     match &bridge.state {
         BridgeState::Stopped => {
             controls::status(ui, Level::Normal, "Stopped");

@@ -162,7 +162,7 @@ fn session(ui: &mut Ui, client: &Client) {
 }
 
 /// The last messages of a client, newest first.
-pub(super) fn messages(ui: &mut Ui, clock: Clock, client: &Client) {
+pub(super) fn messages(ui: &mut Ui, clock: &Clock, client: &Client) {
     let title =
         format!("{} published, {} received", counted(client.published, "message"), client.received);
     if !controls::section(ui, "messages", &title, true) {

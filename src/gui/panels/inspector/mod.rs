@@ -88,7 +88,7 @@ pub(crate) fn show(
             client::show_outside(ui, cx, &OutsideClient::find(cx, session)?, outbox);
         }
         (Selection::Client(session), Section::More) => {
-            client::messages(ui, cx.clock, OutsideClient::find(cx, session)?.seen?);
+            client::messages(ui, &cx.clock, OutsideClient::find(cx, session)?.seen?);
         }
         (Selection::Cable(name), Section::More) => {
             // The cable with the name of a broker is that of its public port: list its clients.
@@ -208,7 +208,7 @@ fn node_sections(ui: &mut Ui, cx: &ViewContext, host: &HostView, node: &NodeView
             content(ui, &ProgramWindow::new(cx, host, program), outbox);
         }
         if let Some(seen) = cx.lab.client_of(&program.name) {
-            client::messages(ui, cx.clock, seen);
+            client::messages(ui, &cx.clock, seen);
         }
     }
     let name = CableName::new(node.name().as_str());

@@ -189,7 +189,7 @@ impl Timeline {
         } else {
             ui.allocate_space(vec2(all.width(), sizes.target)).1
         };
-        show_axis(ui, frame, cx.clock, Rect::from_x_y_ranges(range, place.y_range()));
+        show_axis(ui, frame, &cx.clock, Rect::from_x_y_ranges(range, place.y_range()));
         let area = ScrollArea::vertical()
             .id_salt(("lanes", &self.focus))
             .auto_shrink(false)
@@ -315,7 +315,7 @@ fn show_title(ui: &Ui, room: Rect, (title, words): (String, String)) {
 }
 
 /// Shows the times in `rect`. In simulated time, the user can drag the present moment along them.
-fn show_axis(ui: &Ui, frame: Frame<'_>, clock: Clock, rect: Rect) {
+fn show_axis(ui: &Ui, frame: Frame<'_>, clock: &Clock, rect: Rect) {
     let painter = ui.painter();
     let palette = theme::palette(ui);
     let axis = frame.axis;
