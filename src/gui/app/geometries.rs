@@ -5,16 +5,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use eframe::Storage;
-use egui::{Context, Rect, Vec2, ViewportCommand, ViewportId, vec2};
+use egui::{Context, Vec2, ViewportCommand, ViewportId};
 use serde::{Deserialize, Serialize};
 
 use super::arrangement::{self, Geometry, Screen};
+use super::monitors::Monitors;
 use crate::system::NodeName;
 use crate::world::Snapshot;
 use crate::world::snapshot::ProgramView;
 
 /// The storage keys.
 const KEY: &str = "geometries";
+const SCALES_KEY: &str = "scales";
 const SCREEN_KEY: &str = "screen";
 const PURPOSE_KEY: &str = "purpose";
 /// The key for whether the Lab is the only window. Settings that are stored already have this name.
@@ -27,12 +29,17 @@ const LAB_KEY: &str = "window";
 pub(crate) struct Geometries {
     /// The screen that the Lab is on, if it is known.
     pub screen: Option<Screen>,
-    /// The places of all monitors at the start; empty if they are not known.
-    pub monitors: Vec<Rect>,
+    /// The monitors at the start.
+    pub monitors: Monitors,
     /// Where each window opens. This does not change while the window is open.
     initial: BTreeMap<NodeName, Geometry>,
     /// Where each window was last seen.
     last_known: BTreeMap<NodeName, Geometry>,
+    /// The scale that each window had there. A window without one has a default place, which is in
+    /// the points of the Lab.
+    scales: BTreeMap<NodeName, f32>,
+    /// The open windows that have had a frame.
+    seen: BTreeSet<NodeName>,
     /// What the last start saved.
     saved: Option<Saved>,
     /// Whether eframe has restored the Lab. It saves that geometry only during a frame of the Lab,
@@ -85,7 +92,11 @@ impl Geometries {
             .collect();
         Self {
             screen: None,
-            monitors: Vec::new(),
+            monitors: Monitors::default(),
+            scales: storage
+                .and_then(|storage| eframe::get_value(storage, SCALES_KEY))
+                .unwrap_or_default(),
+            seen: BTreeSet::new(),
             initial: geometries.clone(),
             last_known: geometries,
             saved,
@@ -102,6 +113,7 @@ impl Geometries {
         let geometries: BTreeMap<String, Geometry> =
             self.last_known.iter().map(|(name, geometry)| (name.to_string(), *geometry)).collect();
         eframe::set_value(storage, KEY, &geometries);
+        eframe::set_value(storage, SCALES_KEY, &self.scales);
         eframe::set_value(storage, SCREEN_KEY, &self.screen.map(|screen| screen.size));
         eframe::set_value(storage, PURPOSE_KEY, purpose);
         eframe::set_value(storage, ONE_WINDOW_KEY, &is_one_window);
@@ -149,7 +161,10 @@ impl Geometries {
         if saved.is_none() {
             self.initial.clear();
         }
-        self.initial.retain(|_, geometry| is_within_reach(*geometry, &self.monitors));
+        self.initial.retain(|name, geometry| {
+            self.monitors.have_within_reach(*geometry, self.scales.get(name).copied())
+        });
+        self.scales.retain(|name, _| self.initial.contains_key(name));
         self.last_known.clone_from(&self.initial);
         for (name, geometry) in arrangement::arrange(snapshot, self.screen).monitors {
             self.initial.entry(name).or_insert(geometry);
@@ -196,10 +211,12 @@ impl Geometries {
     ) {
         let arrangement = arrangement::arrange(snapshot, self.screen);
         for (name, geometry) in arrangement.monitors {
+            self.scales.remove(&name);
+            self.last_known.remove(&name);
+            self.initial.insert(name.clone(), geometry);
             if open.contains(&name) {
-                move_to(ctx, viewport(&name), geometry);
+                self.move_to_initial(ctx, &name);
             }
-            self.initial.insert(name, geometry);
         }
         self.move_lab(ctx, arrangement.lab);
     }
@@ -221,10 +238,16 @@ impl Geometries {
 
     /// Reads where the windows of the programs `open` are now. A minimized or maximized window keeps its last geometry.
     pub(crate) fn update(&mut self, ctx: &Context, open: &BTreeSet<NodeName>) {
+        self.seen.retain(|name| open.contains(name));
         // Before its first frame, a window has no size.
         for name in open.iter().filter(|name| ctx.cumulative_frame_nr_for(viewport(name)) > 0) {
-            if let Some(geometry) = geometry_of(ctx, viewport(name)) {
+            // The settings of earlier releases have places without their scales.
+            let knows_scale = self.scales.contains_key(name) || !self.last_known.contains_key(name);
+            if self.seen.insert(name.clone()) && self.monitors.can_misplace() && knows_scale {
+                self.move_to_initial(ctx, name);
+            } else if let Some(geometry) = geometry_of(ctx, viewport(name)) {
                 self.last_known.insert(name.clone(), geometry);
+                self.scales.insert(name.clone(), scale_of(ctx, viewport(name)));
             }
         }
         if let Some(lab) = self.lab_target
@@ -233,6 +256,14 @@ impl Geometries {
             self.lab_target = None;
             move_to(ctx, ViewportId::ROOT, lab);
         }
+    }
+
+    /// Moves an open window to the place at which it is meant to open.
+    fn move_to_initial(&self, ctx: &Context, program: &NodeName) {
+        let Some(&Geometry { pos, size }) = self.initial.get(program) else { return };
+        let from = self.scales.get(program).copied().unwrap_or(scale_of(ctx, ViewportId::ROOT));
+        let pos = pos.map(|pos| self.monitors.convert(pos, from, scale_of(ctx, viewport(program))));
+        move_to(ctx, viewport(program), Geometry { pos, size });
     }
 
     fn move_lab(&mut self, ctx: &Context, geometry: Geometry) {
@@ -258,14 +289,8 @@ pub(crate) fn viewport(program: &NodeName) -> ViewportId {
     ViewportId::from_hash_of(program.as_str())
 }
 
-/// Whether enough of a window's title bar is on a monitor to drag it.
-fn is_within_reach(geometry: Geometry, monitors: &[Rect]) -> bool {
-    const TITLE_HEIGHT: f32 = 30.0;
-    const GRIP: Vec2 = vec2(60.0, 15.0);
-    let Some(pos) = geometry.pos else { return true };
-    let title = Rect::from_min_size(pos, vec2(geometry.size.x, TITLE_HEIGHT));
-    let mut visible = monitors.iter().map(|monitor| monitor.intersect(title));
-    monitors.is_empty() || visible.any(|part| part.width() >= GRIP.x && part.height() >= GRIP.y)
+fn scale_of(ctx: &Context, viewport: ViewportId) -> f32 {
+    ctx.input(|input| input.raw.viewports.get(&viewport)?.native_pixels_per_point).unwrap_or(1.0)
 }
 
 fn is_maximized(ctx: &Context, viewport: ViewportId) -> bool {
@@ -297,9 +322,10 @@ fn move_to(ctx: &Context, viewport: ViewportId, geometry: Geometry) {
 
 #[cfg(test)]
 mod tests {
-    use egui::Pos2;
+    use egui::{Pos2, Rect, vec2};
 
     use super::*;
+    use crate::gui::app::monitors::Monitor;
     use crate::gui::fixtures;
 
     #[test]
@@ -327,6 +353,8 @@ mod tests {
         let program = snapshot.programs().next().expect("a program").1;
         let monitors =
             [0.0, 1366.0].map(|x| Rect::from_min_size(Pos2::new(x, 0.0), vec2(1366.0, 768.0)));
+        // The window was saved with the scale 1, which is no longer that of its monitor.
+        let monitors = monitors.map(|pixels| Monitor { pixels, scale: 1.5 });
         for (x, y, monitor_count, is_kept) in [
             (1500.0, 100.0, 2, true),
             (1500.0, 100.0, 1, false),
@@ -341,10 +369,12 @@ mod tests {
             first.restore(&snapshot, false);
             let default = first.initial(program);
             first.last_known.insert(program.name.clone(), geometry);
+            first.scales.insert(program.name.clone(), 1.0);
             let mut storage = fixtures::MemoryStorage::default();
             first.save(&mut storage, false);
             let mut next = Geometries::load(Some(&storage));
-            next.monitors = monitors[..monitor_count].to_vec();
+            let all = monitors[..monitor_count].to_vec();
+            next.monitors = Monitors { all, is_in_points: false, zoom: 1.0 };
             next.restore(&snapshot, false);
             assert_eq!(next.initial(program), if is_kept { geometry } else { default }, "{x}, {y}");
         }

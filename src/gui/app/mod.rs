@@ -17,6 +17,7 @@ mod display_server;
 mod event_loop;
 mod feed;
 pub(super) mod geometries;
+mod monitors;
 #[cfg(not(target_arch = "wasm32"))]
 mod platform;
 #[cfg(not(target_arch = "wasm32"))]

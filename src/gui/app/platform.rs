@@ -10,6 +10,7 @@ use egui::{Context, Rect, ViewportBuilder, pos2, vec2};
 use super::arrangement::Screen;
 #[cfg(target_os = "linux")]
 use super::display_server::{DisplayServer, x11_work_area};
+use super::monitors::{Monitor, Monitors};
 
 /// The name under which eframe saves its settings.
 const NAME: &str = "twinboard";
@@ -44,11 +45,18 @@ impl Platform {
     }
 }
 
-/// The places of all monitors, in the points of the Lab's window.
-pub(super) fn monitors(ctx: &Context, frame: &Frame) -> Vec<Rect> {
-    let Some(window) = frame.winit_window() else { return Vec::new() };
-    let all = window.available_monitors().map(|monitor| pixels_of(&monitor));
-    all.filter(Rect::is_positive).map(|pixels| pixels / ctx.pixels_per_point()).collect()
+#[expect(clippy::cast_possible_truncation, reason = "scales are small numbers")]
+pub(super) fn monitors(ctx: &Context, frame: &Frame) -> Monitors {
+    let all = frame.winit_window().into_iter().flat_map(|window| window.available_monitors());
+    let all = all.map(|monitor| Monitor {
+        pixels: pixels_of(&monitor),
+        scale: monitor.scale_factor() as f32,
+    });
+    Monitors {
+        all: all.filter(|monitor| monitor.pixels.is_positive()).collect(),
+        is_in_points: cfg!(target_os = "macos"),
+        zoom: ctx.zoom_factor(),
+    }
 }
 
 fn pixels_of(monitor: &winit::monitor::MonitorHandle) -> Rect {
