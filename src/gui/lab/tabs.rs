@@ -82,6 +82,7 @@ impl Lab {
             if button.show_at(ui, id.with(index), place).clicked() {
                 self.tab = tab.unwrap_or(self.tab);
                 self.covers_map = tab.is_some();
+                self.console.wants_focus = tab == Some(Tab::Console);
                 // The tables of these tabs need the whole width, so the inspector closes.
                 if self.has_inspector_pane && matches!(tab, Some(Tab::Topics | Tab::Packets)) {
                     self.map.selected = None;

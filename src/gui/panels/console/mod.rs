@@ -17,7 +17,7 @@ use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::{self, Button};
-use crate::gui::widgets::controls;
+use crate::gui::widgets::{controls, dialog};
 use crate::program::console::{self, Line, Work};
 use crate::system::run_control::RunControl;
 use crate::system::{Action, Command, NodeName};
@@ -44,6 +44,10 @@ pub(crate) struct Console {
     notes: Notes,
     /// The height of the buttons in the last frame.
     buttons_height: f32,
+    /// Whether the field is to get the focus, because the tab was just opened.
+    pub wants_focus: bool,
+    /// Whether the user has pressed Escape since the field last had the focus.
+    leaves_keys_to_lab: bool,
 }
 
 impl Console {
@@ -132,6 +136,16 @@ impl Console {
         if can_keep { Some(text.to_owned()) } else { None }
     }
 
+    /// Whether the user types after a click has taken the focus from the field. The digits of a port
+    /// would then click sensors. A space presses the button that has the focus.
+    fn is_typing_beside_field(&self, ui: &Ui) -> bool {
+        if self.leaves_keys_to_lab || ui.ctx().text_edit_focused() || dialog::is_open(ui) {
+            return false;
+        }
+        let is_text = |event: &Event| matches!(event, Event::Text(text) if text != " ");
+        ui.input(|input| input.events.iter().any(is_text))
+    }
+
     /// Shows the input field with its three buttons, and handles its keys.
     fn show_field(&mut self, ui: &mut Ui, rect: Rect, snapshot: &Snapshot, outbox: &Outbox) {
         let to_keep = self.line_to_keep();
@@ -146,6 +160,9 @@ impl Console {
         ];
         let place = rect.with_max_x(rect.right() - button::row_width(ui, &buttons) - space::S);
         let id = ui.scope_id().with("console");
+        if self.is_typing_beside_field(ui) {
+            ui.memory_mut(|memory| memory.request_focus(id));
+        }
         // -1 recalls an earlier line, and 1 a later one.
         let mut history_step = 0;
         if ui.memory(|memory| memory.has_focus(id)) {
@@ -166,6 +183,12 @@ impl Console {
             .align(Align2::LEFT_CENTER);
         let edit = ui.put(place, edit.hint_text("mosquitto_pub -t …"));
         edit.widget_info(|| WidgetInfo::labeled(Role::TextInput, true, "Line of the console"));
+        // On a touch screen, the focus would open a keyboard that covers the output.
+        if std::mem::take(&mut self.wants_focus) && !theme::sizes(ui).is_touch() {
+            edit.request_focus();
+        }
+        self.leaves_keys_to_lab |= ui.input(|input| input.key_pressed(Key::Escape));
+        self.leaves_keys_to_lab &= !edit.has_focus();
         let responses = button::row_at_right(ui, id.with("buttons"), rect, buttons);
         let [runs, recalls, keeps] = [0, 1, 2].map(|index| responses[index].clicked());
         if runs || edit.lost_focus() && ui.input(|input| input.key_pressed(Key::Enter)) {

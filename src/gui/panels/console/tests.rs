@@ -60,3 +60,41 @@ fn a_line_is_run_again_from_the_history_or_with_its_button() {
     app.click("Remove the button lamp on");
     assert!(app.find("Run lamp on").is_none());
 }
+
+#[test]
+fn typing_clicks_no_sensor_until_escape_is_pressed() {
+    let type_2 = |app: &mut TestApp| {
+        let modifiers = egui::Modifiers::NONE;
+        let key = |pressed| egui::Event::Key {
+            key: Key::Num2,
+            physical_key: None,
+            pressed,
+            repeat: false,
+            modifiers,
+        };
+        app.harness.input_mut().events.extend([
+            key(true),
+            egui::Event::Text("2".into()),
+            key(false),
+        ]);
+        app.frames(10);
+        app.shows("Global display shows sensor 2 as KO")
+    };
+    let mut app = console();
+    app.frames(30);
+    assert!(app.target(FIELD).is_focused());
+    assert!(!type_2(&mut app));
+    app.click("Click sensor 5*");
+    assert!(!app.target(FIELD).is_focused());
+    assert!(!type_2(&mut app));
+    assert_eq!(app.target(FIELD).value().as_deref(), Some("22"));
+    app.press(Key::Escape);
+    assert!(type_2(&mut app));
+}
+
+#[test]
+fn a_phone_opens_no_keyboard_by_itself() {
+    let mut app = TestApp::playing("dual-board", vec2(390.0, 800.0));
+    app.click("Console");
+    assert!(!app.target(FIELD).is_focused());
+}
