@@ -53,6 +53,8 @@ pub(crate) enum Cause {
     SubscriptionRefused,
     /// Two clients have the same client id, and take the session from each other.
     SameId,
+    /// The same, where one is a built-in program and the other a client of the user.
+    IdOfBuiltIn,
     /// A client has connected again without closing its last connection.
     LeftOpen,
     /// A broker has disconnected a client that was silent for longer than its keep-alive.
@@ -399,7 +401,7 @@ impl Cause {
     /// How often it must happen to be reported.
     fn min_count(self) -> u64 {
         match self {
-            Self::SameId | Self::LeftOpen => MIN_TAKEOVERS,
+            Self::SameId | Self::IdOfBuiltIn | Self::LeftOpen => MIN_TAKEOVERS,
             Self::ClosedAgain => 2,
             _ => 1,
         }
@@ -472,6 +474,9 @@ impl Cause {
             Self::StoreFails => "give the broker a disk that has free space and can be written",
             Self::InMemory => "write `persistence true` in its config file",
             Self::SameId => "give each client an id of its own",
+            Self::IdOfBuiltIn => {
+                "stop the built-in program if yours takes its place, or else give yours another id"
+            }
             Self::KeepAlive => {
                 "keep the library's network loop running, and do slow work outside of its \
                  callbacks; send DISCONNECT before a sleep"

@@ -48,7 +48,8 @@ pub struct LabView {
     pub(crate) breaches: Vec<Breach>,
     /// The user's own clients, in the order of their first connections.
     pub(crate) clients: Vec<Client>,
-    /// The usual mistakes that these clients have made; for a program, since its last start.
+    /// The usual mistakes that these clients have made, the newest first; for a program, since its
+    /// last start.
     pub(crate) mistakes: Arc<[Diagnosis]>,
     /// All diagnoses: besides `mistakes`, those about config files and about earlier processes.
     pub(crate) causes: Arc<[Diagnosis]>,

@@ -67,7 +67,7 @@ pub(super) struct WorldRecord {
     pub(super) history: History,
     pub(super) console: Transcript,
     pub(super) membership: Membership,
-    /// Those of `causes` that are present mistakes of the user's own clients.
+    /// Those of `causes` that are present mistakes of the user's own clients, the newest first.
     mistakes: Arc<[Diagnosis]>,
     /// All diagnoses of the ledger at the last verdict.
     causes: Arc<[Diagnosis]>,
@@ -298,7 +298,14 @@ impl WorldRecord {
         };
         let mistakes = diagnoses
             .filter(|diagnosis| diagnosis.cause.is_client_mistake() && !diagnosis.is_outdated);
-        self.mistakes = mistakes.filter(is_users).collect();
+        let mut mistakes: Vec<_> = mistakes.filter(is_users).collect();
+        // One that goes on keeps its place, so that two of them do not take turns.
+        mistakes.sort_by_cached_key(|new| {
+            self.mistakes
+                .iter()
+                .position(|old| old.cause == new.cause && old.session == new.session)
+        });
+        self.mistakes = mistakes.into();
         self.verdict = verdict;
         self.judged = self.trace.last_number();
     }

@@ -84,6 +84,11 @@ impl Demos {
         self.demo.is_some()
     }
 
+    /// Whether a step has failed.
+    pub(super) fn has_problem(&self) -> bool {
+        self.demo.as_ref().is_some_and(|demo| demo.problem.is_some())
+    }
+
     /// Lets the demo go on.
     pub(super) fn advance(&mut self, ui: &Ui, frame: FrameContext<'_>) {
         if let Some(demo) = &mut self.demo {
@@ -133,10 +138,13 @@ impl Demos {
         let notice = match &demo.problem {
             Some(problem) => {
                 let exceptions = exceptions().map(|text| text + " ").unwrap_or_default();
-                let text = format!(
-                    "{problem}. {exceptions}If you have changed the files, click \"Reset\" and \
-                     play it again."
-                );
+                let advice = snapshot
+                    .programs()
+                    .find_map(|(_, program)| snapshot.why_click_is_unused(program));
+                let advice = advice
+                    .as_deref()
+                    .unwrap_or("If you have changed the files, click \"Reset\" and play it again.");
+                let text = format!("{problem}. {exceptions}{advice}");
                 Notice::new(Level::Bad, text).titled("The demo stops here:")
             }
             None if demo.starting.is_some() => {

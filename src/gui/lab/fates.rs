@@ -37,7 +37,7 @@ pub(super) struct Fates {
     subjects: [Option<Subject>; 2],
     /// The fates of the subjects, as they were last read from the trace.
     latest: Vec<Fate>,
-    /// The number of the last trace entry, and how many packets were held, when the trace was last read.
+    /// The number of the last trace entry, and how many packets were held or clicks unread, when the trace was last read.
     read_state: (u64, usize),
     /// The account at that time. It may change without a new entry.
     read_account: Arc<Account>,
@@ -65,7 +65,8 @@ impl Fates {
         let wrong_sensor =
             wrong.iter().map(Subject::of).find(|subject| Some(subject) != click.as_ref());
         let subjects = [click, wrong_sensor];
-        let state = (cx.entries.last_number(), cx.lab.held.len());
+        let unread = cx.programs().filter(|(_, program)| cx.has_unread_click(program)).count();
+        let state = (cx.entries.last_number(), cx.lab.held.len() + unread);
         let time = ui.input(|input| input.time);
         if subjects == self.subjects
             && state == self.read_state

@@ -221,7 +221,7 @@ impl Line {
         self.confirmation.as_ref().map(Confirmation::notice)
     }
 
-    /// The first mistake of a client that the user has not dismissed.
+    /// The newest mistake of a client that the user has not dismissed.
     fn mistake(&mut self, snapshot: &Snapshot) -> Option<Notice> {
         let key = |mistake: &Diagnosis| (mistake.cause, mistake.session.clone());
         let all = &snapshot.lab.mistakes;
@@ -401,7 +401,7 @@ impl Lab {
             .confirmation(ui, frame.outbox.sent())
             .or_else(|| self.lost_state_notice(snapshot))
             .or_else(|| self.step_notice(snapshot).filter(|_| !self.demos.is_open()))
-            .or_else(|| self.line.mistake(snapshot))
+            .or_else(|| self.line.mistake(snapshot).filter(|_| !self.demos.has_problem()))
             .or_else(|| self.unplaced_callout(Callouts::OnlyUrgent))
             .or_else(|| self.line.stopped(snapshot))
             .or_else(|| self.demos.notice(snapshot, &self.verdict.text))

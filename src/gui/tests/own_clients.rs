@@ -33,8 +33,11 @@ impl LiveLab {
         let folder = tempfile::tempdir().expect("a folder");
         // The test program cannot supervise a command. This takes its place, and executes the words after `supervise`.
         let supervisor = folder.path().join("supervise");
-        std::fs::write(supervisor, "while [ \"$1\" != touch ]; do shift; done; exec \"$@\"")
-            .expect("a file");
+        std::fs::write(
+            supervisor,
+            "while [ \"$1\" != touch -a \"$1\" != sleep ]; do shift; done; exec \"$@\"",
+        )
+        .expect("a file");
         let options = Options {
             data: Data::new(Some(folder.path()), "lab").expect("a root is given"),
             auto_ports: true,
@@ -244,4 +247,29 @@ fn an_outside_client_moves_no_button() {
     lab.wait_for_clients(1);
     lab.app.frames(10);
     assert_eq!(buttons.map(|name| lab.app.place(name)), before);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_replacement_inherits_no_session_and_its_unread_click_is_named() {
+    let has_session = |lab: &LiveLab| {
+        let mut sessions = lab.snapshot.brokers().flat_map(|(_, broker)| &broker.sessions);
+        sessions.any(|session| session.client.as_str() == "card1_monitor")
+    };
+    let mut files = dual_board();
+    let mut lab = LiveLab::start(&files);
+    lab.wait_until(|lab| has_session(lab) && lab.app.shows("Global display shows sensor 2 as OK"));
+    files.replace_by_command("card1_monitor", &["sleep".into(), "90".into()]).expect("a program");
+    let change = Command::ChangeSystem(Arc::new(system(&files)), Arc::new(files));
+    lab.world().requests.send(change.into()).expect("it runs");
+    lab.wait_until(|lab| lab.app.shows("Run this command?"));
+    lab.app.click("Run the commands");
+    lab.wait_until(|lab| !has_session(lab));
+    let click = Command::Set {
+        program: NodeName::new("card1_monitor"),
+        sensor: 2.into(),
+        value: false.into(),
+    };
+    lab.world().requests.send(click.into()).expect("it runs");
+    lab.wait_until(|lab| lab.app.shows_part("has not read the click from its standard input"));
 }

@@ -341,6 +341,11 @@ impl<'a> Way<'a> {
         {
             let words = text::held(held, system);
             return Caption::at(held, Tone::Waits, format!(": {}", words.what)).because(words.why);
+        } else if let Some(owner) = self.owner
+            && (self.journeys.is_empty() || snapshot.has_unread_click(owner))
+            && let Some(why) = snapshot.why_click_is_unused(owner)
+        {
+            return Caption::at(&owner.name, Tone::Waits, ": not published").because(why);
         } else if is_old && self.journeys.iter().all(|journey| !journey.is_complete) {
             return Caption::at(place, Tone::Waits, ": not known to be delivered")
                 .because(text::FORGOTTEN);

@@ -205,7 +205,13 @@ impl Clients {
             && system.is_users_client(old)
             && old.cable == new.cable
             && machine(old) == machine(new);
-        let takeover = Takeover { session: session.clone(), clients: both, may_be_one };
+        let is_with_built_in = [(old, new), (new, old)].into_iter().any(|(one, other)| {
+            matches!(one.dialer, Endpoint::Program(_))
+                && !system.is_users_client(one)
+                && system.is_users_client(other)
+        });
+        let takeover =
+            Takeover { session: session.clone(), clients: both, may_be_one, is_with_built_in };
         if !system.is_users_client(old) {
             takeover.report(true, causes);
         } else if !self.is_part_disturbed(old.cable.as_str()) {

@@ -26,6 +26,8 @@ pub(super) struct Takeover {
     pub clients: String,
     /// Whether both connections have the same CONNECT, and come from the same program or machine.
     pub may_be_one: bool,
+    /// Whether one is a built-in program, and the other a client of the user.
+    pub is_with_built_in: bool,
 }
 
 impl Takeovers {
@@ -67,7 +69,8 @@ impl Takeovers {
 
 impl Takeover {
     pub(super) fn report(&self, is_noticed: bool, causes: &mut Causes) {
-        let Self { session: session @ SessionKey { broker, client }, clients, may_be_one } = self;
+        let Self { session: session @ SessionKey { broker, client }, clients, may_be_one, .. } =
+            self;
         if *may_be_one && !is_noticed {
             causes.add(Cause::LeftOpen, session, || {
                 format!(
@@ -77,7 +80,8 @@ impl Takeover {
                 )
             });
         } else {
-            causes.add(Cause::SameId, session, || {
+            let cause = if self.is_with_built_in { Cause::IdOfBuiltIn } else { Cause::SameId };
+            causes.add(cause, session, || {
                 format!(
                     "two clients have the same id `{client}` at `{broker}`, and each ends the \
                      connection of the other: {clients}"

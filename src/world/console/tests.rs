@@ -253,3 +253,18 @@ fn a_script_with_a_line_for_no_broker_is_refused() {
         System::build("lab", folder.open("host").expect("a scenario")).expect_err("no broker");
     assert!(error.contains("no broker has port 9"), "{error}");
 }
+
+#[test]
+fn a_client_with_the_id_of_a_built_in_program_is_told_to_stop_that_and_the_newest_is_first() {
+    let ids = ["card2_monitor", "global_display"];
+    for order in [[0, 1], [1, 0]] {
+        let mut lab = lab(&[]);
+        for id in order.map(|index| ids[index]) {
+            run(&mut lab, &format!("mosquitto_sub -p 1884 -t a -i {id}"));
+            lab.wait(std::time::Duration::from_secs(20));
+            let newest = &lab.snapshot().lab.mistakes[0];
+            assert_eq!(newest.session.client.as_str(), id);
+            assert!(newest.to_string().contains("stop the built-in program"), "{newest}");
+        }
+    }
+}

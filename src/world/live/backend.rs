@@ -100,6 +100,7 @@ impl WorldBackend for World {
         if !self.has_consent(index) {
             return;
         }
+        self.end_inherited_session(index).await;
         self.follow_brokers().await;
         let board_port =
             self.targets_of(index).first().and_then(|target| self.public_port(*target));
@@ -434,6 +435,7 @@ impl World {
 
     /// Removes what belongs to the old state, and records its last reports before new ones come.
     pub(super) fn forget_old_state(&mut self) {
+        self.ran_built_in.clear();
         self.archived_states = self.data.archived_states();
         self.last_states = LastStatesFile::open(&self.data, self.clock.now());
         for node in self.hosts.iter_mut().flat_map(|host| &mut host.nodes) {

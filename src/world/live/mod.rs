@@ -263,6 +263,8 @@ struct World {
     /// The sessions of bridges and programs that were removed from the system, until they are
     /// ended.
     left_sessions: BTreeSet<(NodeName, ClientId)>,
+    /// The programs that were built in when they last ran on the present state.
+    ran_built_in: BTreeSet<NodeName>,
     ports: PortChoice,
     /// The user's own programs.
     commands: BTreeMap<NodeName, NodeIndex>,
@@ -328,6 +330,7 @@ impl World {
             hosts: Vec::new(),
             nats_nodes: BTreeMap::new(),
             left_sessions: BTreeSet::new(),
+            ran_built_in: BTreeSet::new(),
             observers,
             ports: if auto_ports { PortChoice::Free } else { lab.ports },
             commands: BTreeMap::new(),

@@ -5,16 +5,78 @@
 //! refused as it would be without the lab.
 
 use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
 
 use super::World;
 use super::host::LiveNode;
+use crate::broker::{Input, StateChange};
+use crate::engine::RunningBroker;
+use crate::mqtt::ClientId;
+use crate::net::RetainedQuery;
 use crate::system::{Action, CableName, HostName, NodeIndex, NodeName, Role, Target};
 use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Entry, Event};
+use crate::world::backend::WorldBackend;
 use crate::world::console;
 use crate::world::snapshot::RunState;
 
+/// How long the DISCONNECT of a stopped program may be on its way to the broker.
+const DISCONNECT_TIME: Duration = Duration::from_secs(2);
+
 impl World {
+    /// Before a program of the user first runs in place of a built-in one, ends the session of their
+    /// client id. It would get messages to which only the built-in program has subscribed.
+    pub(super) async fn end_inherited_session(&mut self, index: NodeIndex) {
+        let system = Arc::clone(&self.system);
+        let node = system.node(index);
+        let Role::Program(program) = &node.role else { return };
+        if program.setup.is_built_in() {
+            self.ran_built_in.insert(node.name.clone());
+        } else if self.ran_built_in.remove(&node.name) {
+            for broker in self.targets_of(index) {
+                if let Err(why) =
+                    self.end_session(broker, &program.setup.facts.session.client_id).await
+                {
+                    let text =
+                        format!("{} may get the session of the built-in program: {why}", node.name);
+                    self.record_now(Event::Note(text));
+                }
+            }
+        }
+    }
+
+    async fn end_session(&mut self, index: NodeIndex, client: &ClientId) -> Result<(), String> {
+        let running = match self.node(index) {
+            LiveNode::Broker(broker) if broker.run == RunState::Running => broker.running.as_ref(),
+            _ => None,
+        };
+        if let Some(RunningBroker::Native(_)) = running {
+            // A client that is still connected would keep its session.
+            let disconnected = async {
+                while let Some(status) = self.broker_status(index).await
+                    && status.sessions.iter().any(|own| own.client == *client && own.connected)
+                {
+                    sleep(DISCONNECT_TIME / 100).await;
+                }
+            };
+            timeout(DISCONNECT_TIME, disconnected).await.map_err(|_| "its client id is in use")?;
+            return self.send_to_broker(index, Input::EndSession { client: client.clone() });
+        }
+        // Other engines end a session when its client id connects with a clean one.
+        let address =
+            running.and_then(RunningBroker::address).ok_or("the lab does not reach its broker")?;
+        let query =
+            RetainedQuery { client_id: client.to_string(), filters: Vec::new(), silence: None };
+        query.ask(address).await.map_err(|error| error.to_string())?;
+        let board = self.system.hosts[index.host].name.clone();
+        self.record_now(
+            Fact::Broker { board, change: StateChange::SessionEnded(client.clone()) }.into(),
+        );
+        Ok(())
+    }
+
     /// If a trace entry is about a connection of a user's program, updates what that program shows,
     /// and records the changes.
     pub(super) fn observe(&mut self, entry: &Entry) {

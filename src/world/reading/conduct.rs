@@ -8,6 +8,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use crate::program::Origin;
 use crate::system::NodeName;
 pub(crate) use crate::trace::fact::Attempts;
 use crate::world::snapshot::{ProgramView, RunState, Snapshot};
@@ -207,6 +208,31 @@ impl Snapshot {
         let broker = self.broker_of(program);
         self.lab.command(&program.name).is_some_and(|view| !view.conduct.has_connected)
             && self.lab.clients.iter().any(|client| client.is_stranger_at(broker))
+    }
+
+    /// Whether a click waits in the standard input of one of the user's programs.
+    pub(crate) fn has_unread_click(&self, program: &ProgramView) -> bool {
+        self.lab.command(&program.name).is_some_and(|view| view.conduct.has_unread_click)
+    }
+
+    /// Why a click on a sensor of one of the user's programs has had no effect, as sentences. Only
+    /// Linux shows whether the program has read it, so elsewhere this names a condition.
+    pub(crate) fn why_click_is_unused(&self, program: &ProgramView) -> Option<String> {
+        let name = crate::trace::names::part(&self.system, program.name.as_str());
+        if self.has_unread_click(program) {
+            return Some(format!(
+                "{name} has not read the click from its standard input. Use its own buttons, or \
+                 let it read that input."
+            ));
+        }
+        let mut sensors = program.state.own_sensors.iter();
+        let was_clicked = self.lab.command(&program.name).is_some()
+            && program.is_online()
+            && sensors.any(|sensor| matches!(sensor.origin, Some((Origin::Clicked, _))));
+        if was_clicked && !cfg!(target_os = "linux") {
+            return Some(format!("{name} gets a click only if it reads its standard input."));
+        }
+        None
     }
 
     /// What a user should know about a program besides its standing, as sentences without their

@@ -14,6 +14,8 @@ impl Snapshot {
         }
         let id = &program.setup.facts.session.client_id;
         let mut causes = self.lab.causes.iter();
-        causes.find(|found| found.cause == Cause::SameId && found.session.client == *id)
+        causes.find(|found| {
+            matches!(found.cause, Cause::SameId | Cause::IdOfBuiltIn) && found.session.client == *id
+        })
     }
 }
