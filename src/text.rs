@@ -56,13 +56,13 @@ pub(crate) fn shell_word(word: impl Display) -> String {
 }
 
 /// A path as an argument of `twinboard`. A bare name could be taken for an option, a command or a
-/// built-in system, so it gets `./`.
+/// built-in system, so it gets `./`. Each shell accepts `/`, but Git Bash would drop a backslash.
 pub(crate) fn path_argument(path: &Path) -> String {
     let is_bare = path.file_stem() == Some(path.as_os_str());
     if is_bare || path.to_string_lossy().starts_with('-') {
-        return shell_word(Path::new(".").join(path).display());
+        return shell_word(with_slashes(Path::new(".").join(path)));
     }
-    shell_word(path.display())
+    shell_word(with_slashes(path))
 }
 
 fn escaped(text: String, must_escape: impl Fn(char) -> bool) -> String {
@@ -201,6 +201,12 @@ pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_printed_path_has_slashes_on_each_system() {
+        assert_eq!(path_argument("lab".as_ref()), "./lab");
+        assert_eq!(path_argument(&Path::new("course").join("lab")), "course/lab");
+    }
 
     #[cfg(unix)]
     #[test]

@@ -314,7 +314,7 @@ impl fmt::Display for StoreFault {
             Self::PathAsFile(folder) => write!(
                 f,
                 "with the path in `persistence_file`, mosquitto tries to save its data in `{}`",
-                folder.display()
+                with_slashes(folder)
             ),
             Self::MountedFile => f.write_str(
                 "mosquitto replaces its file at each save, and a mounted file cannot be replaced",

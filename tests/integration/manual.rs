@@ -123,7 +123,8 @@ fn each_link_leads_to_a_file_and_a_heading_and_the_index_has_each_page() {
     let manual = root().join("assets/manual");
     let pages =
         std::fs::read_dir(&manual).expect("a folder").map(|own| own.expect("a file").path());
-    let mut pages: Vec<PathBuf> = pages.collect();
+    let mut pages: Vec<PathBuf> =
+        pages.filter(|page| page.extension().is_some_and(|end| end == "md")).collect();
     let index = read(&manual.join("README.md"));
     for name in pages.iter().filter_map(|page| page.file_name()?.to_str()) {
         assert!(name == "README.md" || index.contains(&format!("]({name})")), "{name}");

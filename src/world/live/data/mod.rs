@@ -396,8 +396,10 @@ mod tests {
         for _ in 0..2 {
             let lock = data.lock().expect("it is free");
             let error = data.lock().expect_err("it is taken").to_string();
-            let holder = format!("(process {}) runs there; close that one, or", std::process::id());
-            assert!(error.contains(&holder), "{error}");
+            assert!(error.contains(" runs there; close that one, or"), "{error}");
+            // Windows lets nobody read the process id from the locked file.
+            let holder = format!("(process {})", std::process::id());
+            assert!(cfg!(windows) || error.contains(&holder), "{error}");
             drop(lock);
         }
         let file = root.path().join("a file");
