@@ -16,13 +16,13 @@ use crate::world::reading::recovery::{
 pub(crate) struct Variant {
     pub without: Support,
     /// What it loses in addition to the unchanged restart, sorted.
-    pub lost: Vec<LostState>,
+    pub lost: Vec<UnrestoredState>,
     /// The states that have another source than in the unchanged restart.
     pub other_sources: Vec<RestoredTile>,
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct LostState {
+pub(crate) struct UnrestoredState {
     pub replacement: Replacement,
     pub program: NodeName,
     pub sensor: SensorName,
@@ -39,7 +39,7 @@ pub(crate) enum Replacement {
 #[derive(Debug)]
 pub(crate) enum Conclusion {
     /// The unchanged restart loses these states.
-    LosesAlready(Vec<LostState>),
+    LosesAlready(Vec<UnrestoredState>),
     /// At least one variant loses a state.
     OneMatters,
     /// These are the fewest supports without which a state is lost.
@@ -62,7 +62,7 @@ pub(crate) async fn examine(restart: &Restart) -> Result<(Vec<Variant>, Conclusi
         variants.push(Variant { without, lost, other_sources });
     }
     // A display behind a cut bridge is out of date, but the restart has not lost its state.
-    let is_at_owner = |state: &LostState| restart.is_owner(&state.program, &state.sensor);
+    let is_at_owner = |state: &UnrestoredState| restart.is_owner(&state.program, &state.sensor);
     let conclusion = if lost_anyway.iter().any(is_at_owner) {
         Conclusion::LosesAlready(lost_anyway.into_iter().filter(is_at_owner).collect())
     } else if variants.iter().any(|variant| !variant.lost.is_empty()) {
@@ -75,7 +75,7 @@ pub(crate) async fn examine(restart: &Restart) -> Result<(Vec<Variant>, Conclusi
 
 async fn search_combinations(
     restart: &Restart,
-    lost_anyway: &[LostState],
+    lost_anyway: &[UnrestoredState],
 ) -> Result<Conclusion, String> {
     for without in combinations() {
         let story = restart.play(&without).await?;
@@ -115,7 +115,11 @@ fn has_source_as_in(other_run: &[RestoredTile], tile: &RestoredTile) -> bool {
     })
 }
 
-fn further_losses(restart: &Restart, story: &Story, lost_anyway: &[LostState]) -> Vec<LostState> {
+fn further_losses(
+    restart: &Restart,
+    story: &Story,
+    lost_anyway: &[UnrestoredState],
+) -> Vec<UnrestoredState> {
     let mut lost = lost_states(restart, story);
     lost.retain(|state| {
         !lost_anyway
@@ -126,7 +130,7 @@ fn further_losses(restart: &Restart, story: &Story, lost_anyway: &[LostState]) -
 }
 
 /// The tiles of running programs that do not have the user's last state at the end of a run, sorted.
-fn lost_states(restart: &Restart, story: &Story) -> Vec<LostState> {
+fn lost_states(restart: &Restart, story: &Story) -> Vec<UnrestoredState> {
     let measuring = measuring_sensors(&story.system);
     let failed_at =
         story.end.lab.history.commands().first().map_or(story.end.now, |first| first.at);
@@ -144,7 +148,7 @@ fn lost_states(restart: &Restart, story: &Story) -> Vec<LostState> {
         for sensor in program.state.sensors().filter(|sensor| !measuring.contains(&sensor.name)) {
             if let Some(replacement) = replacement(&program.name, sensor) {
                 let program = program.name.clone();
-                lost.push(LostState { replacement, program, sensor: sensor.name.clone() });
+                lost.push(UnrestoredState { replacement, program, sensor: sensor.name.clone() });
             }
         }
     }

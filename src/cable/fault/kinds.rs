@@ -177,6 +177,16 @@ impl Hold {
     /// The hold of the Lab's *slow motion*, in which a client connects and subscribes by itself.
     pub(crate) const SLOW_MOTION: Self = Self { only_messages: true, released: [0; 2] };
 
+    /// Whether this packet passes only when it is released.
+    pub(crate) fn needs_release(
+        self,
+        kind: PacketKind,
+        topic: Option<&Topic>,
+        client: Option<&ClientId>,
+    ) -> bool {
+        if self.only_messages { is_of_message(kind, topic, client) } else { !kind.is_ping() }
+    }
+
     /// Lets `packets` more packets pass.
     pub fn release(&mut self, direction: Direction, packets: u64) {
         let released = &mut self.released[direction as usize];

@@ -80,7 +80,7 @@ impl Lab {
         snapshot: &Snapshot,
     ) -> Vec<(Button<'static>, Option<Action>)> {
         let slow = &self.slow_motion;
-        if !slow.is_on() {
+        if !slow.has_holding_cable() {
             return Vec::new();
         }
         // A button that was disabled between two packets would lose the keyboard's focus.

@@ -128,11 +128,13 @@ impl Lab {
                 Tab::Timeline => {
                     if let Some(number) = self.timeline.show(ui, cx, self.fates.sensor(), outbox) {
                         self.tab = Tab::Packets;
-                        self.slow_motion.shows_rows = self.slow_motion.is_on();
+                        self.slow_motion.shows_rows = self.slow_motion.has_holding_cable();
                         self.ladder.show_entry(number);
                     }
                 }
-                Tab::Packets if self.slow_motion.is_on() && !self.slow_motion.shows_rows => {
+                Tab::Packets
+                    if self.slow_motion.has_holding_cable() && !self.slow_motion.shows_rows =>
+                {
                     self.slow_motion.show(ui, cx, outbox);
                 }
                 Tab::Packets => self.ladder.show(ui, cx),

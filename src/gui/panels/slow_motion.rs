@@ -10,7 +10,7 @@ use std::time::Duration;
 use egui::{Frame, Margin, Panel, ScrollArea, Ui};
 use lucide_icons::Icon;
 
-use crate::cable::fault::{CutBefore, is_of_message};
+use crate::cable::fault::CutBefore;
 use crate::cable::{CableCommand, Fault, FaultKind, PacketSelector};
 use crate::gui::context::outbox::Outbox;
 use crate::gui::style::text::times;
@@ -71,7 +71,7 @@ pub(crate) struct NextPacket<'a> {
 }
 
 impl SlowMotion {
-    pub(crate) fn is_on(&self) -> bool {
+    pub(crate) fn has_holding_cable(&self) -> bool {
         self.reader.is_some()
     }
 
@@ -167,7 +167,7 @@ impl SlowMotion {
 
     /// A packet of no known handshake, such as a CONNECT under a plain hold, comes last.
     pub(crate) fn next_packet<'a>(&self, snapshot: &'a Snapshot) -> Option<NextPacket<'a>> {
-        if !self.is_on() {
+        if !self.has_holding_cable() {
             return None;
         }
         let held = &snapshot.lab.held;
@@ -327,10 +327,9 @@ fn needs_release(snapshot: &Snapshot, event: &PacketEvent) -> bool {
     let cable = snapshot.cables.iter().find(|cable| cable.name == event.connection.cable);
     cable.into_iter().flat_map(|cable| &cable.faults).any(|fault| match fault.kind {
         _ if !fault.applies_to(event.direction) => false,
-        FaultKind::Hold(hold) if hold.only_messages => {
-            is_of_message(packet.kind(), event.topic(), event.connection.client.as_ref())
+        FaultKind::Hold(hold) => {
+            hold.needs_release(packet.kind(), event.topic(), event.connection.client.as_ref())
         }
-        FaultKind::Hold(_) => !packet.kind().is_ping(),
         _ => false,
     })
 }

@@ -13,7 +13,7 @@ use crate::gui::widgets::job::{self, Job};
 use crate::gui::widgets::{controls, dialog};
 use crate::program::sensor::list;
 use crate::run::restore_causes::{Restart, Support};
-use crate::run::restore_losses::{self, Conclusion, LostState, Replacement, Variant};
+use crate::run::restore_losses::{self, Conclusion, Replacement, UnrestoredState, Variant};
 use crate::system::System;
 use crate::text::{capitalized, counted, joined};
 use crate::trace::Entry;
@@ -169,14 +169,14 @@ fn name(support: Support) -> &'static str {
 }
 
 /// "sensors 4, 5, 6", or "6 states".
-fn sensors(lost: &[LostState]) -> String {
+fn sensors(lost: &[UnrestoredState]) -> String {
     let sensors: BTreeSet<_> = lost.iter().map(|state| &state.sensor).collect();
     if sensors.len() > MAX_SENSORS { counted(sensors.len(), "state") } else { list(sensors) }
 }
 
 /// What the programs show in place of the lost states. It tells only the kind of the `first` loss,
 /// from which the others usually follow.
-fn loss_text(system: &System, first: &LostState, all: &[LostState]) -> String {
+fn loss_text(system: &System, first: &UnrestoredState, all: &[UnrestoredState]) -> String {
     let alike = all.iter().filter(|state| state.replacement == first.replacement);
     let programs: BTreeSet<_> = alike.map(|state| &state.program).collect();
     let subject = match programs.len() {
