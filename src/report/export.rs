@@ -30,13 +30,11 @@ pub(crate) fn moment(snapshot: &Snapshot) -> String {
 }
 
 fn time_text(snapshot: &Snapshot, at: Duration) -> String {
-    match snapshot.run_status {
-        Some(_) => format!("{:.1} s", at.as_secs_f64()),
-        None => {
-            let at = snapshot.lab.wall_clock.time(at);
-            format!("{}:{:02}", date_time(at.as_secs(), snapshot.epoch.offset()), at.as_secs() % 60)
-        }
+    if snapshot.run_status.is_some() {
+        return format!("{:.1} s", at.as_secs_f64());
     }
+    let seconds = snapshot.lab.wall_clock.time(at).as_secs();
+    format!("{}:{:02}", date_time(seconds, snapshot.epoch.offset()), seconds % 60)
 }
 
 /// The part of the run whose packets the snapshot has: "the whole run, from … to …".
@@ -123,13 +121,13 @@ pub(crate) async fn report(snapshot: &Snapshot) -> String {
 /// covers. [RFC 4180]
 pub(crate) async fn messages(snapshot: &Snapshot) -> String {
     let offset = snapshot.epoch.offset();
-    let time = |at: Duration| match snapshot.run_status {
-        Some(_) => format!("{:.6}", at.as_secs_f64()),
-        None => {
-            let at = snapshot.lab.wall_clock.time(at);
-            let date_time = date_time(at.as_secs(), offset);
-            format!("{} {}", date_time.split(' ').next().unwrap_or_default(), clock(at, offset))
+    let time = |at: Duration| {
+        if snapshot.run_status.is_some() {
+            return format!("{:.6}", at.as_secs_f64());
         }
+        let at = snapshot.lab.wall_clock.time(at);
+        let date_time = date_time(at.as_secs(), offset);
+        format!("{} {}", date_time.split(' ').next().unwrap_or_default(), clock(at, offset))
     };
     // Without the byte order mark, Excel does not read UTF-8.
     let mut text = format!("\u{feff}{}\r\n", COLUMNS.join(","));
@@ -193,6 +191,25 @@ fn cell(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_export_has_the_time_of_day_after_a_sleep() {
+        use crate::run::slices::finish;
+
+        let mut lab = crate::world::fixtures::SimLab::builtin("dual-board");
+        let mut snapshot = lab.snapshot();
+        let capture_before = finish(capture(&snapshot));
+        snapshot.lab.wall_clock.add_jump(Duration::ZERO, 27 * 3_600_000);
+        assert!(moment(&snapshot).starts_with("1970-01-02 03:00:"));
+        let table = finish(messages(&snapshot));
+        assert!(
+            table.lines().last().is_some_and(|row| row.contains("1970-01-02 03:00:")),
+            "{table}"
+        );
+        // The comment at the start names the time, too, so only the packets are compared.
+        let half = capture_before.len() / 2;
+        assert!(finish(capture(&snapshot))[half..] != capture_before[half..]);
+    }
 
     #[test]
     fn a_cell_stays_text() {

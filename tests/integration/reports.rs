@@ -56,6 +56,46 @@ fn the_trace_of_a_run_gives_the_same_verdict_again() {
     assert!(text(&no_trace.stderr).contains("run.html: line 1: not a trace file"));
 }
 
+/// A library for `LD_PRELOAD`. The time of day begins at midnight, and is three hours later from the
+/// moment at which the brokers store something.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+const SLEEP: &str = r#"
+    #include <sys/syscall.h>
+    #include <time.h>
+    #include <unistd.h>
+    static time_t start;
+    int clock_gettime(clockid_t clock, struct timespec *now) {
+        long status = syscall(SYS_clock_gettime, clock, now);
+        if (clock != CLOCK_REALTIME) return status;
+        if (!start) start = now->tv_sec;
+        now->tv_sec += 86400 - start % 86400 + (access("data/lab/state", F_OK) ? 0 : 3 * 3600);
+        return status;
+    }
+"#;
+
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[test]
+fn a_sleep_changes_the_times_of_day_and_not_the_verdict() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let folder = folder.path();
+    std::fs::write(folder.join("sleep.c"), SLEEP).expect("a file");
+    let mut compiler = Command::new("cc");
+    compiler.current_dir(folder).args(["-shared", "-fPIC", "-o", "sleep.so", "sleep.c"]);
+    assert!(compiler.status().expect("Rust needs `cc` to link").success());
+    run(folder, &["new", "lab"]);
+    let mut command = twinboard();
+    command.current_dir(folder).env("LD_PRELOAD", folder.join("sleep.so")).env("TZ", "UTC");
+    command.args(["run", "lab", "--ports", "auto", "--data", "data", "--trace", "run.jsonl"]);
+    let output = command.output().expect("twinboard starts");
+    assert!(output.status.success(), "{output:?}");
+    let lines = text(&run(folder, &["trace", "run.jsonl"]).stdout);
+    let hours: Vec<_> =
+        lines.lines().filter_map(|line| line.split_whitespace().nth(1)?.get(..2)).collect();
+    assert_eq!([hours[0], hours[hours.len() - 1]], ["00", "03"], "{lines}");
+    let paths = text(&run(folder, &["trace", "run.jsonl", "--paths"]).stdout);
+    assert!(paths.contains(", 03:0") && !paths.contains(", 00:0"), "{paths}");
+}
+
 /// A process of `twinboard watch`.
 struct Watch {
     child: Option<Child>,

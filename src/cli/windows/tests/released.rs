@@ -1,6 +1,6 @@
-//! Tests that the data folders of the release `8d8e5fc9` are adopted, whole.
+//! Tests that the data folders of earlier releases are adopted, whole.
 //!
-//! That release has left the example after an edit of the dual board, a restart and *Continue*. It
+//! `8d8e5fc9` has left the main example after an edit of the dual board, a restart and *Continue*. It
 //! has the draft, the draft's state with sensors 1 to 3 KO, and a state in which all are OK.
 
 use std::fs::{self, File};
@@ -121,4 +121,17 @@ fn the_last_states_still_show_what_is_lost() {
     fs::remove_file(user.path("data/system/state/board1/broker.db")).expect("removed");
     user.take(&start(BUILT_IN));
     user.lab().app.expect(&["Sensors 1, 2, 3 have lost their states"]);
+}
+
+/// That release has left the dual board with QoS 1 and sensor 2 KO, and a new system whose sensor is KO.
+#[test]
+fn the_drafts_of_e1b8269a_are_offered_and_keep_their_states() {
+    let mut user = User::new();
+    let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/e1b8269a/data");
+    copy_folder(&example, &user.path("data")).expect("a copy");
+    user.take_all(&[start(BUILT_IN), super::examples::click("5"), Quit, start(BUILT_IN), Continue]);
+    assert!(user.lab().view().design.rule.has_qos_1);
+    assert_eq!(user.failed_sensors(), "2");
+    user.press(&["Open", "Unsaved, from *"]);
+    assert_eq!(user.failed_sensors(), "sensor1");
 }
