@@ -138,6 +138,11 @@ impl Geometries {
             .extend(self.last_known.iter().map(|(name, geometry)| (name.clone(), *geometry)));
     }
 
+    /// The programs whose windows were seen, also by an earlier start.
+    pub(super) fn known_programs(&self) -> BTreeSet<NodeName> {
+        self.last_known.keys().cloned().collect()
+    }
+
     pub(crate) fn are_placed(&self) -> bool {
         self.purpose.is_some()
     }
@@ -423,6 +428,23 @@ mod tests {
         let rects: Vec<_> =
             all.programs().map(|(_, program)| geometries.initial(program).outer_rect()).collect();
         assert!(rects.is_sorted_by(|one, next| one.right() <= next.left()), "{rects:?}");
+    }
+
+    #[test]
+    fn without_room_only_the_windows_of_the_last_start_open() {
+        let snapshot = fixtures::dual_board();
+        let screen = Some(Screen::plain(vec2(800.0, 600.0)));
+        let mut first = Geometries { screen, ..Geometries::load(None) };
+        first.restore(&snapshot, false);
+        first.last_known.extend(first.initial.pop_first());
+        let mut storage = fixtures::MemoryStorage::default();
+        first.save(&mut storage, false);
+        let mut next = crate::gui::app::test_app::TestApp::new(&snapshot);
+        let app = next.harness.state_mut();
+        app.is_one_window = false;
+        app.geometries = Geometries { screen, ..Geometries::load(Some(&storage)) };
+        next.frames(2);
+        assert_eq!(next.harness.state().own_windows(), [NodeName::new("card1_monitor")].into());
     }
 
     #[test]

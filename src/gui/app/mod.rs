@@ -268,12 +268,20 @@ impl App {
     /// Decides between one window and several, and finds their places.
     fn place_windows(&mut self, ctx: &Context, snapshot: &Snapshot) {
         let is_lesson = self.lab.is_teaching();
+        let had_windows = self.geometries.known_programs();
         // The choice of the last start holds. Without one, the room on the screen decides.
         let was_one_window = self.geometries.restore(snapshot, is_lesson);
         let can_separate = || arrangement::can_separate(snapshot, self.geometries.screen);
         if !is_lesson && !self.is_one_window {
             self.is_one_window = was_one_window.unwrap_or_else(|| !can_separate());
             self.lab.hints.tells_of_one_window = self.is_one_window && was_one_window.is_none();
+        }
+        // A board that was added without room for its windows does not get them now either.
+        if was_one_window == Some(false) && !had_windows.is_empty() && !can_separate() {
+            let names = snapshot.programs().map(|(_, program)| &program.name);
+            for name in names.filter(|name| !had_windows.contains(*name)) {
+                self.windows.hide(name);
+            }
         }
         if was_one_window != Some(self.is_one_window) || !self.geometries.is_lab_restored {
             self.geometries.place_lab(ctx, snapshot, self.is_one_window || is_lesson);
