@@ -144,7 +144,8 @@ impl Sensor<'_> {
         let (was, since, reason) = match self.changes().find(|change| change.at < restored_at) {
             Some(change) if words(change) == is => return None,
             Some(change) => {
-                let reason = self.fate_of(change).or_else(|| self.replacement(change, restored_at));
+                let reason =
+                    self.fate_of(change).or_else(|| self.replacement(Some(change.at), restored_at));
                 (words(change), Some(change.at), reason)
             }
             None => {
@@ -154,7 +155,9 @@ impl Sensor<'_> {
                 let programs = earlier.get(&engine_of(self.snapshot, self.program))?;
                 let sensors = programs.get(self.program.name.as_str())?;
                 let last = sensors.get(self.state.name.as_str()).filter(|last| last.value != is)?;
-                (last.value.clone(), None, self.earlier_reason(last))
+                let reason =
+                    self.earlier_reason(last).or_else(|| self.replacement(None, restored_at));
+                (last.value.clone(), None, reason)
             }
         };
         let reason = reason.unwrap_or(match self.state.origin {
@@ -211,8 +214,13 @@ impl Sensor<'_> {
 
     /// The reason, if the program has restored from a message that is older than the change, and
     /// that a bridge of mosquitto has brought back since. This compares packets, because the journey
-    /// of a retained message may begin only at the broker that holds it.
-    fn replacement(&self, change: &Change, restored_at: Duration) -> Option<LossReason> {
+    /// of a retained message may begin only at the broker that holds it. `changed_at` is `None` for a
+    /// change before this start of the lab.
+    fn replacement(
+        &self,
+        changed_at: Option<Duration>,
+        restored_at: Duration,
+    ) -> Option<LossReason> {
         let entries = self.snapshot.entries.iter();
         let entries = entries.take_while(|entry| entry.at <= restored_at + REORDERED_TIME);
         let mut retained = Vec::new();
@@ -230,9 +238,9 @@ impl Sensor<'_> {
         let &(_, restored, payload) =
             retained.iter().rfind(|(_, packet, _)| *packet.receiver() == program)?;
         retained.retain(|(.., other)| *other == payload);
-        let is_old = retained.iter().any(|(at, ..)| *at < change.at);
+        let is_old = changed_at.is_none_or(|changed| retained.iter().any(|(at, ..)| *at < changed));
         let has_come_back = retained.iter().any(|(at, packet, _)| {
-            *at > change.at
+            Some(*at) > changed_at
                 && packet.receiver() == restored.sender()
                 && is_bridge_of_mosquitto(self.snapshot, packet.connection.cable.as_str())
         });
