@@ -291,7 +291,9 @@ impl OpenLab {
             Step::AddBoard => self.app.click_all(&["Add board", "Sensor board"]),
             Step::AddSensor => {
                 self.show_added_board();
-                self.app.click("Add sensor to *");
+                // The findings of the last edit may just now appear above the button, and move it.
+                self.app.target("Add sensor to *").click_accesskit();
+                self.app.frames(4);
             }
             Step::ChangeValues => {
                 let values = if added[0].has_texts { " " } else { "shut, open" };
