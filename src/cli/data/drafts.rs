@@ -66,7 +66,8 @@ impl Start<'_> {
         if system.reaches_further_than(self.system) {
             return Err(NotStarted::ReachesOut);
         }
-        // Files that the Lab has saved can be read back in another form, as copies are.
+        // The digests decide if there are any: after *Save*, the Lab's copies of the user's config
+        // files can differ from those that this start has made.
         let has_same_files = match self.saved_files {
             SavedFiles::Same => draft.origin.conflicts == stored.origin.conflicts,
             SavedFiles::Changed => false,

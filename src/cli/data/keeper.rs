@@ -48,8 +48,8 @@ impl Keeper {
         }
     }
 
-    /// A plain start offers the last work. So does that of a new system or a link, if the work began
-    /// with the same files. Any other system is the last work from now on.
+    /// A plain start, which names no scenario, offers the last work. So does the start of a new system
+    /// or a link, if that work began with the same files. Any other system becomes the last work.
     pub(in crate::cli) fn follow_last_work(&mut self, opened: &Folder, is_plain: bool) {
         if !is_plain && Owner::of(opened).is_some() {
             return self.note_work();

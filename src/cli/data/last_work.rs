@@ -31,7 +31,7 @@ pub(in crate::cli) struct LastWork {
 impl DataRoot {
     pub(super) fn note_work(&self, data: &Data, engines: &[EngineOverride]) {
         let data = data.folder().strip_prefix(&self.path).unwrap_or(data.folder()).to_owned();
-        // A later click must not connect to another machine that it has not named.
+        // *Continue there* does not name the engines, so it must not connect to an external broker.
         let local = engines.iter().filter(|choice| !matches!(choice.engine, Engine::Remote(_)));
         let engines = local.map(ToString::to_string).collect();
         json::write(&self.path.join(FILE), &Stored { data, engines });

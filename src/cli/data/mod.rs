@@ -6,6 +6,7 @@
 //! ROOT/lab-<hash of its path>/      a folder or a config file, by its full path; with --data, by the folder's name
 //! ROOT/new-system <day and time>/   a new system or a link: each start has its own
 //! ROOT/_unassigned/<name>/          data whose system has lost its place to another one
+//! ROOT/last-work.json               the system on which the user has worked last
 //! ```
 
 pub(super) mod drafts;

@@ -90,6 +90,7 @@ impl Record {
         json::read(&data.folder().join(FILE))
     }
 
+    /// Keeps `is_unshared` as the data folder has it. One that exists without a record is shared.
     pub(crate) fn write(mut self, data: &Data) {
         let old = Self::read(data);
         self.is_unshared = old.as_ref().map_or(!data.folder().exists(), |old| old.is_unshared);

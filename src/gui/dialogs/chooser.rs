@@ -186,7 +186,7 @@ impl Chooser {
         }
     }
 
-    /// Offers the folder in which the system was saved, too.
+    /// Also lists this folder, in which the system was saved, or this draft.
     pub(crate) fn remember(&mut self, folder: Option<String>) {
         if let Some(scenarios) = &mut self.scenarios
             && let Some(folder) = folder

@@ -58,6 +58,6 @@ pub(crate) enum NotStarted {
     ReachesOut,
     /// The saved or built-in files have changed since it ran.
     FilesChanged,
-    /// The user has asked for the saved files, now or since it ran.
+    /// The user has asked for the saved files, or it is not known to have run last.
     OtherFilesRun,
 }

@@ -16,6 +16,7 @@ impl Data {
         Self::at(parent(parent(draft)).to_owned())
     }
 
+    /// The folder for a draft's copy of the state.
     pub(crate) fn copy_for(draft: &Path) -> PathBuf {
         Self::around(draft).folder.join(COPIES).join(name(draft))
     }
@@ -37,7 +38,8 @@ impl Data {
         move_folder(&copy, &Self::copy_for(draft))
     }
 
-    /// The same before the state is replaced. On a full disk, the draft gets the state itself.
+    /// Gives a draft a copy of a state that is about to be replaced. If the copy fails, as on a full
+    /// disk, the draft gets the state itself.
     pub(crate) fn leave_state_to(
         &self,
         draft: &Path,

@@ -10,7 +10,7 @@
 //! unsaved/system <day and time>/…  a draft
 //! unsaved-states/<its name>/…      the state of a draft that does not run
 //! saved-files.json                 the digests of the system's files, when they last ran
-//! offered-data.json                the data of a vanished folder, until the user accepts or declines it
+//! offered-data.json                the path of a vanished system, while its data is offered
 //! owner.json                       the path of the system's folder
 //! last-use.json                    its last engines and sensors, and whether a script has run since
 //! windows.ron                      the places of the windows, and the console's buttons
