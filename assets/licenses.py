@@ -12,6 +12,7 @@ from pathlib import Path
 
 TARGETS = [
     "aarch64-apple-darwin",
+    "aarch64-unknown-linux-gnu",
     "wasm32-unknown-unknown",
     "x86_64-pc-windows-msvc",
     "x86_64-unknown-linux-gnu",

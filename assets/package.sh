@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Packs the program, its web version and its manual into target/package:
-#   assets/package.sh [--linux | --macos | --windows] [PROGRAM]
+#   assets/package.sh [--linux | --raspberry-pi | --macos | --windows] [PROGRAM]
 #
-#   --linux     a Debian package and an archive; this needs dpkg
-#   --macos     a zip file with Twinboard.app
-#   --windows   a zip file with twinboard.exe; on Linux, this needs MinGW
+#   --linux          a Debian package and an archive; this needs dpkg
+#   --raspberry-pi   the same for 64-bit ARM; with another processor, this needs a cross compiler and QEMU
+#   --macos          a zip file with Twinboard.app
+#   --windows        a zip file with twinboard.exe; on Linux, this needs MinGW
 # The default is the system that it runs on. Without PROGRAM, it builds one for a release. It tries each program that
 # this system can run.
 set -euo pipefail
@@ -12,10 +13,61 @@ cd "$(dirname "$0")/.."
 target=${CARGO_TARGET_DIR:-target}
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)
 out=$target/package
+arm_platform=aarch64-unknown-linux-gnu
+# The version of the C library in Raspberry Pi OS 12.
+pi_glibc=2.36
+# For another processor, these are the prefix of the tools' names, and the command that runs the program.
+cross=
+emulator=
 
 fail() {
     echo "$1" >&2
     exit 1
+}
+
+# Notes a missing tool: need COMMAND DEBIAN_PACKAGE
+need() {
+    if ! command -v "$1" >/dev/null; then missing+=" $2"; fi
+}
+
+# Prints the version of the C library that the compiler builds for. It fails if that library is missing.
+compilers_glibc() {
+    echo __GLIBC__ __GLIBC_MINOR__ | "${cross}gcc" -E -P -include pthread.h - 2>/dev/null | tail -n 1 | tr ' ' .
+}
+
+runs_on_pi_os_12() {
+    printf '%s\n' "$1" "$pi_glibc" | sort --version-sort --check=quiet
+}
+
+# Names all missing tools, before anything is built.
+check_tools() {
+    local missing='' platforms=wasm32-unknown-unknown platform is_ready=true
+    command -v cargo >/dev/null || fail "Rust is missing: see https://rustup.rs"
+    need python3 python3
+    if [ "$system" = linux ]; then
+        need dpkg-deb dpkg
+        need gcc gcc
+        # jemalloc is built with make.
+        if [ -z "$built" ]; then need make make; fi
+    elif ! command -v 7z >/dev/null; then
+        need zip zip
+    fi
+    if [ "$host/$system" = linux/windows ]; then
+        need x86_64-w64-mingw32-gcc gcc-mingw-w64-x86-64-posix
+        if [ -z "$built" ]; then platforms+=" x86_64-pc-windows-gnu"; fi
+    fi
+    if [ -n "$cross" ]; then
+        need "${cross}gcc" gcc-aarch64-linux-gnu
+        need "${cross}strip" binutils-aarch64-linux-gnu
+        compilers_glibc >/dev/null || missing+=" libc6-dev-arm64-cross"
+        need qemu-aarch64 qemu-user
+        if [ -z "$built" ]; then platforms+=" $arm_platform"; fi
+    fi
+    for platform in $platforms; do
+        assets/build-for.sh "$platform" --help >/dev/null || is_ready=false
+    done
+    if [ -n "$missing" ]; then fail "Tools are missing. On Debian or Ubuntu, run: sudo apt install$missing"; fi
+    "$is_ready"
 }
 
 # Copies the README with its examples, the manual and the licences, into a folder.
@@ -35,7 +87,7 @@ collect_licenses() {
 
 # Writes the man pages and the shell completions into a folder.
 write_shell_files() {
-    if [ "$host" = "$system" ]; then "$built" shell-files "$1"; else cargo run --locked -- shell-files "$1"; fi
+    if [ "$host" = "$system" ]; then $emulator "$built" shell-files "$1"; else cargo run --locked -- shell-files "$1"; fi
 }
 
 # Packs the content of a folder into FOLDER.zip.
@@ -50,9 +102,9 @@ zip_folder() {
 # The packed program must run, and find its web version.
 try_program() {
     local log=$out/web.log server
-    "$1" sim dual-board >/dev/null
+    $emulator "$1" sim dual-board >/dev/null
     : >"$log"
-    "$1" web --listen 127.0.0.1:0 >"$log" &
+    $emulator "$1" web --listen 127.0.0.1:0 >"$log" &
     server=$!
     until [ -s "$log" ]; do
         kill -0 "$server" 2>/dev/null || fail "$1 does not serve the web version."
@@ -68,10 +120,16 @@ try_program() {
 build() {
     case $host/$system in
     linux/linux)
-        # jemalloc does not start with larger pages than it was built for, and a Raspberry Pi 5 has 16 kB.
-        if [ "$(uname -m)" = aarch64 ]; then export JEMALLOC_SYS_WITH_LG_PAGE=14; fi
-        cargo build --profile dist --features jemalloc --locked
-        built=$target/dist/twinboard
+        # jemalloc does not start with larger pages than it was built for, and a Raspberry Pi 5 has 2^14 bytes.
+        if [ "$architecture" = arm64 ]; then export JEMALLOC_SYS_WITH_LG_PAGE=14; fi
+        if [ -n "$cross" ]; then
+            CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=${cross}gcc \
+                assets/build-for.sh "$arm_platform" --profile dist --features jemalloc --bin twinboard
+            built=$target/$arm_platform/dist/twinboard
+        else
+            cargo build --profile dist --features jemalloc --locked
+            built=$target/dist/twinboard
+        fi
         ;;
     macos/macos)
         cargo build --profile dist --locked
@@ -93,14 +151,13 @@ build() {
 }
 
 package_linux() {
-    local architecture name root program glibc
-    architecture=$(dpkg --print-architecture)
+    local name root program glibc
     name=twinboard_${version}_$architecture
     rm -rf "${out:?}"/{"$name",twinboard,from-package}
     root=$out/$name
     program=$root/usr/lib/twinboard
     install -D "$built" "$program/twinboard"
-    strip --strip-debug "$program/twinboard"
+    "${cross}strip" --strip-debug "$program/twinboard"
     # `twinboard web` looks for the page beside the program.
     install -D -m 644 -t "$program/page" "$target"/page/*
     mkdir "$root/usr/bin"
@@ -122,15 +179,17 @@ package_linux() {
     install -D -m 644 "$out/twinboard/completions/twinboard.bash" "$root/usr/share/bash-completion/completions/twinboard"
     install -D -m 644 -t "$root/usr/share/fish/vendor_completions.d" "$out/twinboard/completions/twinboard.fish"
     install -D -m 644 -t "$root/usr/share/zsh/vendor-completions" "$out/twinboard/completions/_twinboard"
-    glibc=$(objdump -p "$built" | sed -n 's/.*GLIBC_\([0-9.]\+\)$/\1/p' | sort -V | tail -n 1)
+    glibc=$("${cross}objdump" -p "$built" | sed -n 's/.*GLIBC_\([0-9.]\+\)$/\1/p' | sort -V | tail -n 1)
     mkdir "$root/DEBIAN"
+    # The libraries of the desktop are only recommended, because the program loads them when it opens a window.
     cat >"$root/DEBIAN/control" <<END
 Package: twinboard
 Version: $version
 Architecture: $architecture
 Maintainer: The Twinboard authors <twinboard@localhost>
-Depends: libc6 (>= $glibc), libgcc-s1, libegl1, libgl1, libx11-xcb1, libxcursor1, libxi6, libxkbcommon-x11-0
-Recommends: libfontconfig1, libwayland-egl1, xdg-desktop-portal | zenity
+Depends: libc6 (>= $glibc), libgcc-s1
+Recommends: libegl1, libgl1, libx11-xcb1, libxcursor1, libxi6, libxkbcommon-x11-0,
+ libfontconfig1, libwayland-egl1, xdg-desktop-portal | zenity
 Suggests: mosquitto, mosquitto-clients
 Section: net
 Priority: optional
@@ -144,6 +203,10 @@ END
     try_program "$out/from-package/usr/bin/twinboard"
     try_program "$out/twinboard/twinboard"
     ls -l "$out/$name.deb" "$out/$name.tar.gz"
+    echo "The program needs the C library glibc $glibc or later."
+    if [ "$architecture" = arm64 ] && ! runs_on_pi_os_12 "$glibc"; then
+        echo "warning: it does not run on Raspberry Pi OS 12, which has $pi_glibc." >&2
+    fi
 }
 
 package_macos() {
@@ -189,20 +252,28 @@ MINGW* | MSYS*) host=windows ;;
 *) host=linux ;;
 esac
 system=$host
+architecture=$(dpkg --print-architecture 2>/dev/null || true)
 case ${1:-} in
 --linux | --macos | --windows) system=${1#--} && shift ;;
--*) fail "usage: assets/package.sh [--linux | --macos | --windows] [PROGRAM]" ;;
+--raspberry-pi)
+    if [ "$host" != linux ]; then fail "The program for a Raspberry Pi can be built only on Linux."; fi
+    if [ "$architecture" != arm64 ]; then
+        architecture=arm64
+        cross=aarch64-linux-gnu-
+        emulator="qemu-aarch64 -L /usr/aarch64-linux-gnu"
+    fi
+    shift
+    ;;
+-*) fail "usage: assets/package.sh [--linux | --raspberry-pi | --macos | --windows] [PROGRAM]" ;;
 esac
-if [ "$system" != linux ] && ! command -v zip >/dev/null && ! command -v 7z >/dev/null; then
-    fail "This needs zip or 7z."
-fi
-if [ "$host/$system" = linux/windows ] && ! command -v x86_64-w64-mingw32-gcc >/dev/null; then
-    fail "MinGW is missing. Run: sudo apt install gcc-mingw-w64-x86-64-posix"
-fi
+built=${1:-}
 
-# First, because it fails at once where Rust cannot build for the web.
+check_tools
+if [ "$system/$architecture" = linux/arm64 ] && [ -z "$built" ] && ! runs_on_pi_os_12 "$(compilers_glibc)"; then
+    echo "warning: this computer builds for glibc $(compilers_glibc), but Raspberry Pi OS 12 has $pi_glibc." \
+        "For that system, build on Debian 12 or Ubuntu 22.04, for example in a container." >&2
+fi
 assets/web.sh
 collect_licenses
-built=${1:-}
 if [ -z "$built" ]; then build; fi
 "package_$system"
