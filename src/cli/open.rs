@@ -96,7 +96,8 @@ pub(crate) fn open(
     introduce(folder, &system);
     let path =
         Owner::of(folder).filter(|_| !folder.is_draft()).and_then(|owner| owner.system_path());
-    let offered_data = path.and_then(|path| root.perhaps_moved(&system, &path, &data));
+    let offered_data =
+        path.and_then(|path| root.perhaps_moved(&system, &path, &data, &args.engine));
     prepare_state(&data, folder, running_draft.as_deref(), args.fresh, now)?;
     if !folder.is_draft() {
         SavedFiles::note(&data, folder);

@@ -112,9 +112,9 @@ pub(super) fn with_present_state(data: &Data) -> Option<PathBuf> {
 }
 
 /// Whether a draft reaches further than the files with which it began. One that cannot run does not.
-pub(super) fn reaches_out(draft: &Draft) -> bool {
+pub(super) fn reaches_out(draft: &Draft, engines: &[EngineOverride]) -> bool {
     let system = |folder: &Folder| {
-        System::build(&folder.name, folder.open(crate::run::spec::HOST).ok()?).ok()
+        System::build(&folder.name, folder.open_with(crate::run::spec::HOST, engines).ok()?).ok()
     };
     let before = draft.origin.folder().as_ref().and_then(system).unwrap_or_default();
     system(&draft.folder).is_some_and(|edited| edited.reaches_further_than(&before))

@@ -118,8 +118,8 @@ impl DataKeeper for Keeper {
         Some(&self.last_work.as_ref()?.scenario)
     }
 
-    fn reaches_out(&self, draft: &Draft) -> bool {
-        super::drafts::reaches_out(draft)
+    fn last_work_reaches_out(&self, draft: &Draft) -> bool {
+        self.last_work.as_ref().is_some_and(|work| super::drafts::reaches_out(draft, &work.engines))
     }
 
     fn note_work(&self) {

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::DataRoot;
 use super::owner::{Record, is_built_in};
+use crate::conf::EngineOverride;
 use crate::conf::paths::{name, parent};
 use crate::files::save::draft::Draft;
 use crate::system::System;
@@ -63,6 +64,7 @@ impl DataRoot {
         system: &System,
         path: &Path,
         own: &Data,
+        engines: &[EngineOverride],
     ) -> Option<Unassigned> {
         system.brokers().find(|(.., broker)| broker.uses_disk())?;
         let offer = own.folder().join(OFFER);
@@ -88,7 +90,8 @@ impl DataRoot {
         json::write(&offer, &old);
         let draft = super::drafts::with_present_state(&data);
         let stored = draft.as_deref().and_then(|path| Draft::read(path).ok());
-        let reaches_out = stored.as_ref().is_some_and(super::drafts::reaches_out);
+        let reaches_out =
+            stored.as_ref().is_some_and(|draft| super::drafts::reaches_out(draft, engines));
         Some(Unassigned {
             label: old.display().to_string(),
             state: data.state(),

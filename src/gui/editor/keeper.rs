@@ -16,8 +16,8 @@ pub(crate) trait DataKeeper: std::fmt::Debug + Send + Sync {
     /// The name or the path of another system that this start offers.
     fn last_work(&self) -> Option<&str>;
 
-    /// Whether a draft reaches further beyond the lab than the files with which it began.
-    fn reaches_out(&self, draft: &Draft) -> bool;
+    /// Whether the draft of the last work reaches further beyond the lab than its first files.
+    fn last_work_reaches_out(&self, draft: &Draft) -> bool;
 
     /// Notes that the last work was on this system.
     fn note_work(&self);

@@ -62,7 +62,7 @@ impl Offer {
             Some(draft) => format!(
                 "You last worked on an unsaved system: {}.{}",
                 draft.summary(),
-                warning_of_reach(keeper.reaches_out(&draft))
+                warning_of_reach(keeper.last_work_reaches_out(&draft))
             ),
             None => format!("You last worked on {}.", visible(scenario)),
         };
@@ -217,10 +217,15 @@ impl Lab {
         None
     }
 
-    /// Carries out *Use its data*.
+    /// Carries out *Use its data*. If that fails, the next start offers it again.
     pub(super) fn use_data(&mut self, data: Unassigned, frame: FrameContext<'_>) {
         match &data.draft {
-            Some(draft) => self.resume(draft, frame),
+            Some(draft) => {
+                self.resume(draft, frame);
+                if self.line.failure.is_some() {
+                    return;
+                }
+            }
             None => frame.outbox.send(Command::RestoreState { aside: data.state }),
         }
         if let Some(keeper) = self.editor.data_keeper() {

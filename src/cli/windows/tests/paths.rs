@@ -56,6 +56,19 @@ fn the_data_of_a_folder_that_was_copied_and_deleted_is_offered_until_that_is_ans
 }
 
 #[test]
+fn the_offer_of_data_warns_of_unsaved_work_that_connects_to_the_outside() {
+    let outside = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = outside.local_addr().expect("bound");
+    let mut user = play(&[New(LAB), start(LAB), click("2")]);
+    user.apply_text(
+        "all out 2",
+        &format!("all out 2\nconnection up\naddress {address}\ntopic x out"),
+    );
+    user.take_all(&[Quit, Copy { from: LAB, to: MINE }, Delete(LAB), start(MINE)]);
+    user.lab().app.expect(&["That work changes a connection to the outside"]);
+}
+
+#[test]
 fn folders_whose_parent_has_moved_unnoticed_are_each_offered_their_own_data() {
     let first = [New(LAB), New(MINE), start(LAB), click("2"), Quit];
     let mut user = play(&[&first[..], &[start(MINE), click("5"), Quit]].concat());
