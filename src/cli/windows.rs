@@ -31,7 +31,7 @@ use crate::cli::open::{Opened, Purpose, Scenario};
 use crate::conf::EngineOverride;
 use crate::files::folder::Folder;
 use crate::files::folder::transaction::real;
-use crate::files::save::draft::{Draft, Status};
+use crate::files::save::draft::Draft;
 use crate::files::save::in_place;
 use crate::gui::DataKeeper;
 use crate::report::jsonl::Header;
@@ -333,9 +333,7 @@ fn source(folder: Folder, host: &str, keeper: Option<&Keeper>) -> gui::Source {
         recent::add(&keeper.root.path, file.as_deref().unwrap_or(path));
     }
     let draft = keeper.map(|keeper| {
-        // Simulated time works on a copy of the draft to which the real brokers' data belongs.
-        if !keeper.is_live() && Draft::of(&folder).is_some_and(|draft| draft.status == Status::Live)
-        {
+        if Draft::of(&folder).is_some_and(|draft| !draft.status.is_writable(keeper.is_live())) {
             return keeper.new_draft();
         }
         let mut drafts = keeper.first.drafts().into_iter();

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::DataRoot;
 use super::owner::{Record, is_built_in};
-use crate::conf::paths::{name, parent};
+use crate::conf::paths::name;
 use crate::conf::{Engine, EngineOverride};
 use crate::files::save::draft::{Draft, Status};
 use crate::world::live::data::{Data, json};
@@ -57,7 +57,7 @@ impl DataRoot {
         }
         if let Some(record) = Record::read(data)
             && record.system_path().exists()
-            && parent(data.folder()) != self.unassigned_folder()
+            && !self.is_set_aside(data)
         {
             return Some(record.system_path().display().to_string());
         }

@@ -154,6 +154,10 @@ impl DataRoot {
         self.path.join("_unassigned")
     }
 
+    fn is_set_aside(&self, data: &Data) -> bool {
+        data.folder().parent() == Some(&self.unassigned_folder())
+    }
+
     /// The data folder in which a draft is kept; `None` for other files, and for a draft elsewhere.
     fn data_around_draft(&self, folder: &Folder) -> Option<Data> {
         if !folder.is_draft() {

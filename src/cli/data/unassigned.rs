@@ -43,12 +43,13 @@ impl DataRoot {
 
     fn label_if_unassigned(&self, data: &Data) -> Option<String> {
         let name = name(data.folder());
-        let is_set_aside = parent(data.folder()) == self.unassigned_folder();
         if is_built_in(name) {
             return None;
         }
         match Record::read(data).map(|record| record.system_path()) {
-            Some(path) if is_set_aside => Some(format!("the earlier {}", path.display())),
+            Some(path) if self.is_set_aside(data) => {
+                Some(format!("the earlier {}", path.display()))
+            }
             Some(path) if !path.exists() => Some(path.display().to_string()),
             // A new system is opened by its draft.
             None if data.drafts().is_empty() => Some(name.to_owned()),
@@ -74,8 +75,7 @@ impl DataRoot {
         let fitting = known.filter(|(old, data)| {
             let mut boards =
                 system.brokers().filter(|(_, host, broker)| broker.uses_disk() && !host.spare);
-            let is_set_aside = parent(data.folder()) == self.unassigned_folder();
-            let has_vanished = !old.exists() || (is_set_aside && old != path);
+            let has_vanished = !old.exists() || (self.is_set_aside(data) && old != path);
             has_vanished
                 && offered.as_ref().is_none_or(|offered| offered == old)
                 && data.has_state()

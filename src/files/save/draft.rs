@@ -42,6 +42,14 @@ pub(crate) enum Status {
     PutAway,
 }
 
+impl Status {
+    /// Whether a live or a simulated world may write to the draft. Simulated time works on a copy
+    /// of the draft to which the real brokers' data belongs.
+    pub(crate) fn is_writable(self, is_world_live: bool) -> bool {
+        is_world_live || self != Self::Live
+    }
+}
+
 /// The content of [`ORIGIN_FILE`].
 #[derive(Serialize, Deserialize)]
 struct OriginFile {

@@ -73,7 +73,7 @@ impl Drafts {
 }
 
 /// What the user knows an unsaved system by.
-pub(crate) fn label(folder: &Folder, time: &str) -> String {
+fn label(folder: &Folder, time: &str) -> String {
     let scenario = folder.scenario().parse::<toml::Table>().unwrap_or_default();
     let boards = scenario.get("board").and_then(toml::Value::as_array).into_iter().flatten();
     let boards = crate::files::discover::listed(

@@ -70,10 +70,7 @@ fn draft_label(scenarios: &Scenarios, path: &str) -> Option<String> {
     }
     let time = draft_time(path.as_ref())?;
     let folder = (scenarios.read)(path).ok()?;
-    Some(match Draft::of(&folder) {
-        Some(draft) => drafts::label_with_edits(&draft, &time),
-        None => drafts::label(&folder, &time),
-    })
+    Some(drafts::label_with_edits(&Draft::of(&folder)?, &time))
 }
 
 /// The path of a folder, and how it is opened, if its files have no mistakes.

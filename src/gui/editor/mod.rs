@@ -269,7 +269,7 @@ impl SystemEditor {
         if let Some(Editor { files, .. }) = &mut self.editor
             && let Some(keeper) = &files.keeper
             && let Some(found) = keeper.found_draft()
-            && (keeper.is_live() || found.draft.status != Status::Live)
+            && found.draft.status.is_writable(keeper.is_live())
             && found.path.exists()
         {
             let draft = Draft { status: Status::PutAway, ..found.draft.clone() };

@@ -116,8 +116,7 @@ impl Files {
         let system = system.or_else(|_| source.system())?;
         let copy_for = if self.has_unsaved_work() { self.put_draft_away() } else { None };
         let path = path.to_owned();
-        // Simulated time works on a copy of the draft to which the real brokers' data belongs.
-        let goes_on_in_it = can_run && (self.is_live() || draft.status != Status::Live);
+        let goes_on_in_it = can_run && draft.status.is_writable(self.is_live());
         let next =
             if goes_on_in_it { self.return_to_draft(path) } else { NextState::CopyOfDraft(path) };
         self.source.folder = source.folder;
