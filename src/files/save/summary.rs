@@ -47,8 +47,8 @@ fn changed_parts(old: &Table, new: &Table, lists: &[&str]) -> Vec<String> {
     let Some((list, inner_lists)) = lists.split_first() else { return Vec::new() };
     let mut old_parts = parts(old, list);
     let mut edits = Vec::new();
-    for (name, part) in parts(new, list) {
-        let Some(before) = old_parts.remove(&name) else {
+    for (id, (name, part)) in parts(new, list) {
+        let Some((old_name, before)) = old_parts.remove(&id) else {
             edits.push(format!("{name} is added"));
             continue;
         };
@@ -58,29 +58,34 @@ fn changed_parts(old: &Table, new: &Table, lists: &[&str]) -> Vec<String> {
             edits.push(format!("{name} is replaced by your program"));
             continue;
         }
+        if old_name != name {
+            keys.remove("title");
+            edits.push(format!("{old_name} is renamed to {name}"));
+        }
         edits.extend(changed_parts(before, part, inner_lists));
         if !keys.is_empty() {
             edits.push(format!("{name} has changed its {}", joined(keys, "and")));
         }
     }
-    edits.extend(old_parts.keys().map(|name| format!("{name} is removed")));
+    edits.extend(old_parts.values().map(|(name, _)| format!("{name} is removed")));
     edits
 }
 
-/// The tables of a list, by the names that the user knows. A display's copy of a sensor follows
-/// that sensor, and is no part of its own.
-fn parts<'a>(table: &'a Table, list: &str) -> BTreeMap<String, &'a Table> {
+/// The tables of a list by their key `name`, each with the name that the user knows. A display's
+/// copy of a sensor follows that sensor, and is no part of its own.
+fn parts<'a>(table: &'a Table, list: &str) -> BTreeMap<String, (String, &'a Table)> {
     let all = table.get(list).and_then(Value::as_array).into_iter().flatten();
     let mut parts = BTreeMap::new();
     for part in all.filter_map(Value::as_table) {
         let title = if list == "board" { part.get("title") } else { None };
-        let Some(name) = title.or(part.get("name")) else { continue };
+        let Some(id) = part.get("name") else { continue };
+        let name = title.unwrap_or(id);
         let name =
             shortened(&name.as_str().map_or_else(|| name.to_string(), str::to_owned), MAX_LINE);
         if list != "sensors" {
-            parts.insert(name, part);
+            parts.insert(id.to_string(), (name, part));
         } else if !part.contains_key("of") || part.contains_key("topic") {
-            parts.insert(format!("the sensor \"{name}\""), part);
+            parts.insert(id.to_string(), (format!("the sensor \"{name}\""), part));
         }
     }
     parts
@@ -122,7 +127,7 @@ mod tests {
 
     #[test]
     fn edits_are_named_without_comments_and_secrets() {
-        let board = |title: &str| format!("[[board]]\ntitle = '{title}'\n");
+        let board = |name: &str| format!("[[board]]\nname = '{name}'\n");
         let program = |keys: &str| format!("{}[[board.program]]\nname = 'p'\n{keys}", board("Hut"));
         let door = &program("sensors = [{ name = 'door' }]");
         for (file, old, new, expected) in [
@@ -154,6 +159,12 @@ mod tests {
             ),
             (SCENARIO_FILE, door, &program("kind = 'command'"), "p is replaced by your program"),
             (SCENARIO_FILE, &board("Hut"), &board("Garden"), "Garden is added; Hut is removed"),
+            (
+                SCENARIO_FILE,
+                &board("Hut"),
+                &(board("Hut") + "title = 'Shed'"),
+                "Hut is renamed to Shed",
+            ),
         ] {
             let [old, new] = [old, new].map(|text| [(file.to_owned(), text.to_owned())].into());
             assert_eq!(of_edits(&old, &new), expected);
