@@ -21,7 +21,7 @@ const MAX_CAUSES: usize = 20;
 const MAX_REASONS: usize = 5;
 /// Fewer takeovers are not reported: a client that has not noticed the end of its connection takes
 /// it over once.
-const MIN_TAKEOVERS: u64 = 3;
+pub(super) const MIN_TAKEOVERS: u64 = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Cause {
@@ -163,8 +163,8 @@ pub(crate) struct Diagnosis {
     pub session: SessionKey,
     pub what: String,
     pub fix: Option<&'static str>,
-    /// Whether only an earlier process of a program has caused it. The user may have corrected the
-    /// program since.
+    /// Whether it is over: the takeovers have ended, or only an earlier process of a program has
+    /// caused it, which the user may have corrected since.
     pub is_outdated: bool,
 }
 
@@ -240,10 +240,10 @@ impl Causes {
         }
     }
 
-    /// Marks what this client has caused so far as outdated, until it happens again.
-    pub(super) fn outdate(&mut self, session: &SessionKey) {
-        let of_client = self.found.iter_mut().filter(|((_, owner), _)| owner == session);
-        for found in of_client.flat_map(|(_, found)| found) {
+    /// Marks some causes as outdated, until they happen again.
+    pub(super) fn outdate(&mut self, is_over: impl Fn(Cause, &SessionKey) -> bool) {
+        let over = self.found.iter_mut().filter(|((cause, session), _)| is_over(*cause, session));
+        for found in over.flat_map(|(_, found)| found) {
             found.is_outdated = true;
         }
     }
@@ -396,6 +396,11 @@ impl Cause {
                 | Self::PacketLimit
                 | Self::Rumqttd(RumqttdLimit::Connect)
         )
+    }
+
+    /// Whether it says that two clients have one client id.
+    pub(crate) fn is_twin(self) -> bool {
+        matches!(self, Self::SameId | Self::IdOfBuiltIn)
     }
 
     /// How often it must happen to be reported.

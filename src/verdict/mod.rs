@@ -36,7 +36,7 @@ use serde::{Deserialize, Serialize};
 
 pub use breach::Breach;
 pub(crate) use causes::{Cause, Diagnosis};
-pub(crate) use clients::{Client, TWIN_RETURNS_WITHIN};
+pub(crate) use clients::Client;
 pub use protocol::UnfinishedMessage;
 pub use retained::{RetainedTopics, disagreements, stale_retained};
 pub(crate) use tracker::{Subscriptions, TrackedConnection, Tracker, Transition};

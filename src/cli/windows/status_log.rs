@@ -26,8 +26,8 @@ impl StatusLog {
         let takeovers = snapshot.takeovers(program);
         let connection = match takeovers {
             Some(cause) => Some(format!(
-                "keeps losing its connection to {}: another client seems to use the client id `{}`. \
-                 End that one, or give one of them another client id",
+                "keeps losing its connection to {}: either that broker keeps restarting, or another \
+                 client uses the client id `{}` and must get its own",
                 self.address,
                 visible(cause.session.client.as_str())
             )),

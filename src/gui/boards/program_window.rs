@@ -257,7 +257,7 @@ pub(super) fn notes(window: &ProgramWindow<'_>) -> Vec<(String, Level)> {
     let mut notes = Vec::new();
     if let Some(cause) = window.cx.takeovers(window.program) {
         let id = crate::text::visible(cause.session.client.as_str());
-        notes.push((format!("The client id {id} is in use elsewhere"), Level::Warn));
+        notes.push((format!("The client id {id} may be in use elsewhere"), Level::Warn));
     }
     if let ConnectionState::Offline { reason, .. } = &state.connection {
         let reason = window.broker_trouble().unwrap_or(reason);

@@ -100,7 +100,7 @@ fn a_client_id_of_the_real_system_is_named() {
     let scenario = files.files.get_mut("scenario.toml").expect("a file");
     *scenario = scenario.replace("global_display_watcher", "global_display");
     let mut lab = LiveLab::start(&files);
-    lab.wait_until(|lab| lab.app.shows("The client id global_display is in use elsewhere"));
+    lab.wait_until(|lab| lab.app.shows("The client id global_display may be in use elsewhere"));
 }
 
 #[test]

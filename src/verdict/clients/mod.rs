@@ -20,14 +20,13 @@ mod subscribing;
 mod takeovers;
 #[cfg(test)]
 mod tests;
-mod unseen_twin;
+mod twins;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
 pub(crate) use self::client::Client;
-pub(crate) use self::unseen_twin::TWIN_RETURNS_WITHIN;
 
 use self::client::first_subscriptions;
 use self::presence::RetainedWills;
@@ -36,7 +35,7 @@ use self::restoring::Restoring;
 use self::retaining::{RetainedTable, Retaining};
 use self::subscribing::Subscribing;
 use self::takeovers::{Takeover, Takeovers};
-use self::unseen_twin::UnseenTwins;
+use self::twins::Twins;
 use super::LOST_AFTER;
 use super::causes::{Cause, Causes};
 use super::tracker::{SessionKey, TrackedConnection, Tracker, Transition, granted};
@@ -71,7 +70,7 @@ pub(crate) struct Clients {
     retained: RetainedTable,
     wills: RetainedWills,
     takeovers: Takeovers,
-    twins: UnseenTwins,
+    pub(super) twins: Twins,
     /// When each broker was last stopped or started.
     restarts: BTreeMap<Endpoint, Duration>,
     cables: CableFaults,
@@ -178,9 +177,9 @@ impl Clients {
         self.all.values().map(|followed| &followed.client)
     }
 
-    /// Whether a mistake may still appear without another packet.
+    /// Whether a mistake may still appear or end without another packet.
     pub(crate) fn is_waiting(&self, now: Duration) -> bool {
-        self.last_packet.is_some_and(|at| now < at + LOST_AFTER)
+        self.last_packet.is_some_and(|at| now < at + LOST_AFTER) || self.twins.has_any(now)
     }
 
     /// A new connection has the client id of an open one.
@@ -334,6 +333,7 @@ impl Clients {
             broker.as_board().is_none_or(|board| !system.without_persistence.contains(board));
         self.retained.restart(&broker, has_persistence);
         self.wills.restart(&broker);
+        self.twins.broker_ended(&broker);
         if self.iter().any(|client| client.session.broker == broker) {
             self.restarts.insert(broker, at);
         }
@@ -348,7 +348,7 @@ impl Clients {
             }
             followed.client.has_started_clean = false;
             followed.restoring.started();
-            causes.outdate(&followed.client.session);
+            causes.outdate(|_, session| *session == followed.client.session);
         }
     }
 
@@ -550,6 +550,7 @@ impl Clients {
     /// Adds the mistakes that a later packet may still take back.
     pub(super) fn add_open(&self, now: Duration, system: &SystemFacts, causes: &mut Causes) {
         self.takeovers.add_open(causes);
+        causes.outdate(|cause, session| cause.is_twin() && !self.twins.has_twin(session, now));
         presence::add_abandoned(&self.iter(), causes);
         for followed in self.all.values().filter(|followed| !self.is_disturbed(&followed.client)) {
             followed.publishing.add_open(&followed.client, now, causes);

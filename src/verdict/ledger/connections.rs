@@ -236,6 +236,7 @@ impl Ledger {
         if let Some(old) = old.map(|old| Arc::clone(&old.ends))
             && (old.cable != connection.cable || self.system.is_users_client(connection))
         {
+            self.clients.twins.taken_over(self.now, key, &old);
             self.clients.take_over(
                 key,
                 &old,

@@ -236,7 +236,7 @@ fn a_program_says_why_it_cannot_connect() {
         let [one, _] = save(root.path(), true);
         let other = tempfile::tempdir().expect("a folder");
         let [stranger, _] = save(other.path(), true);
-        let _broker = one.broker();
+        let broker = one.broker();
         stranger.program("card1_monitor").logs("localhost:2883: the certificate of the other side");
 
         let certificate = |machine: &Machine| machine.folder.join("programs/ca.crt");
@@ -262,7 +262,9 @@ fn a_program_says_why_it_cannot_connect() {
         }
         drop(wrong_password);
         let twins = [&one, &stranger].map(|machine| machine.program("card1_monitor"));
-        twins[0].logs("another client seems to use the client id `card1_monitor`");
+        twins[0].logs("another client uses the client id `card1_monitor`");
+        drop(broker);
+        twins[0].logs("is not connected to localhost:2883: connection refused");
     });
 }
 

@@ -193,8 +193,11 @@ impl Verdict {
     fn of_takeovers(snapshot: &Snapshot) -> Option<Self> {
         let cause = remote::programs(snapshot).find_map(|program| snapshot.takeovers(program))?;
         let id = visible(shortened(cause.session.client.as_str(), MAX_NAME));
-        let verdict =
-            Self::new(Level::Warn, format!("The client id {id} is in use elsewhere"), "Id in use");
+        let verdict = Self::new(
+            Level::Warn,
+            format!("The client id {id} may be in use elsewhere"),
+            "Id in use?",
+        );
         Some(verdict.leading_to(Evidence::Breach(cause.to_string(), None)))
     }
 
