@@ -49,8 +49,7 @@ pub struct Trace {
 impl Trace {
     /// Adds an event that happened at `at`, a time since 1970.
     pub fn add(&mut self, at: Duration, event: Event) -> Arc<Entry> {
-        self.number += 1;
-        let entry = Arc::new(Entry { number: self.number, at, event });
+        let entry = self.numbered(at, event);
         if !entry.event.is_detail() {
             if self.notable.len() == MAX_NOTABLE {
                 self.notable.pop_front();
@@ -58,6 +57,12 @@ impl Trace {
             self.notable.push_back(Arc::clone(&entry));
         }
         entry
+    }
+
+    /// Makes the next entry, and does not keep it.
+    pub(crate) fn numbered(&mut self, at: Duration, event: Event) -> Arc<Entry> {
+        self.number += 1;
+        Arc::new(Entry { number: self.number, at, event })
     }
 
     /// The number of the newest entry; 0 if there is none.

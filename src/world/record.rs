@@ -55,9 +55,20 @@ fn durable_boards(snapshot: &Snapshot) -> BTreeSet<&HostName> {
     durable.map(|(host, _)| &host.name).collect()
 }
 
+/// How much a world remembers. The handler of its entries gets all of them in both cases.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Memory {
+    #[default]
+    History,
+    /// Only the present states and connections, so that it can run for months on a small machine.
+    /// Its snapshots have no entries, and their verdict means nothing.
+    Present,
+}
+
 /// The trace of a world, and all that is derived from it.
 #[derive(Debug, Clone, Default)]
 pub(super) struct WorldRecord {
+    pub(super) memory: Memory,
     /// Only the last entries.
     pub(super) trace: Trace,
     pub(super) trace_builder: TraceBuilder,
@@ -117,6 +128,11 @@ impl WorldRecord {
             _ => {}
         }
         self.membership.record(&event);
+        if self.memory == Memory::Present {
+            let entry = self.trace.numbered(at, event);
+            self.ledger.follow_connections(&entry);
+            return entry;
+        }
         let entry = self.trace.add(at, event);
         self.ledger.record(&entry);
         self.history.record(&entry, &self.ledger);

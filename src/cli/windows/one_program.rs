@@ -1,8 +1,8 @@
 //! `twinboard --program NAME`: runs one program of a scenario against a broker that runs elsewhere,
 //! so that a scenario can be spread over real machines.
 //!
-//! With a display, the program has its window. Without one, it has a `status_log`.
-//! In both cases, `sensor_pipe` connects its sensors to standard input and output.
+//! With a display, the program has its window. Without one, it has a `status_log`, and keeps no
+//! history. In both cases, `sensor_pipe` connects its sensors to standard input and output.
 
 use std::io::{self, IsTerminal};
 use std::process::ExitCode;
@@ -25,7 +25,7 @@ use crate::system::{NodeName, System};
 use crate::trace::{Entry, names};
 use crate::world::RunningWorld;
 use crate::world::live::data::Data;
-use crate::world::live::{self, Options};
+use crate::world::live::{self, LabOptions, Memory, Options};
 
 pub(super) fn run(args: &Windows, name: &NodeName, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     match gui::display_available() {
@@ -63,8 +63,8 @@ fn with_window(args: &Windows, name: &NodeName, offset: UtcOffset) -> anyhow::Re
         ..gui::Options::default()
     };
     let (changed, ready) = repaint_callbacks();
-    let start =
-        Start { args, system, data, offset, changed, reads_input: !io::stdin().is_terminal() };
+    let reads_input = !io::stdin().is_terminal();
+    let start = Start { args, system, data, offset, changed, reads_input, memory: Memory::History };
     start.run(|live| {
         let only = Some((name.clone(), window));
         let private = gui::PrivateOptions { only, data_keeper: None };
@@ -80,7 +80,8 @@ fn without_window(args: &Windows, name: &NodeName, offset: UtcOffset) -> anyhow:
     let (.., program) = system.programs().next().context("the program is missing")?;
     let address = crate::text::joined(system.remote_targets(program), "or");
     let changed = Box::new(|| {});
-    let start = Start { args, system, data, offset, changed, reads_input: !is_in_background() };
+    let reads_input = !is_in_background();
+    let start = Start { args, system, data, offset, changed, reads_input, memory: Memory::Present };
     start.run(|live| {
         errln!("There is no display, so {name} runs without a window until a signal ends it.");
         let mut log = StatusLog::new(address);
@@ -142,6 +143,7 @@ struct Start<'a> {
     changed: Box<dyn Fn() + Send>,
     /// Whether lines on standard input set the sensors.
     reads_input: bool,
+    memory: Memory,
 }
 
 impl Start<'_> {
@@ -150,7 +152,7 @@ impl Start<'_> {
         self,
         wait: impl FnOnce(&RunningWorld) -> anyhow::Result<()>,
     ) -> anyhow::Result<ExitCode> {
-        let Self { args, system, data, offset, changed, reads_input } = self;
+        let Self { args, system, data, offset, changed, reads_input, memory } = self;
         let _lock = data.lock()?;
         let header = Header::new(&system.name, offset.whole_seconds());
         let trace = args.trace_files.open(&header, None, false)?;
@@ -172,7 +174,9 @@ impl Start<'_> {
             changed,
             entries: Some(Box::new(on_entry)),
         };
-        let live = live::start(system, options).context("the program cannot be started")?;
+        let lab = LabOptions { memory, ..LabOptions::default() };
+        let live =
+            live::start_with(lab, system, options).context("the program cannot be started")?;
         signals::on_stop(quit(&live.requests))?;
         let ended = pipe.start(live.requests.clone(), reads_input).and_then(|()| wait(&live));
         live.end();

@@ -84,7 +84,7 @@ use crate::mqtt::{ClientId, Topic};
 use crate::program;
 use crate::program::fence::is_fence;
 use crate::system::name::{CableName, NodeName};
-use crate::trace::fact::SystemFacts;
+use crate::trace::fact::{Fact, SystemFacts};
 use crate::trace::wall_clock::WallClock;
 use crate::trace::{BridgeFacts, Endpoint, Entry, EntryLog, Event};
 use crate::verdict::account::Account;
@@ -222,6 +222,21 @@ impl Ledger {
             }
             Event::AccessLists(lists) => self.brokers.set_access_lists(lists),
             _ => {}
+        }
+    }
+
+    /// Takes the place of [`Self::record`] where no verdict is needed. It follows only what tells
+    /// whether a client at an external broker has a twin, so the ledger does not grow.
+    pub(crate) fn follow_connections(&mut self, entry: &Arc<Entry>) {
+        self.advance_time(entry.at);
+        match entry.event.fact() {
+            Some(
+                fact @ (Fact::System(_) | Fact::Attempts { .. } | Fact::ClosedByClient { .. }),
+            ) => {
+                self.record_fact(fact, entry);
+            }
+            Some(_) => {}
+            None => self.clients.twins.record(entry, &self.system, &mut self.causes),
         }
     }
 

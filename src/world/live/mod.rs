@@ -37,6 +37,7 @@ mod waiting_counter;
 
 pub use self::broker::seed;
 pub(crate) use self::ports::PortChoice;
+pub(crate) use super::record::Memory;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -130,6 +131,7 @@ pub(crate) struct LabOptions {
     pub lock: Option<FolderLock>,
     pub start_notes: Vec<StartNote>,
     pub unassigned: Vec<Unassigned>,
+    pub memory: Memory,
 }
 
 impl Default for LabOptions {
@@ -144,6 +146,7 @@ impl Default for LabOptions {
             lock: None,
             start_notes: Vec::new(),
             unassigned: Vec::new(),
+            memory: Memory::History,
         }
     }
 }
@@ -322,6 +325,8 @@ impl World {
             cables: Arc::default(),
             switchboards: Arc::default(),
         };
+        let mut record = WorldRecord::default();
+        record.memory = lab.memory;
         let world = Self {
             system: Arc::default(),
             clock,
@@ -345,7 +350,7 @@ impl World {
             requests,
             report_sender,
             reports,
-            record: WorldRecord::default(),
+            record,
             judge_again: Duration::ZERO,
             waits_for_step: false,
             breaches: Vec::new(),
@@ -559,7 +564,9 @@ impl World {
         self.check_programs().await;
         self.check_tasks().await;
         let snapshot = self.snapshot().await;
-        self.last_states.update(&snapshot);
+        if self.record.memory == Memory::History {
+            self.last_states.update(&snapshot);
+        }
         self.snapshot_sender.put(snapshot);
     }
 }

@@ -350,6 +350,37 @@ fn a_machine_in_use_gets_its_files_back() {
 }
 
 #[test]
+#[ignore = "needs user namespaces and mosquitto"]
+fn a_change_costs_a_program_without_a_window_no_memory_and_no_write() {
+    in_own_network(|| {
+        let root = tempfile::tempdir().expect("a folder");
+        let [one, _] = save(root.path(), false);
+        let _broker = one.run("exec mosquitto -p 2883");
+        let mut card1 = one.program("card1_monitor");
+        card1.logs("is connected");
+        let status = format!("/proc/{}/smaps_rollup", card1.child.id());
+        let mut after_changes = |count: u32| {
+            for _ in 0..count / 2 {
+                card1.type_line(r#"{"sensor_1": false}"#);
+                card1.shows("x");
+                card1.type_line(r#"{"sensor_1": true}"#);
+                card1.shows("o");
+            }
+            let status = std::fs::read_to_string(&status).expect("it runs");
+            let mut words = status.split_whitespace().skip_while(|word| *word != "Anonymous:");
+            let kilobytes: u32 = words.nth(1).and_then(|word| word.parse().ok()).expect("a size");
+            let listing = one.run("find ../data -printf '%p %T@\\n'");
+            (kilobytes, listing.output.iter().collect::<Vec<_>>())
+        };
+        let (memory_before, files_before) = after_changes(500);
+        let (memory, files) = after_changes(3_000);
+        assert!(memory < memory_before + 1_000, "from {memory_before} kB to {memory} kB");
+        assert_eq!(files, files_before);
+        assert!(!files.is_empty());
+    });
+}
+
+#[test]
 fn an_unusable_display_leads_to_the_program_without_a_window() {
     let root = tempfile::tempdir().expect("a folder");
     let mut command = Command::new(env!("CARGO_BIN_EXE_twinboard"));
