@@ -5,6 +5,7 @@
 //! program reports all changes in its trace, also those that arrive over MQTT. A thread collects
 //! the changes that belong together, and then prints the states as one line of the same form.
 
+use std::io::{self, IsTerminal};
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
@@ -26,6 +27,8 @@ use crate::world::request::Request;
 const SAME_MESSAGE: Duration = Duration::from_millis(10);
 /// How long a program may take to set a sensor.
 const ANSWER_LIMIT: Duration = Duration::from_secs(5);
+/// How long a script may take to print the first value of each sensor.
+const FIRST_VALUES_LIMIT: Duration = Duration::from_secs(10);
 
 pub(super) struct SensorPipe {
     program: NodeName,
@@ -36,6 +39,8 @@ pub(super) struct SensorPipe {
     /// The sensors of the last input line that the program has not set yet. The next line is read
     /// only when none is left.
     pending: Vec<SensorName>,
+    /// The keys of the sensors for which the input has had no value yet.
+    unnamed: Vec<String>,
     line_number: u64,
     /// Whether somebody still reads the standard output.
     has_reader: bool,
@@ -55,12 +60,14 @@ impl SensorPipe {
             }
         };
         let lines = SensorLines::new(sensors);
+        let inputs = sensors.iter().filter(|sensor| sensor.needs_input());
         let pipe = Self {
             program,
             lines,
             entries,
             changed_at: None,
             pending: Vec::new(),
+            unnamed: inputs.map(|sensor| sensor.key_in_lines(sensors)).collect(),
             line_number: 0,
             has_reader: true,
         };
@@ -70,12 +77,16 @@ impl SensorPipe {
     /// Starts the thread, which ends when the handler from [`Self::new`] is dropped.
     pub(super) fn start(self, world: Sender<Request>, reads_input: bool) -> anyhow::Result<()> {
         let input = if reads_input { read_lines()? } else { never() };
+        let has_script = reads_input && !io::stdin().is_terminal();
         let thread = thread::Builder::new().name("sensors".to_owned());
-        thread.spawn(move || self.run(input, &world)).context("a thread cannot be started")?;
+        thread
+            .spawn(move || self.run(input, has_script, &world))
+            .context("a thread cannot be started")?;
         Ok(())
     }
 
-    fn run(mut self, mut input: Receiver<String>, world: &Sender<Request>) {
+    fn run(mut self, mut input: Receiver<String>, has_script: bool, world: &Sender<Request>) {
+        let first_values_due = if has_script { after(FIRST_VALUES_LIMIT) } else { never() };
         loop {
             let next_line = if self.pending.is_empty() { input.clone() } else { never() };
             let timeout = match self.changed_at {
@@ -91,9 +102,10 @@ impl SensorPipe {
                 recv(next_line) -> line => if let Ok(line) = line {
                     self.set_sensors(&line, world);
                 } else {
-                    errln!("The input has ended, so it no longer sets the sensors of {}.", self.program);
+                    self.end_input();
                     input = never();
                 },
+                recv(first_values_due) -> _ => self.warn_of_unnamed(),
                 recv(timeout) -> _ => {
                     if self.changed_at.is_none() {
                         self.pending.clear();
@@ -102,6 +114,25 @@ impl SensorPipe {
                     self.print_if_changed();
                 }
             }
+        }
+    }
+
+    fn end_input(&mut self) {
+        self.unnamed.clear();
+        if self.lines.has_own_sensors() {
+            errln!("The input has ended, so it no longer sets the sensors of {}.", self.program);
+        }
+    }
+
+    /// A script that prints only changes hides a pin that has failed before its start.
+    fn warn_of_unnamed(&self) {
+        if !self.unnamed.is_empty() {
+            errln!(
+                "warning: the input has no value for {} yet, so {} may show an old state. A script \
+                 must print each sensor at its start, and flush its lines.",
+                joined(&self.unnamed, "and"),
+                self.program
+            );
         }
     }
 
@@ -152,6 +183,7 @@ impl SensorPipe {
             Ok(request) => request,
             Err(why) => return self.refuse(&why),
         };
+        self.unnamed.retain(|key| !request.named.contains(key));
         if !request.foreign.is_empty() {
             self.refuse(&format!("only another board can set {}", joined(&request.foreign, "and")));
         }

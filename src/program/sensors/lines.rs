@@ -32,19 +32,24 @@ struct Entry {
 pub(crate) struct Request {
     /// The own sensors that do not have their value yet.
     pub changes: Vec<(SensorName, Value)>,
+    /// The keys of the own sensors for which it has a value, new or not.
+    pub named: Vec<String>,
     /// The keys of other boards' sensors, which the program cannot set.
     pub foreign: Vec<String>,
 }
 
 impl SensorLines {
     pub(crate) fn new(sensors: &[Sensor]) -> Self {
-        let entries = sensors.iter().map(|sensor| {
-            // Sensors on different topics can have the same key.
-            let is_unique = sensors.iter().filter(|other| other.key == sensor.key).count() == 1;
-            let key = if is_unique { sensor.key.clone() } else { sensor.name.to_string() };
-            Entry { sensor: sensor.clone(), key, value: Value::Null }
+        let entries = sensors.iter().map(|sensor| Entry {
+            sensor: sensor.clone(),
+            key: sensor.key_in_lines(sensors),
+            value: Value::Null,
         });
         Self(entries.collect())
+    }
+
+    pub(crate) fn has_own_sensors(&self) -> bool {
+        self.0.iter().any(|entry| entry.sensor.is_own())
     }
 
     /// Parses a line of the script. A line with a mistake sets nothing. Null leaves a sensor as it is.
@@ -78,6 +83,7 @@ impl SensorLines {
                 request.foreign.push(key);
                 continue;
             }
+            request.named.push(key.clone());
             match sensor.value_for(&wanted) {
                 Some(new) if is_same(&new, value) => {}
                 Some(new) => request.changes.push((sensor.name.clone(), new)),
@@ -154,6 +160,7 @@ mod tests {
         let line = r#"{"sensor_1": false, "sensor_2": null, "sensor_4": true, "sensor_5": "KO"}"#;
         let expected = Request {
             changes: vec![(5.into(), json!(false))],
+            named: vec!["sensor_4".to_owned(), "sensor_5".to_owned()],
             foreign: vec!["sensor_1".to_owned()],
         };
         assert_eq!(card2.read(line), Ok(expected));
@@ -196,7 +203,7 @@ mod tests {
             Some("open"),
         );
         assert_eq!(board.write(), r#"{"air": 21.5, "door": "open", "pump": null}"#);
-        assert_eq!(board.read(&board.write()), Ok(Request::default()));
+        assert_eq!(board.read(&board.write()).map(|request| request.changes), Ok(Vec::new()));
         assert_eq!(
             board.read(r#"{"air": 41}"#),
             Err("air must be a number from 0 to 40".to_owned())

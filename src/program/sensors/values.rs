@@ -23,6 +23,18 @@ impl Sensor {
         SensorState { of: self.of.clone(), needs_bridge: self.needs_bridge, ..unknown }
     }
 
+    /// Its key in the lines of a script. `all` are the sensors of its program, of which those on
+    /// different topics can have the same key.
+    pub(crate) fn key_in_lines(&self, all: &[Self]) -> String {
+        let is_unique = all.iter().filter(|other| other.key == self.key).count() == 1;
+        if is_unique { self.key.clone() } else { self.name.to_string() }
+    }
+
+    /// Whether it belongs to this program, and does not change by itself.
+    pub(crate) fn needs_input(&self) -> bool {
+        self.is_own() && self.every.is_none()
+    }
+
     /// Lets a window show a value.
     pub(crate) fn show(
         &self,

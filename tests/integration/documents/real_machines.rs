@@ -276,10 +276,12 @@ fn states_are_marked_while_their_source_is_frozen() {
         let root = tempfile::tempdir().expect("a folder");
         let [one, two] = save(root.path(), true);
         let brokers = [one.broker(), two.broker()];
-        let _card1 = one.program("card1_monitor");
+        let mut card1 = one.program("card1_monitor");
+        card1.type_line(r#"{"sensor_2": true}"#);
         let card2 = two.program("card2_monitor");
         let display = two.program("global_display");
         display.logs(HEALTHY);
+        card1.logs("the input has no value for sensor_1 and sensor_3 yet");
 
         brokers[0].signal(Signal::STOP);
         display.logs("sensors 1, 2, 3 may be out of date; sensors 4, 5, 6 up to date");
