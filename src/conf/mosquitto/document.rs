@@ -10,6 +10,7 @@ use super::line::Line;
 use super::options::{self, ConfOption, Section};
 use super::order::Sections;
 use super::origins::Origins;
+use crate::conf::advice::allow::ALLOW;
 use crate::conf::characters::MARK;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -92,6 +93,21 @@ impl Document {
 
     pub(crate) fn has(&self, name: &str) -> bool {
         self.all(name).next().is_some()
+    }
+
+    /// The numbers of the comment lines directly above a line, without those that are meant for
+    /// `twinboard check`.
+    pub(crate) fn comment_above(&self, number: usize) -> Vec<usize> {
+        let mut comment = Vec::new();
+        for above in (1..number).rev() {
+            let Some(text) = self.rows[above - 1].text.trim_start().strip_prefix('#') else {
+                break;
+            };
+            if !text.trim_start().starts_with(ALLOW) {
+                comment.push(above);
+            }
+        }
+        comment
     }
 
     /// Calls `change` for each line with an option, and applies the edits that it returns.

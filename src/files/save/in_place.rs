@@ -111,13 +111,20 @@ pub fn forget(path: &Path) {
 }
 
 /// For each line of a copy, the index of the line in the original that corresponds to it.
-fn places<T: Ord + std::hash::Hash>(original: &[T], copy: &[T]) -> Vec<Option<usize>> {
+fn places(original: &[&str], copy: &[&str]) -> Vec<Option<usize>> {
     let mut places = vec![None; copy.len()];
     for hunk in capture_diff_slices(Algorithm::Patience, copy, original) {
-        let in_copy = hunk.old_range();
-        let in_original = hunk.new_range();
+        let mut in_copy: Vec<_> = hunk.old_range().collect();
+        let mut in_original: Vec<_> = hunk.new_range().collect();
+        // A changed line may have gained or lost a comment.
+        if in_copy.len() != in_original.len() {
+            in_copy.retain(|at| !copy[*at].starts_with('#'));
+            in_original.retain(|at| !original[*at].starts_with('#'));
+        }
         if in_copy.len() == in_original.len() {
-            places[in_copy].iter_mut().zip(in_original).for_each(|(place, at)| *place = Some(at));
+            for (place, at) in in_copy.into_iter().zip(in_original) {
+                places[place] = Some(at);
+            }
         }
     }
     places
@@ -195,6 +202,14 @@ pub fn replace_text(file: &Path, old: &str, new: &str) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_changed_line_is_found_with_more_or_fewer_comments() {
+        let short = "persistence true\nlistener 1884 127.0.0.1\n";
+        let long = "persistence true\n# Open.\nlistener 1883\n";
+        assert_eq!(line_in_original(short, long, 3), 2);
+        assert_eq!(line_in_original(long, short, 2), 3);
+    }
 
     #[test]
     fn a_copy_has_all_files_and_keeps_comments() {

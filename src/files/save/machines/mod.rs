@@ -413,6 +413,28 @@ mod tests {
     }
 
     #[test]
+    fn a_changed_line_loses_the_comment_that_describes_the_lab() {
+        for (system, outdated) in [
+            ("dual-board", "127.0.0.1"),
+            ("dual-board", "its own file"),
+            ("counting", "only for clients on this machine"),
+        ] {
+            let mut folder = Folder::builtin(system).expect("a built-in scenario");
+            let conf = folder.files.get_mut("board1.conf").expect("a file");
+            assert!(conf.contains(outdated));
+            *conf = conf.replace("\nlistener", "\n# twinboard: allow open\nlistener");
+            *conf = conf.replace("\nallow_anonymous", "\n# Mine.\nallow_anonymous");
+            let conf = &folder.all_machine_files()["machines/board1/mosquitto.conf"];
+            assert!(!conf.contains(outdated), "{conf}");
+            for line in
+                ["# twinboard: allow open", "# Mine.", "can reach this port.\nlistener 1883"]
+            {
+                assert!(conf.contains(line), "{line}: {conf}");
+            }
+        }
+    }
+
+    #[test]
     fn only_brokers_on_one_machine_keep_their_own_stores() {
         for (second, is_shared) in [("two.local", false), ("one.local:1884", true)] {
             let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");

@@ -24,6 +24,17 @@ use crate::program::sensors::heartbeat;
 /// The default `persistence_file`, and the only one that Ubuntu's `AppArmor` profile allows.
 const STORE_FILE: &str = "mosquitto.db";
 
+/// If one of these lines changes, the comment above it is left out, because it describes the lab.
+const CHANGED_MEANING: [&str; 7] = [
+    "listener",
+    "port",
+    "bind_address",
+    "allow_anonymous",
+    "listener_allow_anonymous",
+    "address",
+    "persistence_file",
+];
+
 /// This comment replaces the password of a bridge whose real address and TLS are not known.
 const PASSWORD_REMOVED: &str =
     "# This bridge is a copy. Check its address and its TLS, then add `remote_password`.";
@@ -257,7 +268,7 @@ impl<'a> Writer<'a> {
         // A pasted copy of the lab does not say where its bridges with TLS really lead.
         let has_lost_tls = machine.text.contains(&format!("{LEFT_OUT}bridge_"));
         let mut bridge = String::new();
-        document.edit(|entry| match entry.name() {
+        let mut change = |entry: &Entry<'_>| match entry.name() {
             "listener" | "port" => self.listener_lines(machine, entry),
             "bind_address" if is_loopback(entry.text()) => {
                 Some(vec![format!("# Only in the lab: {}", entry.line.text)])
@@ -286,7 +297,19 @@ impl<'a> Writer<'a> {
                 Some(vec![entry.with_value(&self.security.path(&machine.board.name, entry.text()))])
             }
             _ => None,
-        });
+        };
+        let mut edits = BTreeMap::new();
+        for entry in document.entries() {
+            let Some(lines) = change(&entry) else { continue };
+            if CHANGED_MEANING.contains(&entry.name())
+                && !lines.iter().any(|line| line == entry.raw)
+            {
+                let comment = document.comment_above(entry.line.number);
+                edits.extend(comment.into_iter().map(|number| (number, Vec::new())));
+            }
+            edits.insert(entry.line.number, lines);
+        }
+        document.replace(edits);
         self.add_heartbeats(machine, &mut document);
         document.insert(0, first_lines);
         document.to_string()
@@ -364,6 +387,9 @@ impl<'a> Writer<'a> {
             _ => None,
         });
         let mut lines = vec![line];
+        if entry.line.words().skip(1).any(is_loopback) {
+            lines.insert(0, "# The whole network can reach this port.".to_owned());
+        }
         if machine.gets_tls {
             let [_, certificate, key] = self.security.tls_paths(&machine.board.name);
             lines.extend([format!("certfile {certificate}"), format!("keyfile {key}")]);
