@@ -35,6 +35,17 @@ impl Sensor {
         self.is_own() && self.every.is_none()
     }
 
+    /// Whether it has two values, of which one is OK.
+    pub(crate) fn is_binary(&self) -> bool {
+        match &self.values {
+            Values::Switch => true,
+            Values::List(values) => {
+                matches!(&values[..], [one, other] if self.is_ok(one) != self.is_ok(other))
+            }
+            Values::Range { .. } => false,
+        }
+    }
+
     /// Lets a window show a value.
     pub(crate) fn show(
         &self,

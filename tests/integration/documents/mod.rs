@@ -3,6 +3,8 @@
 #![cfg(target_os = "linux")]
 
 mod dual_board;
+mod machine;
+mod machine_scripts;
 mod real_machines;
 mod terminal;
 

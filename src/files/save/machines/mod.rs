@@ -11,11 +11,13 @@
 //!
 //! A broker that was opened from the user's own files has an `Original`. It gets those files back,
 //! with the user's changes. Each other broker can get passwords and TLS, and its machine also gets
-//! a scenario with the board's programs.
+//! a scenario with the board's programs, and scripts that install and run them.
 
 mod heartbeats;
+mod pins;
 mod programs;
 mod readme;
+mod scripts;
 mod writer;
 
 use std::cell::RefCell;
@@ -23,6 +25,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use self::pins::PinScript;
 use self::programs::{PROGRAMS, Systems};
 pub(crate) use self::readme::{README, is_earlier_readme};
 use self::readme::{Readme, Section};
@@ -276,6 +279,7 @@ impl Folder {
         let mut all = BTreeMap::new();
         let mut logins = String::new();
         let mut readme = Readme::default();
+        let mut taken_pins = BTreeMap::new();
         for (machine, mut files) in confs.iter().cloned() {
             let board = machine.board.name.as_str();
             let address = machine.main_address();
@@ -284,12 +288,24 @@ impl Folder {
                 logins += &format!("{address}\t{user}\t{password}\n");
             }
             let (programs, program_files) = systems.of_machine(machine).unwrap_or_default();
+            let names: Vec<_> = files.keys().cloned().collect();
+            let installation = writer.installation(machine, &files);
+            if let Some(installation) = &installation {
+                files.extend(installation.scripts(&names, !programs.is_empty()));
+            }
+            let taken = taken_pins.entry(address.host.clone()).or_default();
+            let saved =
+                machine.board.programs.iter().filter(|program| programs.contains(&program.name));
+            let pin_scripts: Vec<_> =
+                saved.filter_map(|program| PinScript::of(program, taken)).collect();
+            files.extend(pin_scripts.iter().map(|script| (script.path(), script.text())));
             readme.sections.push(Section {
                 board: board.to_owned(),
                 address,
-                files: files.keys().cloned().collect(),
-                installation: writer.installation(machine, &files),
+                files: names,
+                installation,
                 programs,
+                pin_scripts,
             });
             insert_below(&mut all, board, files);
             insert_below(&mut all, &format!("{board}/{PROGRAMS}"), program_files);
@@ -347,6 +363,8 @@ fn insert_below(all: &mut Files, folder: &str, files: Files) {
 mod tests {
     use super::*;
     use crate::files::localize::merge::WITHOUT_TEXT;
+
+    const INSTALLER: &str = "machines/board1/install-broker.sh";
 
     #[test]
     fn mosquitto_gets_no_text_protocol() {
@@ -445,12 +463,12 @@ mod tests {
                 files["machines/board1/mosquitto.conf"].contains("persistence_file"),
                 is_shared
             );
-            assert_eq!(files[README].contains("board1.db"), !is_shared);
+            assert_eq!(files[INSTALLER].contains("board1.db"), !is_shared);
         }
     }
 
     #[test]
-    fn a_store_with_the_default_name_gets_a_backup_and_a_way_back() {
+    fn a_store_with_the_default_name_gets_a_backup() {
         for (line, store) in [
             ("", "/var/lib/mosquitto/mosquitto.db"),
             ("persistence_file mosquitto.db", "/var/lib/mosquitto/mosquitto.db"),
@@ -460,13 +478,8 @@ mod tests {
             folder.set_machine("board1", "one.local").expect("a board");
             let conf = folder.files.get_mut("board1.conf").expect("a file");
             *conf = conf.replace("persistence_file board1.db", line);
-            let readme = &folder.machine_files()[README];
-            let backup = format!(
-                "sudo systemctl stop mosquitto &&\n\
-                 if sudo test -e {store}; then sudo cp -pf --backup=numbered {store} {store}; fi"
-            );
-            assert!(readme.contains(&backup), "{line}: {readme}");
-            assert!(readme.contains(&format!(" {store}; do\n")), "{line}: {readme}");
+            let script = &folder.machine_files()[INSTALLER];
+            assert!(script.contains(&format!("\nstore={store}\n")), "{line}: {script}");
         }
     }
 
@@ -477,13 +490,10 @@ mod tests {
         security.has_passwords = true;
         security.folder = "/opt/my {board}".to_owned();
         folder.secure(security).expect("secrets");
-        let readme = &folder.all_machine_files()[README];
-        for words in [
-            "mosquitto.conf /etc/mosquitto/mosquitto.conf",
-            "passwords '/opt/my board1/passwords'",
-            "AppArmor",
-        ] {
-            assert!(readme.contains(words), "{words}: {readme}");
-        }
+        let files = folder.all_machine_files();
+        let settings = "files=(mosquitto.conf passwords)\nfolder='/opt/my board1/'\n\
+                        config=/etc/mosquitto/mosquitto.conf\n";
+        assert!(files[INSTALLER].contains(settings), "{}", files[INSTALLER]);
+        assert!(files[README].contains("AppArmor"));
     }
 }

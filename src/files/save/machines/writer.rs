@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::readme::{DefaultStore, Installation};
+use super::scripts::{DefaultStore, Installation};
 use super::{Files, Machine, heartbeats};
 use crate::broker::{Address, is_loopback};
 use crate::conf::advice::bugs::{STALLED_BRIDGE, WIDE_WINDOW};
@@ -364,6 +364,7 @@ impl<'a> Writer<'a> {
     /// what a bridge needs in mosquitto.
     fn first_lines(&self, machine: &Machine<'_>, document: &Document) -> Vec<String> {
         let Board { name, title, .. } = &machine.board;
+        // `install-broker.sh` recognizes its own files by this title.
         let mut lines = vec![format!("# The broker of {title}, at {}.", machine.main_address())];
         if document.has("persistence") && !document.has("persistence_location") {
             let comment = "# The folder of Debian's package. Other systems may have another one.";
