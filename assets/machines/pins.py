@@ -11,8 +11,8 @@ import time
 from gpiozero import InputDevice  # type: ignore[import-untyped]
 
 # The pin of each sensor: its GPIO number, as `pinout` shows it, and not its place on the header.
-# Delete the line of a sensor that is not wired.
-PINS: dict[str, int] = {}
+# Write None for a sensor that is not wired: it keeps its stored state.
+PINS: dict[str, int | None] = {}
 
 # With True, a closed contact is OK, and an open contact or a broken wire is KO.
 CLOSED_IS_OK = True
@@ -46,14 +46,14 @@ class Sensor:
 
 
 def main() -> None:
-    sensors = {key: Sensor(number) for key, number in PINS.items()}
+    sensors = {key: Sensor(pin) for key, pin in PINS.items() if pin is not None}
     printed = None
     # This reads levels, and not edges: after one missed edge, a state would stay wrong.
     for reading in itertools.count(1):
         time.sleep(SECONDS_BETWEEN_READINGS)
         for sensor in sensors.values():
             sensor.update()
-        states = {key: sensor.is_ok for key, sensor in sensors.items()}
+        states = {key: sensors[key].is_ok if key in sensors else None for key in PINS}
         # The first line matters, too: a pin may have failed while nothing ran.
         if reading >= LEAD_FOR_CHANGE and states != printed:
             print(json.dumps(states), flush=True)

@@ -68,6 +68,8 @@ read_pins() {
 # The subshell that runs this function becomes the program.
 become_program() {
     local id=$BASHPID
+    # With this variable, it sends no heartbeat until the script has printed each sensor.
+    if [ -n "$script" ]; then export TWINBOARD_HAS_PIN_SCRIPT=1; fi
     exec "$twinboard" ./programs --program "$name" < <(read_pins "$id" </dev/null) > >(show_states)
 }
 

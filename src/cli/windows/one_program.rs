@@ -174,7 +174,8 @@ impl Start<'_> {
             changed,
             entries: Some(Box::new(on_entry)),
         };
-        let lab = LabOptions { memory, ..LabOptions::default() };
+        let withholds_heartbeats = pipe.withholds_heartbeats.clone();
+        let lab = LabOptions { memory, withholds_heartbeats, ..LabOptions::default() };
         let live =
             live::start_with(lab, system, options).context("the program cannot be started")?;
         signals::on_stop(quit(&live.requests))?;

@@ -7,6 +7,7 @@
 
 use std::io::{self, IsTerminal};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -29,6 +30,9 @@ const SAME_MESSAGE: Duration = Duration::from_millis(10);
 const ANSWER_LIMIT: Duration = Duration::from_secs(5);
 /// How long a script may take to print the first value of each sensor.
 const FIRST_VALUES_LIMIT: Duration = Duration::from_secs(10);
+/// The service of a real machine sets this variable if a script reads the pins. Any other input may
+/// be silent on purpose.
+const HAS_PIN_SCRIPT: &str = "TWINBOARD_HAS_PIN_SCRIPT";
 
 pub(super) struct SensorPipe {
     program: NodeName,
@@ -41,6 +45,8 @@ pub(super) struct SensorPipe {
     pending: Vec<SensorName>,
     /// The keys of the sensors for which the input has had no value yet.
     unnamed: Vec<String>,
+    /// Set until a script for the pins has printed all of them.
+    pub(super) withholds_heartbeats: Arc<AtomicBool>,
     line_number: u64,
     /// Whether somebody still reads the standard output.
     has_reader: bool,
@@ -60,14 +66,17 @@ impl SensorPipe {
             }
         };
         let lines = SensorLines::new(sensors);
-        let inputs = sensors.iter().filter(|sensor| sensor.needs_input());
+        let inputs = sensors.iter().filter(|sensor| sensor.fits_pin());
+        let unnamed: Vec<_> = inputs.map(|sensor| sensor.key_in_lines(sensors)).collect();
+        let awaits_pins = std::env::var_os(HAS_PIN_SCRIPT).is_some() && !unnamed.is_empty();
         let pipe = Self {
             program,
             lines,
             entries,
             changed_at: None,
             pending: Vec::new(),
-            unnamed: inputs.map(|sensor| sensor.key_in_lines(sensors)).collect(),
+            unnamed,
+            withholds_heartbeats: Arc::new(AtomicBool::new(awaits_pins)),
             line_number: 0,
             has_reader: true,
         };
@@ -127,9 +136,14 @@ impl SensorPipe {
     /// A script that prints only changes hides a pin that has failed before its start.
     fn warn_of_unnamed(&self) {
         if !self.unnamed.is_empty() {
+            let effect = if self.withholds_heartbeats.load(Ordering::Relaxed) {
+                "sends no heartbeat"
+            } else {
+                "may show an old state"
+            };
             errln!(
-                "warning: the input has no value for {} yet, so {} may show an old state. A script \
-                 must print each sensor at its start, and flush its lines.",
+                "warning: the input has no value for {} yet, so {} {effect}. A script must print \
+                 each sensor at its start, and flush its lines.",
                 joined(&self.unnamed, "and"),
                 self.program
             );
@@ -184,6 +198,9 @@ impl SensorPipe {
             Err(why) => return self.refuse(&why),
         };
         self.unnamed.retain(|key| !request.named.contains(key));
+        if self.unnamed.is_empty() {
+            self.withholds_heartbeats.store(false, Ordering::Relaxed);
+        }
         if !request.foreign.is_empty() {
             self.refuse(&format!("only another board can set {}", joined(&request.foreign, "and")));
         }

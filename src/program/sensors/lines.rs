@@ -32,7 +32,7 @@ struct Entry {
 pub(crate) struct Request {
     /// The own sensors that do not have their value yet.
     pub changes: Vec<(SensorName, Value)>,
-    /// The keys of the own sensors for which it has a value, new or not.
+    /// All its keys, also those whose value is null or not new.
     pub named: Vec<String>,
     /// The keys of other boards' sensors, which the program cannot set.
     pub foreign: Vec<String>,
@@ -76,6 +76,7 @@ impl SensorLines {
                     shortened(&key, MAX_QUOTED)
                 ));
             };
+            request.named.push(key.clone());
             if wanted.is_null() {
                 continue;
             }
@@ -83,7 +84,6 @@ impl SensorLines {
                 request.foreign.push(key);
                 continue;
             }
-            request.named.push(key.clone());
             match sensor.value_for(&wanted) {
                 Some(new) if is_same(&new, value) => {}
                 Some(new) => request.changes.push((sensor.name.clone(), new)),
@@ -160,7 +160,7 @@ mod tests {
         let line = r#"{"sensor_1": false, "sensor_2": null, "sensor_4": true, "sensor_5": "KO"}"#;
         let expected = Request {
             changes: vec![(5.into(), json!(false))],
-            named: vec!["sensor_4".to_owned(), "sensor_5".to_owned()],
+            named: [1, 2, 4, 5].map(|number| format!("sensor_{number}")).into(),
             foreign: vec!["sensor_1".to_owned()],
         };
         assert_eq!(card2.read(line), Ok(expected));

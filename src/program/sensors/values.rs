@@ -30,13 +30,12 @@ impl Sensor {
         if is_unique { self.key.clone() } else { self.name.to_string() }
     }
 
-    /// Whether it belongs to this program, and does not change by itself.
-    pub(crate) fn needs_input(&self) -> bool {
-        self.is_own() && self.every.is_none()
-    }
-
-    /// Whether it has two values, of which one is OK.
-    pub(crate) fn is_binary(&self) -> bool {
+    /// Whether a contact at a pin can stand for it: it belongs to this program, does not change by
+    /// itself, and has two values, of which one is OK.
+    pub(crate) fn fits_pin(&self) -> bool {
+        if !self.is_own() || self.every.is_some() {
+            return false;
+        }
         match &self.values {
             Values::Switch => true,
             Values::List(values) => {

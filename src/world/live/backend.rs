@@ -120,6 +120,7 @@ impl WorldBackend for World {
             nats_nodes,
             folder,
             has_one_client,
+            withholds_heartbeats: &self.withholds_heartbeats,
         };
         let Host { disk, nodes, .. } = &mut hosts[index.host];
         let node = system.node(index);

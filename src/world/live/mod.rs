@@ -43,6 +43,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::thread;
 use std::time::Duration;
 
@@ -132,6 +133,8 @@ pub(crate) struct LabOptions {
     pub start_notes: Vec<StartNote>,
     pub unassigned: Vec<Unassigned>,
     pub memory: Memory,
+    /// While this is set, the programs at external brokers send no heartbeats.
+    pub withholds_heartbeats: Arc<AtomicBool>,
 }
 
 impl Default for LabOptions {
@@ -147,6 +150,7 @@ impl Default for LabOptions {
             start_notes: Vec::new(),
             unassigned: Vec::new(),
             memory: Memory::History,
+            withholds_heartbeats: Arc::default(),
         }
     }
 }
@@ -245,6 +249,7 @@ struct WorldContext<'a> {
     nats_nodes: &'a BTreeMap<HostName, broker::NatsNode>,
     folder: &'a Path,
     has_one_client: bool,
+    withholds_heartbeats: &'a Arc<AtomicBool>,
 }
 
 /// All state of the live world. The other files of this folder add methods to it.
@@ -274,6 +279,7 @@ struct World {
     /// The folder in which they run.
     folder: PathBuf,
     has_one_client: bool,
+    withholds_heartbeats: Arc<AtomicBool>,
     /// What the user has allowed to be executed.
     allowed: BTreeSet<Launch>,
     /// The nodes that start when the user allows what they execute.
@@ -341,6 +347,7 @@ impl World {
             commands: BTreeMap::new(),
             folder: lab.folder.or_else(|| std::env::current_dir().ok()).unwrap_or_default(),
             has_one_client: lab.has_one_client,
+            withholds_heartbeats: lab.withholds_heartbeats,
             allowed: BTreeSet::new(),
             awaiting_consent: BTreeMap::new(),
             open_boards: BTreeSet::new(),

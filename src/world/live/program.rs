@@ -92,7 +92,7 @@ impl ProgramNode {
         } else {
             ClientKind::Rumqttc
         };
-        let program = WaitingCounter::wrap(self.new_process(context.system, program), tallies);
+        let program = WaitingCounter::wrap(self.new_process(context, program), tallies);
         let (_, addresses) = watch::channel(self.cable.addresses().collect());
         let clock = move || clock.now();
         let handle =
@@ -101,7 +101,12 @@ impl ProgramNode {
         self.run = RunState::Running;
     }
 
-    fn new_process(&self, system: &System, program: &Program) -> Box<dyn crate::program::Program> {
+    fn new_process(
+        &self,
+        context: &WorldContext<'_>,
+        program: &Program,
+    ) -> Box<dyn crate::program::Program> {
+        let system = context.system;
         let process = system.new_program(program, seed());
         let addresses = system.remote_targets(program);
         if addresses.is_empty() {
@@ -115,6 +120,7 @@ impl ProgramNode {
             program: process,
             cable: self.cable.named.cable.clone(),
             address: joined(addresses, "or"),
+            withholds_heartbeats: context.withholds_heartbeats.clone(),
             has_tls: brokers.any(|broker| broker.conf.origins.deployment.cafile.is_some()),
         })
     }

@@ -1,10 +1,14 @@
-//! Tells a program why it cannot connect to an external broker. The program itself sees only its
-//! cable, which closes each connection that fails.
+//! Adapts a program to an external broker. It tells the program why it cannot connect, because the
+//! program itself sees only its cable, which closes each connection that fails. And it withholds
+//! the program's heartbeats while they would confirm states that no pin has reported.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::mqtt::heartbeat_topic::is_heartbeat;
 use crate::net::{Contact, SharedCable};
 use crate::program::{Input, Output, Program, ProgramState, SensorName};
 
@@ -22,6 +26,7 @@ pub(super) struct RemoteClient {
     pub cable: SharedCable,
     pub address: String,
     pub has_tls: bool,
+    pub withholds_heartbeats: Arc<AtomicBool>,
 }
 
 /// `seen` is the reason that the program's MQTT client gives.
@@ -48,7 +53,14 @@ impl Program for RemoteClient {
             let cause = explain(self.cable.contact(), self.has_tls, std::mem::take(reason));
             *reason = format!("{}: {cause}", self.address);
         }
-        self.program.handle(now, input)
+        let mut outputs = self.program.handle(now, input);
+        if self.withholds_heartbeats.load(Ordering::Relaxed) {
+            outputs.retain(|output| match output {
+                Output::Publish(_, message) => !is_heartbeat(message.topic.as_str()),
+                Output::Subscribe(_) => true,
+            });
+        }
+        outputs
     }
 
     fn deadline(&self) -> Option<Duration> {

@@ -80,6 +80,27 @@ fn a_pin_that_fails_while_its_service_is_down_reaches_the_display() {
 }
 
 #[test]
+#[ignore = "needs user namespaces and mosquitto"]
+fn states_are_not_confirmed_until_the_script_has_printed_each_sensor() {
+    with_machines(false, |one, two| {
+        let _brokers = [one.broker(), two.broker()];
+        one.paste("mkfifo lines; echo 'cat <>lines' >pins/card1_monitor.sh");
+        let card1 = start_unit(one, CARD1, "");
+        one.paste(r#"printf '{"sensor_1": false}\n{"sensor2": true, "sensor_3": true}\n' >lines"#);
+        let display = start_unit(two, "global_display", "");
+        card1.logs("no value for sensor_2 and sensor_3 yet, so card1_monitor sends no heartbeat");
+
+        // When the first heartbeat of this one comes, several of card 1 are overdue.
+        let _card2 = start_unit(two, "card2_monitor", "");
+        display.shows("xooooo");
+        display
+            .logs("sensors 1, 2, 3 not confirmed (no heartbeat yet); sensors 4, 5, 6 up to date");
+        one.paste(r#"echo '{"sensor_2": true, "sensor_3": null}' >lines"#);
+        display.logs("sensors 1, 2, 3, 4, 5, 6 up to date");
+    });
+}
+
+#[test]
 #[ignore = "needs user namespaces, mosquitto and gpiozero"]
 fn a_bouncing_pin_prints_only_its_last_state() {
     with_machines(false, |one, _| {

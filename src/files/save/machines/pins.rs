@@ -25,7 +25,7 @@ impl PinScript {
     pub(super) fn of(program: &Program, taken: &mut usize) -> Option<Self> {
         let sensors = &program.setup.sensors;
         let mut pins = Vec::new();
-        for sensor in sensors.iter().filter(|sensor| sensor.needs_input() && sensor.is_binary()) {
+        for sensor in sensors.iter().filter(|sensor| sensor.fits_pin()) {
             // A string of JSON is also one of Python.
             let key = Value::from(sensor.key_in_lines(sensors)).to_string();
             pins.push((key, FREE_PINS.get(*taken).copied()));
@@ -42,7 +42,7 @@ impl PinScript {
     pub(super) fn text(&self) -> String {
         let lines = self.pins.iter().map(|(key, pin)| match pin {
             Some(pin) => format!("    {key}: {pin},\n"),
-            None => format!("    # No free pin is left for {key}.\n"),
+            None => format!("    {key}: None,\n"),
         });
         TEMPLATE.replacen("= {}", &format!("= {{\n{}}}", lines.collect::<String>()), 1)
     }
@@ -78,7 +78,7 @@ mod tests {
         let expected = r#"= {
     "a\"b": 18,
     "door": 4,
-    # No free pin is left for "fan".
+    "fan": None,
 }"#;
         assert!(script.text().contains(expected), "{}", script.text());
     }
