@@ -190,3 +190,20 @@ fn an_unusable_display_leads_to_the_program_without_a_window() {
     let log = String::from_utf8_lossy(&output.stderr);
     assert!(log.contains("env -u DISPLAY") && !log.contains("twinboard run"), "{log}");
 }
+
+#[test]
+fn the_script_for_the_package_names_all_missing_tools_before_it_builds() {
+    let tools = tempfile::tempdir().expect("a folder");
+    let commands = r#"
+        ln -s $(type -P bash dirname head sed tail tr uname) "$0"
+        for tool in cargo rustc python3 dpkg-deb gcc; do ln -s "$(type -P true)" "$0/$tool"; done
+        PATH=$0 assets/package.sh --raspberry-pi"#;
+    let mut command = Command::new("bash");
+    command.args(["-c", commands]).arg(tools.path()).current_dir(env!("CARGO_MANIFEST_DIR"));
+    let output = command.output().expect("bash starts");
+    let log = String::from_utf8_lossy(&output.stderr);
+    let packages =
+        "make gcc-aarch64-linux-gnu binutils-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user";
+    assert!(log.ends_with(&format!("sudo apt install {packages}\n")), "{log}");
+    assert!(!output.status.success());
+}
