@@ -166,6 +166,13 @@ impl Setup {
         self.sensor_keys.get(sensor).map(String::as_str)
     }
 
+    /// The topic of its own heartbeats, if it sends any.
+    #[cfg(feature = "live")]
+    pub(crate) fn heartbeat_topic(&self) -> Option<&str> {
+        let key = super::sensors::heartbeat::HEARTBEAT;
+        self.keys.iter().find(|(name, _)| name == key)?.1.as_str()
+    }
+
     /// The keys of its kind, as `scenario.toml` has them. Tiles have the descriptions of their sensors, too.
     pub(crate) fn written_keys(&self) -> impl Iterator<Item = (String, Value)> {
         self.keys.iter().cloned()

@@ -203,7 +203,8 @@ mod tests {
             Some("open"),
         );
         assert_eq!(board.write(), r#"{"air": 21.5, "door": "open", "pump": null}"#);
-        assert_eq!(board.read(&board.write()).map(|request| request.changes), Ok(Vec::new()));
+        let request = board.read(&board.write()).expect("its own line");
+        assert_eq!((request.changes, request.foreign), (Vec::new(), Vec::new()));
         assert_eq!(
             board.read(r#"{"air": 41}"#),
             Err("air must be a number from 0 to 40".to_owned())

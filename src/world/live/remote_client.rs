@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::mqtt::heartbeat_topic::is_heartbeat;
 use crate::net::{Contact, SharedCable};
 use crate::program::{Input, Output, Program, ProgramState, SensorName};
 
@@ -26,6 +25,7 @@ pub(super) struct RemoteClient {
     pub cable: SharedCable,
     pub address: String,
     pub has_tls: bool,
+    pub heartbeat_topic: Option<String>,
     pub withholds_heartbeats: Arc<AtomicBool>,
 }
 
@@ -56,7 +56,9 @@ impl Program for RemoteClient {
         let mut outputs = self.program.handle(now, input);
         if self.withholds_heartbeats.load(Ordering::Relaxed) {
             outputs.retain(|output| match output {
-                Output::Publish(_, message) => !is_heartbeat(message.topic.as_str()),
+                Output::Publish(_, message) => {
+                    self.heartbeat_topic.as_deref() != Some(message.topic.as_str())
+                }
                 Output::Subscribe(_) => true,
             });
         }
