@@ -373,6 +373,8 @@ pub(crate) struct Container {
     pub service: String,
     /// Its compose file, as it is called in messages, and its line there.
     pub place: (String, usize),
+    /// The Compose profiles that start it; empty if it always runs.
+    pub profiles: BTreeSet<String>,
     /// The names and addresses by which other containers reach it.
     pub hosts: Vec<String>,
     /// Without it, each new container gets another host name.

@@ -266,6 +266,7 @@ impl<'a> ComposeFile<'a> {
         if let Some(folder) = service.entries.get("working_dir") {
             container.working_dir = self.text(folder).into();
         }
+        container.profiles.extend(service.get("profiles").items.iter().map(|name| self.text(name)));
         self.add_network(container, service);
         self.add_volumes(container, service);
         self.add_tmpfs(container, service);
@@ -289,11 +290,7 @@ impl<'a> ComposeFile<'a> {
         let path = self.resolve(&self.text(file));
         match Self::read(self.tree, &path, parent(&path), &self.variables) {
             Ok(file) => file.add(container, &file.services().get(&service), depth + 1, parts),
-            Err(_) => container.unfollowed.push(Unfollowed {
-                place: self.place(extends),
-                what: "the file of `extends` cannot be read".to_owned(),
-                effect: Some(Effect::Unknown),
-            }),
+            Err(_) => self.note_unknown(container, extends, "the file of `extends` cannot be read"),
         }
         // A file with the usual name is a project of its own, too.
         if rank(&path) != Rank::Main {
@@ -308,6 +305,9 @@ impl<'a> ComposeFile<'a> {
             unread.push(Unfollowed { place: self.place(value), what, effect });
         };
         for (key, value) in &service.entries {
+            for (name, inner) in understood::unknown_inside(key, value) {
+                add(inner, format!("`{name}` in `{key}` is not read"), Some(Effect::Unknown));
+            }
             if let Knowledge::Lacking(effect) =
                 understood::compose_key(key, value, &self.text(value), container)
             {
@@ -457,6 +457,13 @@ impl<'a> ComposeFile<'a> {
 
     /// Adds the image, the files and the command of a Dockerfile.
     fn add_build(&self, container: &mut Container, build: &YamlValue) {
+        // Compose merges this `build` with that of an earlier file, key by key.
+        if container.is_custom
+            && !build.entries.is_empty()
+            && !build.entries.contains_key("context")
+        {
+            return self.note_unknown(container, build, "the changes of this `build` are not read");
+        }
         container.is_custom = true;
         let context = self.resolve(&self.short_or(build, "context"));
         let file =
@@ -472,8 +479,39 @@ impl<'a> ComposeFile<'a> {
             });
         };
         let target = self.text(&build.get("target"));
-        Build { tree: self.tree, dockerfile: &path, context: &context, target: &target }
+        let args = self.build_args(container, &build.get("args"));
+        Build { tree: self.tree, dockerfile: &path, context: &context, target: &target, args }
             .follow(&text, container);
+    }
+
+    /// Reads a list of `NAME=VALUE`, or a map. A name without a value stands for its variable.
+    fn build_args(&self, container: &mut Container, args: &YamlValue) -> BTreeMap<String, String> {
+        let listed =
+            args.items.iter().map(|item| item.text.split_once('=').unwrap_or((&item.text, "")));
+        let mapped = args.entries.iter().map(|(name, value)| (name.as_str(), value.text.as_str()));
+        let mut values = BTreeMap::new();
+        for (name, value) in listed.chain(mapped) {
+            let text =
+                if matches!(value, "" | "~") { format!("${name}") } else { value.to_owned() };
+            if self.variables.first_unset(&text).is_some() {
+                self.note_unknown(
+                    container,
+                    args,
+                    &format!("the build argument `{name}` comes from your shell"),
+                );
+            } else {
+                values.insert(name.to_owned(), self.variables.fill(&text));
+            }
+        }
+        values
+    }
+
+    fn note_unknown(&self, container: &mut Container, value: &YamlValue, what: &str) {
+        container.unfollowed.push(Unfollowed {
+            place: self.place(value),
+            what: what.to_owned(),
+            effect: Some(Effect::Unknown),
+        });
     }
 
     /// Reads `[[ADDRESS:]OUTSIDE:]INSIDE[/tcp]`, or the long form.

@@ -61,9 +61,17 @@ pub(super) fn effect_text(effect: Effect) -> &'static str {
     }
 }
 
-/// Notes in a container if its command may add or change files.
+/// Notes in a container if its command may add or change files, or is not understood.
 pub(super) fn note_commands(container: &mut Container) {
-    if let Some(effect) = startup(container).effect {
+    let startup = startup(container);
+    if startup.has_unknown_option {
+        container.unfollowed.push(Unfollowed {
+            place: container.command_place.clone(),
+            what: "an option of mosquitto in this command is not read".to_owned(),
+            effect: Some(Effect::Unknown),
+        });
+    }
+    if let Some(effect) = startup.effect {
         if container.command_place.0.is_empty() {
             container.command_place = container.place.clone();
         }

@@ -5,6 +5,7 @@
 //! cannot be known, such as a `RUN` of a script, is noted as [`Unfollowed`], and files from
 //! elsewhere as [`Mount::Unseen`]. So no later check reports such a file as missing.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::compose::{CONF, DATA};
@@ -46,7 +47,8 @@ pub(super) fn container(tree: &Tree, path: &Path) -> Option<Container> {
         has_only_dockerfile: true,
         ..Container::default()
     };
-    let build = Build { tree, dockerfile: path, context: parent(path), target: "" };
+    let build =
+        Build { tree, dockerfile: path, context: parent(path), target: "", args: BTreeMap::new() };
     build.follow(&tree.text(path).ok()?, &mut container);
     note_commands(&mut container);
     if container.image.is_some() || startup(&container).starts_mosquitto {
@@ -64,6 +66,8 @@ pub(super) struct Build<'a> {
     pub context: &'a Path,
     /// The name of the stage that becomes the image; empty for the last one.
     pub target: &'a str,
+    /// The values that replace the defaults of its `ARG` steps.
+    pub args: BTreeMap<String, String>,
 }
 
 /// The instructions from one `FROM` to the next, and what they have made so far.
@@ -100,7 +104,7 @@ impl Build<'_> {
                     stage.note(understood::variables(new.lines(), &stage.container), place);
                     assignments += &new;
                 }
-                ("ARG" | "ENV", _) => assignments += &as_assignments(key, rest),
+                ("ARG", _) => assignments += &self.with_args(&as_assignments(key, rest)),
                 ("FROM", Some((last, _))) if last.name.eq_ignore_ascii_case(self.target) => break,
                 ("FROM", _) => stages.push(Stage::begin(rest, &filled(), &stages, container)),
                 ("WORKDIR", Some((stage, _))) => {
@@ -113,6 +117,7 @@ impl Build<'_> {
                 }
                 ("COPY" | "ADD", Some((stage, earlier))) => {
                     let (flags, paths) = arguments(&filled());
+                    stage.note(understood::copy_flags(&flags), place.clone());
                     let Some((target, sources)) = paths.split_last() else { continue };
                     let from = flags.iter().find_map(|flag| flag.strip_prefix("--from="));
                     let copy = CopyInstruction { sources, target, from, is_add: key == "ADD" };
@@ -125,6 +130,17 @@ impl Build<'_> {
         if let Some(last) = stages.pop() {
             *container = last.container;
         }
+    }
+
+    /// The assignments of an `ARG` step, with the values that the build is given.
+    fn with_args(&self, assignments: &str) -> String {
+        let lines = assignments.lines().map(|line| {
+            let name = line.split('=').next().unwrap_or_default();
+            self.args
+                .get(name)
+                .map_or_else(|| format!("{line}\n"), |value| format!("{name}={value}\n"))
+        });
+        lines.collect()
     }
 
     /// Adds the files of a `COPY` or an `ADD` to a stage. `place` is its file and line.

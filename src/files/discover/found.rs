@@ -275,6 +275,16 @@ impl Found {
         folder(self).is_some() && folder(self) == folder(other)
     }
 
+    /// Whether the two run at the same time. Services without a common profile need not.
+    pub(super) fn runs_with(&self, other: &Self) -> bool {
+        let (Some(own), Some(others)) = (&self.paths.container, &other.paths.container) else {
+            return true;
+        };
+        own.profiles.is_empty()
+            || others.profiles.is_empty()
+            || !own.profiles.is_disjoint(&others.profiles)
+    }
+
     pub(super) fn is_same_service(&self, other: &Self) -> bool {
         self.shares_compose_project(other) && self.service() == other.service()
     }

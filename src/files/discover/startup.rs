@@ -6,6 +6,7 @@
 
 use std::path::Path;
 
+use super::understood::is_unknown_mosquitto_option;
 use crate::conf::paths::name;
 use crate::conf::site::Effect;
 
@@ -29,6 +30,8 @@ pub(super) struct Startup {
     pub starts_mosquitto: bool,
     /// The file behind mosquitto's `-c`.
     pub conf: Option<String>,
+    /// Whether mosquitto gets an option that is not followed, such as `-p`.
+    pub has_unknown_option: bool,
     /// Whether it only runs a client or a tool.
     pub is_client: bool,
     /// The most that its programs other than mosquitto may do to the broker's files.
@@ -92,6 +95,7 @@ impl Startup {
                 words(part).skip_while(|word| name(Path::new(word)) != "mosquitto").peekable();
             if !is_tool && !part.contains("mosquitto_") && broker.peek().is_some() {
                 startup.starts_mosquitto = true;
+                startup.has_unknown_option |= broker.clone().any(is_unknown_mosquitto_option);
                 let conf =
                     broker.skip_while(|word| !matches!(*word, "-c" | "--config-file")).nth(1);
                 startup.conf = startup.conf.or(conf.map(str::to_owned));
@@ -158,6 +162,7 @@ mod tests {
             ("mosquitto_sub -h hub -t a", false, None, true, changes),
         ] {
             let expected = Startup {
+                has_unknown_option: false,
                 starts_mosquitto,
                 conf: conf.map(str::to_owned),
                 is_client,

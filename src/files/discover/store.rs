@@ -337,7 +337,9 @@ pub(super) fn rivals(brokers: &[Found], named: &BTreeSet<&PathBuf>) -> Vec<Optio
     let taken: BTreeSet<_> = by_file.keys().map(|file| name(file)).collect();
     let rival = |broker: &Found| {
         let file = broker.store_on_machine()?;
-        let mut others = by_file[&file].iter().filter(|other| other.name != broker.name);
+        let mut others = by_file[&file]
+            .iter()
+            .filter(|other| other.name != broker.name && other.runs_with(broker));
         if broker.conf.settings.persistence {
             // Two brokers with the same port are on different machines, or in containers.
             let may_share_machine = |other: &Found| {
@@ -375,7 +377,7 @@ pub(super) fn rivals(brokers: &[Found], named: &BTreeSet<&PathBuf>) -> Vec<Optio
 
 /// Adds a note to each broker that cannot keep its store, or shares it with another container.
 pub(super) fn check(brokers: &mut [Found]) {
-    let mut owners = BTreeMap::new();
+    let mut owners: BTreeMap<_, Vec<&Found>> = BTreeMap::new();
     brokers.iter_mut().for_each(Found::check_slash);
     for broker in brokers.iter_mut().filter(|broker| broker.conf.settings.persistence) {
         let container = broker.paths.container.as_ref();
@@ -391,8 +393,10 @@ pub(super) fn check(brokers: &mut [Found]) {
             }
             (None, Some((container, Mount::Path(path)))) => {
                 let key = (container.place.0.clone(), path);
-                let owner = owners.entry(key).or_insert_with(|| broker.name.clone());
-                if *owner != broker.name {
+                let earlier = owners.entry(key).or_default();
+                if let Some(Found { name: owner, .. }) =
+                    earlier.iter().find(|other| other.runs_with(broker))
+                {
                     let what = format!(
                         "the broker `{owner}` saves its data in the same file, and each \
                          overwrites what the other has saved"
@@ -401,6 +405,7 @@ pub(super) fn check(brokers: &mut [Found]) {
                         "give each broker a folder of its own, or another `persistence_file`";
                     broker.add_store_note(what, Correction::by_hand(help));
                 }
+                earlier.push(broker);
             }
             _ => {}
         }

@@ -6,16 +6,34 @@ use crate::conf::site::{Container, Effect, Image};
 
 /// The keys of a service that `compose.rs` reads.
 const READ_KEYS: &str = "build command configs container_name entrypoint extends extra_hosts hostname \
-    image links networks ports secrets tmpfs volumes working_dir";
+    image links networks ports profiles secrets tmpfs volumes working_dir";
 /// The keys that change neither a broker's files nor who reaches it.
 const HARMLESS_KEYS: &str = "annotations attach blkio_config cap_add cgroup cgroup_parent cpu_count cpu_percent \
     cpu_period cpu_quota cpu_shares cpus cpuset depends_on devices expose healthcheck init ipc \
     label_file labels log_driver log_opt logging mac_address mem_limit mem_reservation mem_swappiness \
-    memswap_limit oom_kill_disable oom_score_adj pid pids_limit platform privileged profiles \
+    memswap_limit oom_kill_disable oom_score_adj pid pids_limit platform privileged \
     pull_policy restart security_opt shm_size stdin_open stop_grace_period tty ulimits";
 /// The keys that may matter, but cannot change or add a file.
 const KEYS_WITHOUT_FILES: &str = "cap_drop deploy dns dns_opt dns_search domainname external_links \
     group_add read_only scale stop_signal sysctls user userns_mode";
+/// For the keys with a long form: the keys inside it that are read, or do not matter.
+const INNER_KEYS: [(&str, &str); 7] = [
+    (
+        "build",
+        "args cache_from cache_to context dockerfile extra_hosts labels network no_cache \
+         platforms pull shm_size tags target",
+    ),
+    ("configs", "gid mode source target uid"),
+    ("extends", "file service"),
+    ("networks", "aliases ipv4_address mac_address priority"),
+    ("ports", "app_protocol host_ip mode name protocol published target"),
+    ("secrets", "gid mode source target uid"),
+    ("volumes", "bind consistency read_only source target tmpfs type"),
+];
+/// The flags of `COPY` and `ADD` that are read, or do not change where a file goes.
+const COPY_FLAGS: &str = "--checksum --chmod --chown --from --link";
+/// The options of mosquitto's command line that are read, or only change its log.
+const MOSQUITTO_OPTIONS: &str = "-c --config-file -d --daemon -q --quiet -v --verbose";
 /// The steps of a Dockerfile that do not matter. `dockerfile.rs` asks only for those that it does not read.
 const HARMLESS_STEPS: &str = "EXPOSE HEALTHCHECK LABEL MAINTAINER VOLUME";
 /// The users as which the official image runs anyway.
@@ -70,6 +88,34 @@ pub(super) fn compose_key(
         _ if has(KEYS_WITHOUT_FILES, key) => Knowledge::Lacking(None),
         _ => UNKNOWN,
     }
+}
+
+/// What is not understood inside the `value` of a key that is read, each with its name.
+pub(super) fn unknown_inside<'a>(key: &str, value: &'a YamlValue) -> Vec<(&'a str, &'a YamlValue)> {
+    let Some((_, known)) = INNER_KEYS.iter().find(|(outer, _)| *outer == key) else {
+        return Vec::new();
+    };
+    let maps: Vec<&YamlValue> = if key == "networks" {
+        value.entries.values().map(AsRef::as_ref).collect()
+    } else {
+        value.items.iter().map(AsRef::as_ref).chain([value]).collect()
+    };
+    let entries = maps.into_iter().flat_map(|map| &map.entries);
+    let unknown = entries.filter(|(name, inner)| match name.as_str() {
+        "type" => !has("bind tmpfs volume", &inner.text),
+        "protocol" => inner.text != "tcp",
+        name => !has(known, name) && !name.starts_with("x-"),
+    });
+    unknown.map(|(name, inner)| (name.as_str(), inner.as_ref())).collect()
+}
+
+pub(super) fn copy_flags(flags: &[String]) -> Knowledge {
+    let mut names = flags.iter().filter_map(|flag| flag.split('=').next());
+    if names.all(|name| has(COPY_FLAGS, name)) { Knowledge::Complete } else { UNKNOWN }
+}
+
+pub(super) fn is_unknown_mosquitto_option(word: &str) -> bool {
+    word.starts_with('-') && !has(MOSQUITTO_OPTIONS, word)
 }
 
 pub(super) fn dockerfile_step(step: &str, arguments: &str) -> Knowledge {
