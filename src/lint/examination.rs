@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::fix::baseline::Baseline;
 use super::fix::verify;
 use super::routing::Walks;
-use super::{Finding, Fix, Found, System, checks, find_all};
+use super::{Finding, Fix, Found, System, checks, find_all, guesses};
 use crate::conf::advice::allow::AllowedLine;
 
 /// How much is simulated. Each depth takes longer than the one before.
@@ -55,14 +55,7 @@ pub(crate) fn examine(
     depth: Depth,
     mut is_wanted: impl FnMut(&Finding) -> bool,
 ) -> Examined {
-    let mut walks = Arc::default();
-    let mut found: Vec<_> = if depth == Depth::LinesAndPorts {
-        let checks = checks::ABOUT_A_LINE.into_iter().chain(checks::ABOUT_A_PORT);
-        checks.flat_map(|check| check.run(system, &walks)).collect()
-    } else {
-        walks = Arc::new(Walks::of(system, None));
-        find_all(system, &walks)
-    };
+    let (walks, mut found) = run_checks(system, depth);
     let baseline = Baseline::new(system, walks, &found);
     let confs = || system.nodes.iter().map(|node| &node.conf);
     // An external broker has other settings than the file that describes it here.
@@ -73,9 +66,29 @@ pub(crate) fn examine(
     });
     let comments = AllowComments::new(confs().flat_map(|conf| &conf.origins.advice.allowed));
     let allowed = found.extract_if(.., |found| comments.allow(&found.finding)).count();
-    found.sort_by_cached_key(|Found { finding, .. }| {
-        (std::cmp::Reverse(finding.severity), finding.file.clone(), finding.line)
-    });
-    let found = verify::try_all(baseline, found, depth);
+    found.sort_by_cached_key(|found| order(&found.finding));
+    let mut found = verify::try_all(baseline, found, depth);
+    guesses::add_conditions(
+        system,
+        found.iter_mut().map(|(finding, _)| finding).collect(),
+        |system| run_checks(system, depth).1.into_iter().map(|found| found.finding).collect(),
+    );
+    found.sort_by_cached_key(|(finding, _)| order(finding));
     Examined { found, allowed }
+}
+
+fn order(finding: &Finding) -> impl Ord + use<> {
+    (std::cmp::Reverse(finding.severity), finding.file.clone(), finding.line)
+}
+
+fn run_checks(system: &System, depth: Depth) -> (Arc<Walks>, Vec<Found>) {
+    if depth == Depth::LinesAndPorts {
+        let walks = Arc::default();
+        let checks = checks::ABOUT_A_LINE.into_iter().chain(checks::ABOUT_A_PORT);
+        let found = checks.flat_map(|check| check.run(system, &walks)).collect();
+        return (walks, found);
+    }
+    let walks = Arc::new(Walks::of(system, None));
+    let found = find_all(system, &walks);
+    (walks, found)
 }

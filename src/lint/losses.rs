@@ -7,10 +7,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::Proof;
 use super::fix::preview::Previews;
 use super::fix::{Advised, Change, Fix, proposals, side_effects};
 use super::system::{Link, Node, System};
+use super::{Proof, guesses};
+use crate::broker::event::DropReason;
 use crate::conf::mosquitto::Config;
 use crate::conf::scenario::StepTarget;
 use crate::conf::site::{Effect, Image, Location, Store, StoreFault};
@@ -201,6 +202,11 @@ impl<'a> Losses<'a> {
         if let Some(stale) = self.advice_for_stale_message(row) {
             advice.push(stale);
         }
+        if let Some(guess) = self.guess(row) {
+            for advice in &mut advice {
+                advice.cause += &format!(", if {guess}");
+            }
+        }
         if let Some(doubt) = self.doubt(row) {
             for advice in &mut advice {
                 advice.cause += &format!(", unless {doubt}");
@@ -252,6 +258,23 @@ impl<'a> Losses<'a> {
         } else {
             self.verified_fix(row, cause)
         }
+    }
+
+    /// What the loss of a row assumes about the remote broker, as a clause that follows "if".
+    fn guess(&self, row: &Row) -> Option<String> {
+        let Subject::Bridge { link, ways } = &row.subject else { return None };
+        let link = &self.previews.links[*link];
+        let is_by_limit = matches!(row.outcome?.cause, Some(Cause::Dropped(_)));
+        if link.remote_node.is_none()
+            && row.outcome?.cause == Some(Cause::Dropped(DropReason::InFlight))
+        {
+            return Some("the remote broker is mosquitto with its default limit".to_owned());
+        }
+        let (_, guess) = guesses::guess(self.system, link)?;
+        let unguessed = of_bridge(&link.conf.settings, link.settings, None);
+        let differs =
+            ways.iter().any(|way| unguessed.iter().all(|other| other.outcome != way.outcome));
+        (is_by_limit || differs).then_some(guess)
     }
 
     /// What may make a row wrong, as a clause that follows "unless".

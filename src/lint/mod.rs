@@ -18,6 +18,7 @@ mod examination;
 mod fix;
 #[cfg(test)]
 pub(crate) mod fixtures;
+mod guesses;
 #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only commands print them"))]
 mod limits;
 pub(crate) mod losses;

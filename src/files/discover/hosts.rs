@@ -5,7 +5,7 @@
 //! ports. The answer is a [`Lead`], which also says how certain it is. Where the files leave it
 //! unclear, the user decides with `--address`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
@@ -88,6 +88,51 @@ pub(super) fn map(
         broker.addresses().map(|address| (address.clone(), map.lead(address, from))).collect()
     };
     brokers.iter().enumerate().map(of_broker).collect()
+}
+
+/// Takes back each guess that would give a broker a second host name. Returns those addresses, each
+/// with the index of that broker.
+pub(super) fn withdraw_second_hosts(
+    brokers: &[Found],
+    leads: &mut [BTreeMap<Address, Lead>],
+) -> BTreeSet<(Address, usize)> {
+    let mut hosts: BTreeMap<usize, BTreeSet<String>> = BTreeMap::new();
+    for (address, lead) in leads.iter().flatten() {
+        if let Some((broker, _)) = lead.broker()
+            && names_a_machine(address)
+        {
+            let host = address.host.trim_end_matches(".local");
+            hosts.entry(broker).or_default().insert(host.to_owned());
+        }
+    }
+    let mut withdrawn = BTreeSet::new();
+    for (address, lead) in leads.iter_mut().flatten() {
+        let broker = match *lead {
+            Lead::Guessed(broker, _) => broker,
+            Lead::Named(broker, _) if has_only_first_part(&brokers[broker], &address.host) => {
+                broker
+            }
+            _ => continue,
+        };
+        if names_a_machine(address) && hosts[&broker].len() > 1 {
+            *lead = Lead::Outside;
+            withdrawn.insert((address.clone(), broker));
+        }
+    }
+    withdrawn
+}
+
+/// Whether the host is the same machine for each bridge. A number is the port of `address HOST PORT`.
+fn names_a_machine(address: &Address) -> bool {
+    !address.is_loopback()
+        && !DOCKER_HOSTS.contains(&address.host.as_str())
+        && address.host.parse::<u16>().is_err()
+}
+
+/// Whether a broker has the name `hub`, and the host is `hub.example.org`.
+fn has_only_first_part(broker: &Found, host: &str) -> bool {
+    let has = |host: &str| host_names(broker).iter().any(|name| name.eq_ignore_ascii_case(host));
+    has(remote::short_name(host)) && !has(host) && !has(host.trim_end_matches(".local"))
 }
 
 /// All names and addresses by which a bridge may refer to a broker.
@@ -186,8 +231,17 @@ impl HostMap<'_> {
         {
             return Some(Lead::UnknownName);
         }
-        let brokers = self.with_name(host).filter(is_called_so);
-        choose(brokers.map(|broker| Target { broker, port: address.port }), from, Lead::Named)
+        let mut brokers: Vec<_> = self.with_name(host).filter(is_called_so).collect();
+        // Each profile may have its own container with this name.
+        let runs = |at: &usize| self.brokers[*at].runs_with(&self.brokers[from]);
+        if brokers.iter().any(runs) {
+            brokers.retain(runs);
+        }
+        choose(
+            brokers.into_iter().map(|broker| Target { broker, port: address.port }),
+            from,
+            Lead::Named,
+        )
     }
 
     /// Looks for a broker that is called like the host, or else like its first part.

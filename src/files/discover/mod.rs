@@ -66,6 +66,8 @@ pub(crate) struct Project {
     pub mistakes: Vec<Mistake>,
     /// What the user has said about addresses that no bridge has.
     unused: Vec<KnownAddress>,
+    /// The addresses that fit the broker with this index, as another host does.
+    second_hosts: BTreeSet<(Address, usize)>,
 }
 
 /// What the user says where the files leave a choice.
@@ -150,7 +152,8 @@ impl Project {
         give_names(&mut project.brokers, trees.len() > 1);
         project.check_choices(choices)?;
         store::check(&mut project.brokers);
-        let leads = hosts::map(&project.brokers, &choices.addresses, &other_hosts);
+        let mut leads = hosts::map(&project.brokers, &choices.addresses, &other_hosts);
+        project.second_hosts = hosts::withdraw_second_hosts(&project.brokers, &mut leads);
         let rivals =
             store::rivals(&project.brokers, &trees.iter().flat_map(|(_, only)| only).collect());
         for ((broker, leads), store_rival) in project.brokers.iter_mut().zip(leads).zip(rivals) {
@@ -271,6 +274,10 @@ impl Project {
             ));
         }
         lines.extend(self.guesses());
+        for (address, broker) in self.second_hosts.iter().take(MAX_LISTED) {
+            let name = &self.brokers[*broker].name;
+            lines.push(format!("If {address} is {name}, add `--address {address}={name}`."));
+        }
         for UnclearAddress { address, bridge, brokers } in self.unclear() {
             lines.push(format!(
                 "{address}, where the bridge {bridge} leads, may be one of {}: choose with \

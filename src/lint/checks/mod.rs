@@ -110,7 +110,9 @@ impl Finding {
             _ if is_of(&[&open_listener::CHECK]) => Harm::OpenPort,
             Severity::Error if is_about_start => Harm::DoesNotStart,
             Severity::Error => Harm::NeverConnectsOrLoops,
-            Severity::Warning if is_about_start || is_about_connections => {
+            Severity::Warning
+                if is_about_start || is_about_connections || is_of(&[&loops::CHECK]) =>
+            {
                 Harm::NeverConnectsOrLoops
             }
             Severity::Warning => Harm::Other,
