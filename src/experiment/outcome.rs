@@ -119,8 +119,7 @@ impl fmt::Display for Cause {
             }
             Self::CleanSession => "the bridge has no persistent session",
             Self::Dropped(DropReason::InFlight) => {
-                "after a cut, mosquitto's bridge sends more QoS 2 messages at once than the \
-                 remote broker accepts"
+                "after a cut, mosquitto sends more QoS 2 messages at once than the receiver accepts"
             }
             Self::Dropped(reason) => return reason.fmt(f),
         })

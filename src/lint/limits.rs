@@ -182,7 +182,12 @@ fn refused_defaults(system: &System, links: &[Link<'_>]) -> String {
         changes.push("`try_private false`");
     }
     if doubtful.iter().any(|bridge| bridge.notifications && !bridge.notifications_local_only) {
-        changes.push("`notifications false`");
+        let is_read = doubtful.iter().any(|bridge| bridge.notification_topic.is_some());
+        changes.push(if is_read {
+            "`notifications_local_only true`"
+        } else {
+            "`notifications false`"
+        });
     }
     let defaults = match changes.len() {
         0 => return String::new(),
@@ -335,12 +340,12 @@ pub(super) fn gaps_of_bridge(system: &System, link: &Link<'_>) -> Vec<Gap> {
         );
         gaps.push(Gap::at(link.at(link.lines.line_or_start("start_type")), fact));
     }
-    if link.conf.image().is_some_and(|image| STALLED_BRIDGE.is_in(image))
-        && let Some(line) = system.stalling_rule(link)
-    {
-        let fact =
-            "the table does not show that this version's bridge stalls after 20 QoS 2 messages";
-        gaps.push(Gap::at(link.at(line), fact));
+    for (flow, line) in system.stalling_flows(link) {
+        let image = flow.sender.and_then(|node| system.nodes[node].conf.image());
+        if image.is_some_and(|image| STALLED_BRIDGE.is_in(image)) {
+            let fact = "the table does not show the QoS 2 messages that mosquitto 2.0.11 loses";
+            gaps.push(Gap::at(link.at(line), fact));
+        }
     }
     gaps
 }

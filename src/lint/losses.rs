@@ -228,7 +228,7 @@ impl<'a> Losses<'a> {
         let Some(fix) = self.verified_fix(row, cause) else {
             return Advice { cause: cause.to_string(), remedy: None };
         };
-        let second_cause = if cause == Cause::CleanSession && fix.lowers_qos() {
+        let second_cause = if cause == Cause::CleanSession && fix.cures_burst() {
             ", and with one it would still lose some QoS 2 messages after a cut"
         } else {
             ""
@@ -375,7 +375,8 @@ impl<'a> Losses<'a> {
         let proposals = match &row.subject {
             Subject::Broker { node, .. } => proposals::for_broker(self.system, *node, cause),
             Subject::Bridge { link, ways } => {
-                proposals::for_bridge(&self.previews.links[*link], ways, cause)
+                let links = &self.previews.links;
+                proposals::for_bridge(self.system, links, &links[*link], ways, cause)
             }
         };
         let readable = proposals

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::fix::baseline::with_confs;
 use super::fix::preview::{NewFindings, Previews};
-use super::fix::{BridgeOption, Change, Fix, Proof, proposals, variant_of};
+use super::fix::{BridgeOption, Change, Fix, Proof, proposals};
 use super::routing::Walker;
 use super::system::{Link, System};
 use crate::conf::advice::new_rule::BridgeEnds;
@@ -128,18 +128,21 @@ fn changes(
         service: link.service().map(|(service, _)| (service, link.client_id())),
     };
     let new = ends.new_rule(*direction, topic, published)?;
-    let (change, needs) = match opposite(link, *direction, topic) {
+    let (change, qos) = match opposite(link, *direction, topic) {
         // That rule shows which topics and prefixes the user means.
         Some(at) if ends.service.is_none() => {
-            let old = &link.settings.rules[at];
-            let both = variant_of(old, Direction::Both, old.qos().max(new.rule.qos()))?;
-            let needs = ends.needs(&both);
-            (Change::Rule { link: link.number, rule: at, new: Some(both) }, needs)
+            let qos = link.settings.rules[at].qos().max(new.rule.qos());
+            (Change::rule(link, at, Direction::Both, qos), qos)
         }
-        _ => (Change::AddRule(link.number, new.rule), new.needs),
+        _ => (Change::AddRule(link.number, new.rule.clone()), new.rule.qos()),
     };
-    let cures = needs.into_iter().flat_map(|cure| proposals::for_cure(system, link, cure));
-    let mut changes: Vec<_> = [change].into_iter().chain(cures).collect();
+    let mut changes = vec![change];
+    if ends.is_mosquitto && qos == QoS::ExactlyOnce {
+        let with_rule = with_confs(system, Fix::new(system, links, &changes).1);
+        let links: Vec<_> = with_rule.links().collect();
+        let cures = proposals::keeping_qos_2(&with_rule, &links, &links[link.number]);
+        changes.extend(cures.into_iter().next().unwrap_or_default());
+    }
     let brings_in = *direction == Direction::In || matches!(changes[0], Change::Rule { .. });
     if brings_in
         && proposals::lacks_expiry(link)

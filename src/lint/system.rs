@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::broker::acl::Acl;
 use crate::broker::service::Service;
 use crate::broker::{Address, BridgeSettings, Limits, service};
-use crate::conf::advice::bugs;
+use crate::conf::advice::inflight::{self, Flow, Limit};
 use crate::conf::mosquitto::Config;
 use crate::conf::mosquitto::line_numbers::{BridgeLineNumbers, RuleLine};
 use crate::conf::remote::Reachable;
@@ -187,12 +187,36 @@ impl System {
         of_bridge(&link.conf.settings, link.settings, remote)
     }
 
-    /// The line of a rule for which a bridge lacks the cure of [`bugs::STALLED_BRIDGE`], or may lack it.
-    pub(super) fn stalling_rule(&self, link: &Link<'_>) -> Option<usize> {
-        let (_, rule) = link.rules().find(|(rule, _)| rule.qos() == QoS::ExactlyOnce)?;
-        let can_stall = bugs::can_stall(&link.conf.settings)
-            || self.remote_node(link).is_none_or(|remote| bugs::can_stall(&remote.conf.settings));
-        can_stall.then_some(rule.line)
+    pub(super) fn inflight_limit(&self, node: usize) -> Limit {
+        let Config { settings, origins, .. } = &self.nodes[node].conf;
+        Limit::of(settings, origins.deployment.other_broker.is_none() && settings.service.is_none())
+    }
+
+    /// The flows of a bridge whose receivers may drop what mosquitto 2.0.11 sends after a cut, each
+    /// with the line of a rule.
+    pub(super) fn stalling_flows(&self, link: &Link<'_>) -> Vec<(Flow, usize)> {
+        let limited = link.flows().filter(|flow| {
+            flow.receiver.is_none_or(|node| self.inflight_limit(node) != Limit::Lifted)
+        });
+        let with_lines = limited.filter_map(|flow| {
+            let (_, rule) =
+                link.rules_for(flow.direction).find(|(rule, _)| rule.qos() == QoS::ExactlyOnce)?;
+            Some((flow, rule.line))
+        });
+        with_lines.collect()
+    }
+
+    /// Whether a program or a further bridge at this broker reads the state of a bridge.
+    pub(super) fn reads_state(&self, node: Option<usize>, link: &Link<'_>) -> bool {
+        let node = node.map(|node| &self.nodes[node]);
+        let clients = node.iter().flat_map(|node| &node.clients);
+        let subscribed = clients.flat_map(|client| &client.subscribes).map(|(filter, _)| filter);
+        let bridges = node.iter().flat_map(|node| &node.conf.settings.bridges);
+        let rules = bridges.flat_map(|bridge| bridge.rules.subscribing(Direction::Out));
+        inflight::is_state_read(
+            link.settings,
+            subscribed.chain(rules.map(|(_, rule)| rule.local_filter())),
+        )
     }
 
     /// The limits of the listener to which a bridge connects.
@@ -253,6 +277,10 @@ impl<'a> Link<'a> {
     /// The broker that queues the messages of one direction, if it is in the system.
     pub(super) fn sender(&self, direction: Direction) -> Option<usize> {
         if direction == Direction::Out { Some(self.local_node) } else { self.remote_node }
+    }
+
+    pub(super) fn flows(&self) -> impl Iterator<Item = Flow> + use<'a> {
+        inflight::flows(self.settings, self.local_node, self.remote_node)
     }
 
     /// The file and the line of a rule.

@@ -54,7 +54,7 @@ differences! {
     MiscountedWindow in V2_0 | V2_1 =>
         "A bridge miscounts its messages in flight, because of the notification that it publishes when it connects. \
          It then sends 21 messages where the remote broker accepts 20, so **after a cut, every 21st QoS 2 message \
-         is lost** (fix: `notifications false`). A second bug has no such fix: each queued QoS 0 message keeps \
+         is lost** ([the fix](#qos-2-after-a-cut)). A second bug has no such fix: each queued QoS 0 message keeps \
          counting as in flight after it was sent, until the bridge's next reconnection.",
         "It counts the messages in flight correctly.";
     ReceiveMaximum in V2_0 | V2_1 =>

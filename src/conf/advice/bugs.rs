@@ -4,7 +4,8 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 
-use crate::broker::{BridgeSettings, Settings};
+use super::inflight::NO_LIMIT;
+use crate::broker::BridgeSettings;
 use crate::conf::site::Image;
 
 pub(crate) struct Bug<C = ()> {
@@ -24,18 +25,19 @@ pub(crate) struct Cure {
     pub place: &'static str,
 }
 
-/// The acknowledgement of the bridge's own state message widens its window by one.
+/// The acknowledgement of the bridge's own state message widens its window by one. This cure is for a
+/// remote broker that cannot get [`NO_LIMIT`].
 pub(crate) const WIDE_WINDOW: Bug<Cure> = Bug {
     patches: None,
     effect: "loses every 21st message of QoS 2 after a cut",
     cure: Cure { option: "notifications_local_only", value: "true", place: "in the bridge" },
 };
 
-/// Debian 12 installs this release.
+/// The sending broker has it. Debian 12 installs this release.
 pub(crate) const STALLED_BRIDGE: Bug<Cure> = Bug {
     patches: Some(11..=11),
     effect: "loses most messages of QoS 2 that were queued for a bridge",
-    cure: Cure { option: "max_inflight_messages", value: "0", place: "at both brokers" },
+    cure: NO_LIMIT,
 };
 
 /// A bridge with `cleansession true` has it, whatever its `local_cleansession` is.
@@ -76,11 +78,6 @@ impl Bug<Cure> {
 /// Whether a bridge has [`WIDE_WINDOW`] when it sends with QoS 2.
 pub(crate) fn has_wide_window(bridge: &BridgeSettings) -> bool {
     bridge.notifications && !bridge.notifications_local_only
-}
-
-/// Whether this end of a bridge with QoS 2 lacks the cure of [`STALLED_BRIDGE`].
-pub(crate) fn can_stall(broker: &Settings) -> bool {
-    broker.limits.max_inflight_messages != 0
 }
 
 impl<C> fmt::Display for Bug<C> {

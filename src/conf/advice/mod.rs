@@ -3,5 +3,6 @@
 pub(crate) mod allow;
 pub(crate) mod bugs;
 pub(crate) mod correction;
+pub(crate) mod inflight;
 pub(crate) mod new_rule;
 pub(crate) mod version_2_0;

@@ -1,7 +1,8 @@
 //! Proposes the `topic` line that a bridge lacks, for `check --topic` and for the Lab. The caller
 //! knows the other bridges, and makes sure that the rule closes no loop.
 
-use super::bugs::{self, Cure, STALLED_BRIDGE, WIDE_WINDOW};
+use super::bugs::Cure;
+use super::inflight::{Limit, NO_LIMIT};
 use crate::broker::service::Service;
 use crate::broker::{BridgeSettings, Settings};
 use crate::mqtt::{BridgeRule, BridgeRules, Direction, QoS, Topic};
@@ -22,8 +23,8 @@ pub(crate) struct NewRule {
     pub rule: BridgeRule,
     /// The topic behind the bridge. Only a public service makes it another one.
     pub topic: Topic,
-    /// The lines without which mosquitto loses messages of the rule's QoS.
-    pub needs: Vec<Cure>,
+    /// The line without which mosquitto loses messages of the rule's QoS, if both brokers can get it.
+    pub needs: Option<Cure>,
 }
 
 impl BridgeEnds<'_> {
@@ -71,17 +72,10 @@ impl BridgeEnds<'_> {
     }
 
     /// See [`NewRule::needs`].
-    pub(crate) fn needs(&self, rule: &BridgeRule) -> Vec<Cure> {
-        let mut needs = Vec::new();
-        if self.is_mosquitto && rule.qos() == QoS::ExactlyOnce {
-            if rule.goes(Direction::Out) && bugs::has_wide_window(self.bridge) {
-                needs.push(WIDE_WINDOW.cure);
-            }
-            if bugs::can_stall(self.local) || self.remote.is_some_and(bugs::can_stall) {
-                needs.push(STALLED_BRIDGE.cure);
-            }
-        }
-        needs
+    fn needs(&self, rule: &BridgeRule) -> Option<Cure> {
+        let limits = [self.local, self.remote?].map(|broker| Limit::of(broker, true));
+        let can_help = limits.contains(&Limit::Liftable) && !limits.contains(&Limit::Fixed);
+        (self.is_mosquitto && rule.qos() == QoS::ExactlyOnce && can_help).then_some(NO_LIMIT)
     }
 }
 

@@ -11,8 +11,9 @@ use super::edit::Edit;
 use super::{Cost, source};
 use crate::broker::settings::StartType;
 use crate::broker::{BridgeSettings, MosquittoVersion, Settings};
-use crate::conf::advice::bugs::{STALLED_BRIDGE, WIDE_WINDOW};
+use crate::conf::advice::bugs::WIDE_WINDOW;
 use crate::conf::advice::correction::Action;
+use crate::conf::advice::inflight::{self, NO_LIMIT};
 use crate::conf::mosquitto::line_numbers::RuleLine;
 use crate::conf::mosquitto::{Config, is_new_in_2_1, rule_line};
 use crate::conf::site::Source;
@@ -149,6 +150,11 @@ impl BridgeOption {
         (name, value.to_string())
     }
 
+    pub(in crate::lint) fn advice(self) -> String {
+        let (name, value) = self.line();
+        format!("write `{name} {value}`")
+    }
+
     fn set(self, bridge: &mut BridgeSettings) {
         match self {
             Self::PersistentSession => {
@@ -182,7 +188,7 @@ impl BrokerOption {
             Self::File(file) => ("persistence_file", file),
 
             Self::UsualQueue => ("max_queued_messages", &USUAL_QUEUE),
-            Self::NoInflightLimit => (STALLED_BRIDGE.cure.option, &STALLED_BRIDGE.cure.value),
+            Self::NoInflightLimit => (NO_LIMIT.option, &NO_LIMIT.value),
             Self::OneCopy => ("allow_duplicate_messages", &false),
         };
         (name, value.to_string())
@@ -394,6 +400,13 @@ impl Change {
             Self::Bridge(_, BridgeOption::OutgoingRetain(false)) => Some(Cost::NotRetained),
             Self::ClientId(..) => Some(Cost::OneMachine),
             Self::Broker(_, BrokerOption::UsualQueue) => Some(Cost::Memory),
+            Self::Broker(_, BrokerOption::NoInflightLimit) => Some(Cost::NoInflightLimit),
+            Self::Bridge(link, BridgeOption::LocalState)
+                if inflight::has_qos_2(links[*link].settings, Direction::Out)
+                    && links[*link].service().is_none() =>
+            {
+                Some(Cost::Qos2WithoutState)
+            }
             Self::Bridge(_, BridgeOption::LocalState | BridgeOption::NoNotifications) => {
                 Some(Cost::NoBridgeState)
             }
@@ -499,10 +512,6 @@ fn replace_rule(
 }
 
 /// A rule with the pattern and the prefixes of `rule`, and with this direction and QoS.
-pub(in crate::lint) fn variant_of(
-    rule: &BridgeRule,
-    direction: Direction,
-    qos: QoS,
-) -> Option<BridgeRule> {
+fn variant_of(rule: &BridgeRule, direction: Direction, qos: QoS) -> Option<BridgeRule> {
     BridgeRule::new(rule.pattern(), direction, qos, rule.local_prefix(), rule.remote_prefix()).ok()
 }

@@ -27,7 +27,7 @@ pub(super) mod verify;
 use std::collections::BTreeMap;
 use std::fmt;
 
-pub(super) use self::change::{BridgeOption, BrokerOption, Change, variant_of};
+pub(super) use self::change::{BridgeOption, BrokerOption, Change};
 pub(crate) use self::edit::Edit;
 use self::preview::NewFindings;
 use self::safety::Risk;
@@ -92,6 +92,9 @@ enum Cost {
     NotRetained,
     /// The remote broker is not in the files, and may refuse a bridge that says that it is one.
     NeedsMosquitto,
+    NoInflightLimit,
+    /// A bridge keeps QoS 2, and no longer sends its state.
+    Qos2WithoutState,
     /// A rule has QoS 1 in place of QoS 2.
     Duplicates,
     NotQueued,
@@ -123,6 +126,14 @@ impl fmt::Display for Cost {
             Self::NeedsMosquitto => f.write_str(
                 "do that only if the remote broker is mosquitto, because others may then refuse \
                  the bridge. With those, forward each topic in one direction only",
+            ),
+            Self::NoInflightLimit => f.write_str(
+                "any further broker that gets QoS 2 from there over a bridge needs that line, \
+                 too. If you cannot change a broker, use QoS 1, or see `--explain burst`",
+            ),
+            Self::Qos2WithoutState => f.write_str(
+                "then the remote broker no longer gets the state of the bridge. If a program \
+                 reads that, or with mosquitto 2.0.11, use QoS 1, or see `--explain burst`",
             ),
             Self::Duplicates => {
                 f.write_str("with QoS 1 instead of 2, a message can be delivered twice")
@@ -231,17 +242,18 @@ impl Fix {
                 | Cost::OneMachine
                 | Cost::Bursts
                 | Cost::NotRetained
-                | Cost::NeedsMosquitto,
+                | Cost::NeedsMosquitto
+                | Cost::NoInflightLimit,
             ) => 0,
-            Some(Cost::Duplicates | Cost::NotQueued) => 1,
+            Some(Cost::Qos2WithoutState | Cost::Duplicates | Cost::NotQueued) => 1,
             Some(Cost::NoBridgeState) => 2,
             Some(Cost::Renames { .. } | Cost::Stops { .. }) => 3,
         }
     }
 
-    /// Whether it gives a rule QoS 1 in place of QoS 2, and has no worse drawback.
-    pub(super) fn lowers_qos(&self) -> bool {
-        self.cost == Some(Cost::Duplicates)
+    /// Whether it also avoids the loss of QoS 2 messages after a cut.
+    pub(super) fn cures_burst(&self) -> bool {
+        matches!(self.cost, Some(Cost::NoInflightLimit | Cost::Qos2WithoutState | Cost::Duplicates))
     }
 
     /// What to do, for a reader who looks at the file `here`.

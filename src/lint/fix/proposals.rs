@@ -4,7 +4,8 @@
 
 use super::{BridgeOption, BrokerOption, Change};
 use crate::broker::event::DropReason;
-use crate::conf::advice::bugs::{self, Cure, STALLED_BRIDGE, WIDE_WINDOW};
+use crate::conf::advice::bugs::{self, STALLED_BRIDGE};
+use crate::conf::advice::inflight::{self, brokers_to_lift};
 use crate::conf::mosquitto::Config;
 use crate::conf::site::{Location, StoreFault, StoreRival};
 use crate::experiment::{Cause, Way};
@@ -12,6 +13,9 @@ use crate::lint::System;
 use crate::lint::system::Link;
 use crate::mqtt::packet::ProtocolLevel;
 use crate::mqtt::{Direction, QoS};
+
+/// One fix lifts the limit of messages in flight at no more brokers than this.
+const MAX_LIFTED: usize = 10;
 
 /// Sets of changes, the best one first.
 pub(in crate::lint) type Proposals = Vec<Vec<Change>>;
@@ -60,14 +64,20 @@ fn for_store(conf: &Config, cause: Cause) -> Option<Vec<BrokerOption>> {
 }
 
 /// The proposals for a bridge. `ways` has the rules that lose messages for this cause.
-pub(in crate::lint) fn for_bridge(link: &Link<'_>, ways: &[Way], cause: Cause) -> Proposals {
+pub(in crate::lint) fn for_bridge(
+    system: &System,
+    links: &[Link<'_>],
+    link: &Link<'_>,
+    ways: &[Way],
+    cause: Cause,
+) -> Proposals {
     let mut rules: Vec<_> = ways.iter().flat_map(|way| way.rules.clone()).collect();
     rules.sort_unstable();
     rules.dedup();
     let qos_1: Vec<_> = rules.iter().map(|at| Change::qos(link, *at, QoS::AtLeastOnce)).collect();
     let is_incoming = ways.iter().any(|way| way.direction == Direction::In);
     let concat = |first: &[Change], more: &[Change]| [first, more].concat();
-    let local_state = Change::Bridge(link.number, BridgeOption::LocalState);
+
     match cause {
         Cause::ServiceQos0 => Vec::new(),
         Cause::Qos0 => sessions(link, is_incoming)
@@ -76,18 +86,16 @@ pub(in crate::lint) fn for_bridge(link: &Link<'_>, ways: &[Way], cause: Cause) -
             .collect(),
         Cause::CleanSession => {
             // A persistent session may reveal a second cause, so it is also tried with its fixes.
-            let more = [Vec::new(), qos_1, vec![local_state]];
+            let more = [vec![Vec::new()], keeping_qos_2(system, links, link), vec![qos_1]].concat();
             let sessions = sessions(link, is_incoming);
             sessions
                 .iter()
                 .flat_map(|keep_session| more.iter().map(|more| concat(keep_session, more)))
                 .collect()
         }
-        // A user who has named a topic for the bridge's state needs that message.
-        Cause::Dropped(DropReason::InFlight) if link.settings.notification_topic.is_some() => {
-            vec![qos_1]
+        Cause::Dropped(DropReason::InFlight) => {
+            [keeping_qos_2(system, links, link), vec![qos_1]].concat()
         }
-        Cause::Dropped(DropReason::InFlight) => vec![qos_1, vec![local_state]],
         // What remains is a longer queue at the sending brokers.
         _ => vec![
             ways.iter().filter_map(|way| link.sender(way.direction)).map(longer_queue).collect(),
@@ -95,17 +103,54 @@ pub(in crate::lint) fn for_bridge(link: &Link<'_>, ways: &[Way], cause: Cause) -
     }
 }
 
-/// The changes that give a bridge and its known brokers the cure for a bug with QoS 2.
-pub(in crate::lint) fn for_cure(system: &System, link: &Link<'_>, cure: Cure) -> Vec<Change> {
-    if cure == WIDE_WINDOW.cure {
-        return vec![Change::Bridge(link.number, BridgeOption::LocalState)];
+/// The proposals with which a bridge of mosquitto keeps QoS 2, and loses nothing after a cut.
+pub(in crate::lint) fn keeping_qos_2(
+    system: &System,
+    links: &[Link<'_>],
+    link: &Link<'_>,
+) -> Proposals {
+    let mut all = Proposals::from_iter(lifting(
+        system,
+        links,
+        link.flows().map(|flow| flow.receiver).collect(),
+    ));
+    let has_other_bug = link.conf.image().is_some_and(|image| STALLED_BRIDGE.is_in(image));
+    let is_state_wanted =
+        link.lines.options.keys().any(|option| option.starts_with("notification"))
+            || system.reads_state(link.remote_node, link);
+    if inflight::has_qos_2(link.settings, Direction::Out)
+        && bugs::has_wide_window(link.settings)
+        && !has_other_bug
+        && !is_state_wanted
+    {
+        all.push(vec![Change::Bridge(link.number, BridgeOption::LocalState)]);
     }
-    debug_assert_eq!(cure, STALLED_BRIDGE.cure);
-    if link.conf.image().is_some_and(|image| !STALLED_BRIDGE.is_in(image)) {
-        return Vec::new();
+    all
+}
+
+/// The changes with which these brokers accept any number of QoS 2 messages in flight.
+pub(in crate::lint) fn lifting(
+    system: &System,
+    links: &[Link<'_>],
+    receivers: Vec<Option<usize>>,
+) -> Option<Vec<Change>> {
+    let flows: Vec<_> = links.iter().flat_map(Link::flows).collect();
+    let nodes = brokers_to_lift(receivers, &flows, |node| system.inflight_limit(node), MAX_LIFTED)?;
+    Some(
+        nodes.into_iter().map(|node| Change::Broker(node, BrokerOption::NoInflightLimit)).collect(),
+    )
+}
+
+/// The option for a bridge whose remote broker refuses its state. The built-in programs show the
+/// state of their own broker's bridge.
+pub(in crate::lint) fn without_remote_state(system: &System, link: &Link<'_>) -> BridgeOption {
+    if !system.nodes[link.local_node].clients.is_empty()
+        || system.reads_state(Some(link.local_node), link)
+    {
+        BridgeOption::LocalState
+    } else {
+        BridgeOption::NoNotifications
     }
-    let limited = link.brokers().filter(|node| bugs::can_stall(&system.nodes[*node].conf.settings));
-    limited.map(|node| Change::Broker(node, BrokerOption::NoInflightLimit)).collect()
 }
 
 /// The sets of changes that give a bridge a persistent session, the best first. There is at

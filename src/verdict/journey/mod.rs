@@ -114,7 +114,7 @@ pub(crate) struct Hop {
     /// The line of a config file that would forward it to somebody who wants it.
     pub missing_rule: Option<String>,
     /// The further lines that this rule needs.
-    pub rule_needs: Vec<Cure>,
+    pub rule_needs: Option<Cure>,
     pub in_mosquitto: Option<InMosquitto>,
 }
 
@@ -305,7 +305,7 @@ impl Hop {
             is_inferred: false,
             entries: Vec::new(),
             missing_rule: None,
-            rule_needs: Vec::new(),
+            rule_needs: None,
             in_mosquitto: None,
         }
     }

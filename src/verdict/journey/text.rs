@@ -159,9 +159,8 @@ fn missing_rule(hop: &Hop, local: &Endpoint, system: &System) -> String {
     let mut why = "No rule matches it in this direction.".to_owned();
     if let Some(rule) = &hop.missing_rule {
         why += &format!(" Add a rule such as \"{rule}\" to {}.", conf_file(system, local));
-        if !hop.rule_needs.is_empty() {
-            let lines = hop.rule_needs.iter().map(|cure| format!("\"{cure}\" {}", cure.place));
-            why += &format!(" For QoS 2, mosquitto needs {}.", crate::text::joined(lines, "and"));
+        if let Some(cure) = hop.rule_needs {
+            why += &format!(" For QoS 2, mosquitto needs \"{cure}\" {}.", cure.place);
         }
     }
     why

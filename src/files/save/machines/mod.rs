@@ -16,6 +16,7 @@
 mod heartbeats;
 mod pins;
 mod programs;
+mod qos_2;
 mod readme;
 mod scripts;
 mod writer;
@@ -39,7 +40,6 @@ use crate::files::folder::Folder;
 use crate::files::folder::home::LOGINS_FILE;
 use crate::files::folder::security::{Security, Tls};
 use crate::files::localize::originals::Original;
-use crate::mqtt::{Direction, QoS};
 
 /// The folder of these files, beside `scenario.toml`.
 pub const FOLDER: &str = crate::files::folder::home::MACHINES;
@@ -114,16 +114,6 @@ impl<'a> Machine<'a> {
 
     fn acl_files(&self) -> Vec<String> {
         Document::new(self.text).all("acl_file").map(|entry| entry.text().to_owned()).collect()
-    }
-
-    /// Whether a bridge sends with QoS 2, and has none of the options for notifications.
-    fn needs_local_notifications(&self, bridge: &str) -> bool {
-        let mut bridges = self.config.settings.bridges.iter().zip(&self.config.lines.bridges);
-        let Some((settings, lines)) = bridges.find(|(settings, _)| settings.name == bridge) else {
-            return false;
-        };
-        settings.rules.subscribing(Direction::Out).any(|(_, rule)| rule.qos() == QoS::ExactlyOnce)
-            && !lines.options.keys().any(|option| option.starts_with("notification"))
     }
 }
 
@@ -379,11 +369,13 @@ mod tests {
     }
 
     #[test]
-    fn both_ends_of_a_bridge_with_qos_2_lose_their_default_inflight_limit() {
+    fn a_receiver_of_qos_2_loses_its_inflight_limit_unless_that_does_harm() {
         // Each case replaces a text in `board2.conf`, and expects the limits of both boards.
         for (old, new, expected) in [
             ("", "", [&["0"][..], &["0"]]),
-            ("persistence true", "max_inflight_messages 5", [&["0"], &["5"]]),
+            ("persistence true", "max_inflight_messages 5", [&[], &["5"]]),
+            (" in 2\n", " in 1\n", [&["0"], &[]]),
+            (" out 2\n", " out 2\nbridge_protocol_version mqttv50\n", [&[], &[]]),
             (" 2\n", " 1\n", [&[], &[]]),
         ] {
             let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
@@ -396,6 +388,9 @@ mod tests {
                 limits.collect::<Vec<_>>()
             });
             assert_eq!(limits, expected, "{new}");
+            let sends_no_state =
+                files["machines/board2/mosquitto.conf"].contains("notifications_local_only");
+            assert_eq!(sends_no_state, limits[0].is_empty() && new != " 1\n", "{new}");
         }
     }
 

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use super::qos_2::Cures;
 use super::scripts::{DefaultStore, Installation};
 use super::{Files, Machine, heartbeats};
 use crate::broker::{Address, is_loopback};
-use crate::conf::advice::bugs::{STALLED_BRIDGE, WIDE_WINDOW};
+use crate::conf::advice::bugs::WIDE_WINDOW;
+use crate::conf::advice::inflight::NO_LIMIT;
 use crate::conf::mosquitto::value::Kind;
 use crate::conf::mosquitto::{
     Config, DEFAULT_PORT, Document, Entry, bridge_address, is_own_option,
@@ -18,7 +20,6 @@ use crate::files::folder::security::{Security, TLS_FILES, Tls};
 use crate::files::localize::conf_copy::LEFT_OUT;
 use crate::files::localize::merge::WITHOUT_TEXT;
 use crate::files::localize::originals::Original;
-use crate::mqtt::QoS;
 use crate::program::sensors::heartbeat;
 
 /// The default `persistence_file`, and the only one that Ubuntu's `AppArmor` profile allows.
@@ -48,6 +49,7 @@ pub(super) struct Writer<'a> {
     /// Whether a new bridge leads to a machine whose address no file has.
     pub has_guessed: bool,
     pub heartbeats: heartbeats::Plan,
+    cures: Cures<'a>,
 }
 
 impl<'a> Writer<'a> {
@@ -58,6 +60,7 @@ impl<'a> Writer<'a> {
             users: BTreeMap::new(),
             has_guessed: false,
             heartbeats: heartbeats::Plan::default(),
+            cures: Cures::of(machines),
         }
     }
 
@@ -278,7 +281,11 @@ impl<'a> Writer<'a> {
             }
             "connection" => {
                 entry.word().clone_into(&mut bridge);
-                if !machine.needs_local_notifications(&bridge) {
+                if !self
+                    .cures
+                    .with_local_state
+                    .contains(&(machine.board.name.as_str(), bridge.as_str()))
+                {
                     return None;
                 }
                 Some([entry.raw.to_owned()].into_iter().chain(WIDE_WINDOW.lines()).collect())
@@ -344,22 +351,6 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Whether a bridge with a rule of QoS 2 begins or ends at this machine.
-    fn has_qos2_bridge(&self, machine: &Machine<'_>) -> bool {
-        let is_this = |other: &Machine<'_>| other.board.name == machine.board.name;
-        for owner in self.machines {
-            for bridge in &owner.config.settings.bridges {
-                let mut targets = bridge.addresses.iter().filter_map(|to| self.machine_at(to));
-                if bridge.rules.iter().any(|rule| rule.qos() == QoS::ExactlyOnce)
-                    && (is_this(owner) || targets.any(is_this))
-                {
-                    return true;
-                }
-            }
-        }
-        false
-    }
-
     /// The lines that are added at the top of a config file: a title, paths on the machine, and
     /// what a bridge needs in mosquitto.
     fn first_lines(&self, machine: &Machine<'_>, document: &Document) -> Vec<String> {
@@ -373,8 +364,9 @@ impl<'a> Writer<'a> {
         if machine.gets_passwords {
             lines.push(format!("password_file {}", self.security.path(name, "passwords")));
         }
-        if self.has_qos2_bridge(machine) && !document.has(STALLED_BRIDGE.cure.option) {
-            lines.extend(STALLED_BRIDGE.lines());
+        if self.cures.lifted.contains(name.as_str()) {
+            let comment = "# Without this, mosquitto drops QoS 2 messages of a bridge after a cut.";
+            lines.extend([comment.to_owned(), NO_LIMIT.to_string()]);
         }
         lines
     }

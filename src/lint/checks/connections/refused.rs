@@ -3,7 +3,10 @@
 
 use crate::broker::reasons::{Ending, Refusal};
 use crate::conf::MistakeKind;
-use crate::lint::fix::{BridgeOption, Change};
+use crate::conf::advice::correction::Correction;
+use crate::conf::advice::inflight::{NO_LIMIT, announces_limit};
+use crate::lint::fix::{BridgeOption, Change, proposals};
+use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Node, Severity, System};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
@@ -16,6 +19,9 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
 
 fn find(system: &System, found: &mut Findings) {
     let (walks, links) = found.walks(system);
+    for link in &links {
+        check_receive_maximum(link, found);
+    }
     for (link, why) in &walks.refused {
         let link = &links[*link];
         let refusal = why.refusal();
@@ -32,6 +38,8 @@ fn find(system: &System, found: &mut Findings) {
         }
         let is_about_retain =
             refusal == Some(Refusal::WillRetained) || ending == Some(Ending::RetainNotAvailable);
+        let no_state = proposals::without_remote_state(system, link);
+        let write_no_state = no_state.advice();
         let (option, fix) = match refusal {
             _ if is_about_retain && !link.conf.may_know("bridge_outgoing_retain") => (
                 "notifications",
@@ -55,7 +63,7 @@ fn find(system: &System, found: &mut Findings) {
                 | Refusal::WillQos
                 | Refusal::WillSize
                 | Refusal::ServiceWillTopic,
-            ) => ("notifications", "write `notifications false`"),
+            ) => ("notifications", write_no_state.as_str()),
             Some(Refusal::KeepAlive) => (
                 "keepalive_interval",
                 "give the bridge a `keepalive_interval` that is not above the remote broker's `max_keepalive`",
@@ -78,9 +86,29 @@ fn find(system: &System, found: &mut Findings) {
         } else if ending == Some(Ending::StartTypeOnce) {
             found.propose([Change::Bridge(link.number, BridgeOption::StartsAutomatically)]);
         } else if option == "notifications" {
-            found.propose([Change::Bridge(link.number, BridgeOption::NoNotifications)]);
+            found.propose([Change::Bridge(link.number, no_state)]);
         }
     }
+}
+
+/// Reports a CONNECT of mosquitto that is not valid. The simulated bridge does not imitate that.
+fn check_receive_maximum(link: &Link<'_>, found: &mut Findings) {
+    let limits = &link.conf.settings.limits;
+    if !limits.like_mosquitto
+        || limits.max_inflight_messages != 0
+        || !announces_limit(link.settings)
+    {
+        return;
+    }
+    let what = format!(
+        "bridge {} never connects: with `{NO_LIMIT}`, mosquitto sends a Receive Maximum that \
+         MQTT 5 forbids",
+        link.settings.name
+    );
+    let number = link.lines.line_or_start("bridge_protocol_version");
+    let fix = Correction::write(number, "bridge_protocol_version mqttv311")
+        .followed_by(&format!(", or remove `{NO_LIMIT}`"));
+    found.add_corrected(Severity::Warning, link.at(number), what, (link.conf, fix));
 }
 
 #[cfg(test)]

@@ -5,9 +5,9 @@ use crate::broker::BridgeSettings;
 use crate::broker::service::{Login, Reaction, Service, version_name};
 use crate::conf::advice::new_rule::for_service;
 use crate::conf::mosquitto::rule_line;
-use crate::lint::fix::{BridgeOption, Change};
+use crate::lint::fix::{BridgeOption, Change, proposals};
 use crate::lint::system::Link;
-use crate::lint::{Check, Findings, Severity};
+use crate::lint::{Check, Findings, Severity, System};
 use crate::mqtt::packet::ProtocolLevel;
 use crate::mqtt::{BridgeRule, Direction, Filter, TopicSet};
 
@@ -20,17 +20,23 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
     why: "AWS IoT Core, Azure IoT Hub, HiveMQ Cloud, RabbitMQ, ThingsBoard and The Things Stack accept less \
           than mosquitto. They close the connection, and the bridge connects again forever, or they drop messages \
           and say nothing. Some of what is known of them comes from public reports; then the message says so.",
-    find: |system, found| system.links().for_each(|link| check(found, &link)),
+    find: |system, found| system.links().for_each(|link| check(system, found, &link)),
 };
 
-fn check(found: &mut Findings, link: &Link<'_>) {
+fn check(system: &System, found: &mut Findings, link: &Link<'_>) {
     let Some((service, port)) = link.service() else { return };
-    check_connection(found, link, service, port);
+    check_connection(system, found, link, service, port);
     check_rules(found, link, service);
 }
 
 /// Reports the settings with which the bridge cannot connect, or cannot stay connected.
-fn check_connection(found: &mut Findings, link: &Link<'_>, service: &Service, port: u16) {
+fn check_connection(
+    system: &System,
+    found: &mut Findings,
+    link: &Link<'_>,
+    service: &Service,
+    port: u16,
+) {
     let mut add = |option: &str, what: String, fix: &str, change: Option<BridgeOption>| {
         report(
             found,
@@ -75,12 +81,8 @@ fn check_connection(found: &mut Findings, link: &Link<'_>, service: &Service, po
             "it does not allow the topic `{state}`, on which the bridge publishes its state, so {reaction}{}",
             service.certainty(key)
         );
-        add(
-            "notifications",
-            what,
-            "write `notifications false`",
-            Some(BridgeOption::NoNotifications),
-        );
+        let no_state = proposals::without_remote_state(system, link);
+        add("notifications", what, &no_state.advice(), Some(no_state));
     }
     if let Some((alpn_port, name)) = &service.certificate_alpn
         && *alpn_port == port

@@ -12,14 +12,22 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
     about: "a bridge that loses some of its queued messages after a cut",
     why: "Mosquitto acknowledges and drops a message of QoS 2 while `max_inflight_messages` others are in their \
          handshakes. Its own bridge sends one too many, because it also counts the acknowledgement of its \
-         connection notification as a free slot. So after a cut, every 21st message is lost. A full queue also \
-         drops what was acknowledged.",
+         connection notification as a free slot. So after a cut, every 21st message is lost, and with \
+         mosquitto 2.0.11 most of them.\n\n\
+         `max_inflight_messages 0` at the receiving broker prevents both. That broker then also sends without \
+         a limit, so each broker that gets QoS 2 from it over a bridge needs the line, too. Do not give it to a \
+         broker that has a bridge with MQTT 5.\n\n\
+         If you cannot change the remote broker, write `notifications_local_only true` in the bridge, and keep \
+         the default limit. If a program there reads the bridge's state, or with mosquitto 2.0.11, give the \
+         rule QoS 1.\n\n\
+         A full queue (`max_queued_messages`) also drops what was acknowledged.",
     find,
 };
 
 fn find(system: &System, found: &mut Findings) {
-    for link in system.links() {
-        for way in system.ways(&link).into_iter().filter(|way| way.qos > QoS::AtMostOnce) {
+    let links: Vec<_> = system.links().collect();
+    for link in &links {
+        for way in system.ways(link).into_iter().filter(|way| way.qos > QoS::AtMostOnce) {
             let Some(cause @ Cause::Dropped(reason)) = way.outcome.cause else { continue };
             let unless = if link.remote_node.is_none() && reason == DropReason::InFlight {
                 ", if the remote broker is mosquitto"
@@ -31,13 +39,13 @@ fn find(system: &System, found: &mut Findings) {
                  although they were acknowledged{unless}: {reason}",
                 link.settings.name, way.outcome.lost
             );
-            found.add(
-                Severity::Warning,
-                link.rule_at(way.rules[0]),
-                what,
-                "give the rule QoS 1, and make `max_queued_messages` large enough",
-            );
-            for changes in proposals::for_bridge(&link, &[way], cause) {
+            let fix = if reason == DropReason::InFlight {
+                "give the rule QoS 1; `--explain burst` has the lines that keep QoS 2"
+            } else {
+                "make `max_queued_messages` large enough"
+            };
+            found.add(Severity::Warning, link.rule_at(way.rules[0]), what, fix);
+            for changes in proposals::for_bridge(system, &links, link, &[way], cause) {
                 found.propose(changes);
             }
         }

@@ -23,7 +23,8 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
 };
 
 fn find(system: &System, found: &mut Findings) {
-    for link in system.links() {
+    let links: Vec<_> = system.links().collect();
+    for &link in &links {
         let settings = link.settings;
         let mut ways = system.ways(&link);
         check_new_container(system, &link, &ways, found);
@@ -38,9 +39,9 @@ fn find(system: &System, found: &mut Findings) {
             (false, false) => continue,
         };
         let lacks_expiry = proposals::lacks_expiry(&link) && loses_incoming;
-        let proposals = proposals::for_bridge(&link, &ways, Cause::CleanSession);
+        let proposals = proposals::for_bridge(system, &links, &link, &ways, Cause::CleanSession);
         let Some(Change::Bridge(_, first)) = proposals[0].first() else { continue };
-        let (option, value) = first.line();
+        let (option, _) = first.line();
         let line = link.lines.line_or_start(option);
         let why = match (lacks_expiry, link.conf.may_know("bridge_session_expiry_interval")) {
             (true, true) => ", because with MQTT 5 that needs `bridge_session_expiry_interval`",
@@ -49,7 +50,7 @@ fn find(system: &System, found: &mut Findings) {
         };
         let what =
             format!("bridge {} has no persistent session{why}: {what} is lost", settings.name);
-        found.add(Severity::Warning, link.at(line), what, format!("write `{option} {value}`"));
+        found.add(Severity::Warning, link.at(line), what, first.advice());
         for changes in proposals {
             found.propose(changes);
         }

@@ -2,10 +2,13 @@
 //! reads and simulates config files as mosquitto 2.1 does, but common Linux distributions still
 //! ship 2.0.
 
+use std::cmp::Reverse;
+
 use crate::compat::markers::stopping_old_mosquitto;
 use crate::conf::advice::bugs::{
-    self, Bug, KEPT_MOUNT_POINT, NO_OFFLINE_QUEUES, STALLED_BRIDGE, UNSAVED_BRIDGE,
+    Bug, KEPT_MOUNT_POINT, NO_OFFLINE_QUEUES, STALLED_BRIDGE, UNSAVED_BRIDGE,
 };
+use crate::conf::advice::inflight::Limit;
 use crate::conf::advice::version_2_0;
 use crate::conf::mosquitto::{Config, is_new_in_2_1};
 use crate::lint::fix::{BridgeOption, Change, proposals};
@@ -17,8 +20,8 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "old-mosquitto",
     about: "what mosquitto 2.0 does differently from mosquitto 2.1",
     why: "Twinboard does what mosquitto 2.1 does. Debian 12 and Ubuntu 22.04 have mosquitto 2.0.11. It does not \
-         start with options that are new in 2.1. After a cut, its bridges deliver the first 20 queued messages of \
-         QoS 2, and then no more until the next connection, unless both brokers have \
+         start with options that are new in 2.1. After a cut, it loses most of the QoS 2 messages that it has \
+         queued for a bridge, unless the receiving broker has \
          `max_inflight_messages 0`. Before 2.0.15, a bridge with `cleansession true` is \
          never saved. From 2.0.12 to 2.0.22, `per_listener_settings true` drops the messages for offline clients. \
          Before 2.0.12, a `mount_point` stays in the topics that clients receive. \
@@ -105,30 +108,41 @@ fn find_bugs(system: &System, found: &mut Findings) {
             found.add(severity, conf.at(line), what, fix);
         }
     }
+    let all: Vec<_> = system.links().collect();
     for link in links(system) {
-        find_stalled_bridge(system, &link, found);
+        find_stalled_bridge(system, &all, &link, found);
         find_unsaved_bridge(&link, found);
     }
 }
 
-fn find_stalled_bridge(system: &System, link: &Link<'_>, found: &mut Findings) {
-    let Some(severity) = severity(&STALLED_BRIDGE, link.conf) else { return };
-    let Some(rule_line) = system.stalling_rule(link) else { return };
-    let what = format!(
-        "{STALLED_BRIDGE}: after a cut, bridge {} delivers only 20, and then stalls until it reconnects",
-        link.settings.name
-    );
-    let cure = STALLED_BRIDGE.cure;
-    found.add(
-        severity,
-        link.at(rule_line),
-        what,
-        format!("use QoS 1, or write `{cure}` {}", cure.place),
-    );
-    if link.remote_node.is_some() {
-        found.propose(proposals::for_cure(system, link, cure));
-    } else if !bugs::can_stall(&link.conf.settings) {
-        found.holds_unless(Severity::Note, &format!("the remote broker has `{cure}`, too"));
+fn find_stalled_bridge(system: &System, links: &[Link<'_>], link: &Link<'_>, found: &mut Findings) {
+    let flows = system.stalling_flows(link);
+    let with_bug = flows.iter().filter_map(|(flow, line)| {
+        let severity = match flow.sender.map(|node| &system.nodes[node].conf) {
+            Some(conf) if may_be_mosquitto(conf) => severity(&STALLED_BRIDGE, conf)?,
+            None if link.service().is_none() => Severity::Note,
+            _ => return None,
+        };
+        Some((severity, *line, flow.receiver))
+    });
+    let Some((severity, rule_line, receiver)) =
+        with_bug.min_by_key(|(severity, line, _)| (Reverse(*severity), *line))
+    else {
+        return;
+    };
+    let what = format!("after a cut of bridge {}, {STALLED_BRIDGE}", link.settings.name);
+    let fix = "give the rule QoS 1; `--explain burst` has the lines that keep QoS 2";
+    found.add(severity, link.at(rule_line), what, fix);
+    if receiver.is_none() {
+        // An owner who has lifted this limit has probably done so at both brokers.
+        let is_lifted = system.inflight_limit(link.local_node) == Limit::Lifted;
+        let at_most = if is_lifted { Severity::Note } else { severity };
+        found.holds_unless(at_most, &format!("the remote broker has `{}`", STALLED_BRIDGE.cure));
+    }
+    if let Some(changes) =
+        proposals::lifting(system, links, flows.iter().map(|(flow, _)| flow.receiver).collect())
+    {
+        found.propose(changes);
     }
     let rules = link.settings.rules.iter().enumerate();
     let with_qos_2 = rules.filter(|(_, rule)| rule.qos() == QoS::ExactlyOnce);
@@ -162,8 +176,8 @@ mod tests {
         let expected = [
             "a.conf:1 note: mosquitto 2.0 does not know `accept_protocol_versions`, and does not start",
             "a.conf:5 note: mosquitto 2.0 does not know `bridge_receive_maximum`, and does not start",
-            "a.conf:4 note: mosquitto 2.0.11 loses most messages of QoS 2 that were queued for a bridge: \
-             after a cut, bridge a delivers only 20, and then stalls until it reconnects",
+            "a.conf:4 note: after a cut of bridge a, mosquitto 2.0.11 loses most messages of \
+                 QoS 2 that were queued for a bridge",
         ];
         expect(&CHECK, text, expected);
         expect(&CHECK, "persistence true\nconnection a\naddress h\ntopic # in 1\n", [""; 0]);

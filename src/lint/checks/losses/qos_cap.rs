@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::lint::fix::{BridgeOption, Change};
+use crate::lint::fix::{Change, proposals};
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
@@ -47,10 +47,9 @@ fn find(system: &System, found: &mut Findings) {
             "give this rule a higher QoS, if the message must not be lost",
         );
         found.propose([Change::qos(link, hop.rule, *qos)]);
-        found.propose([
-            Change::qos(link, hop.rule, *qos),
-            Change::Bridge(link.number, BridgeOption::LocalState),
-        ]);
+        if let Some(lifted) = proposals::lifting(system, &links, vec![Some(hop.to)]) {
+            found.propose(lifted.into_iter().chain([Change::qos(link, hop.rule, *qos)]));
+        }
     }
 }
 
