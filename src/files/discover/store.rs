@@ -39,6 +39,10 @@ const INSTALLATIONS: [(&str, Option<&str>); 9] = [
     ("c:/program files", None),
 ];
 
+/// The folders of [`INSTALLATIONS`] that are recognized anywhere in the path of a config file.
+const CONFIG_FOLDERS: [&str; 4] =
+    ["/usr/local/etc/", "/opt/homebrew/", "/var/snap/", "/etc/mosquitto/"];
+
 fn installation(path: &str) -> Option<&'static (&'static str, Option<&'static str>)> {
     INSTALLATIONS.iter().find(|(start, _)| path.starts_with(start))
 }
@@ -65,7 +69,11 @@ impl Found {
                 ("include_dir", _) | (_, Kind::Path(_)) => Some(entry.text()),
                 _ => None,
             });
-        named.chain(self.path.to_str()).map(|path| path.to_lowercase().replace('\\', "/")).collect()
+        let plain = |path: &str| path.to_lowercase().replace('\\', "/");
+        let own = plain(&self.path.to_string_lossy());
+        // People keep copies of such files under their whole paths.
+        let start = CONFIG_FOLDERS.iter().find_map(|folder| own.find(folder)).unwrap_or(0);
+        named.map(plain).chain([own[start..].to_owned()]).collect()
     }
 
     /// Whether the store is kept, lost with the container, or lost at every restart.
@@ -189,8 +197,9 @@ impl Found {
         // Any other file may be meant for `conf.d`, and mosquitto does not start with two
         // locations.
         let is_main = name(&self.path) == "mosquitto.conf" || self.has_options_of_service();
+        let changes_user = Document::new(&self.text).all("user").any(|user| user.word() != "root");
         match Vec::from_iter(folders)[..] {
-            [] => Location::WorkingFolder,
+            [] if !changes_user => Location::WorkingFolder,
             [Some(folder)] if is_main => Location::Missing(folder),
             _ => Location::Unknown,
         }

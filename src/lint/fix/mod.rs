@@ -46,7 +46,7 @@ pub(crate) struct Fix {
     /// The change that each edit makes.
     changes: Vec<Change>,
     cost: Option<Cost>,
-    /// Set if it changes a broker that has no usable folder for its store.
+    /// Set if it changes a broker that may have no usable folder for its store.
     bad_location: Option<Location>,
     side_effects: Vec<Risk>,
     new_findings: NewFindings,
@@ -182,9 +182,11 @@ impl Fix {
         edits.dedup_by(|(edit, _), (previous, _)| edit == previous);
         let cost = changes.iter().filter_map(|change| change.cost(system, links)).max();
         let (edits, changes) = edits.into_iter().unzip();
-        let mut locations = confs.values().filter_map(Config::site).map(|site| site.location);
-        let bad_location =
-            locations.find(|location| matches!(location, Location::Unknown | Location::NotFound));
+        let of_mosquitto = confs.values().filter(|conf| conf.settings.limits.like_mosquitto);
+        let mut locations = of_mosquitto.filter_map(Config::site).map(|site| site.location);
+        let bad_location = locations.find(|location| {
+            matches!(location, Location::Unknown | Location::NotFound | Location::WorkingFolder)
+        });
         let fix = Self { edits, changes, cost, bad_location, ..Self::default() };
         (Self { side_effects: side_effects::of(system, links, &fix), ..fix }, confs)
     }
@@ -285,8 +287,11 @@ impl Fix {
             Some(Location::NotFound) if adds_persistence => {
                 "; first create the folder in `persistence_location`"
             }
+            Some(Location::WorkingFolder) if adds_persistence => {
+                "; a system service also needs `persistence_location /var/lib/mosquitto/`"
+            }
             Some(_) if adds_persistence => {
-                "; a service or a container also needs a `persistence_location`"
+                "; a service or a container also needs a writable `persistence_location`"
             }
             _ => "",
         };
