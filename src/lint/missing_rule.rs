@@ -51,8 +51,13 @@ impl<'a> Offers<'a> {
     }
 
     /// What to write so that the bridge forwards the message; none if the simulation finds no such
-    /// rule. `published` is the QoS of a known publisher.
-    pub(super) fn advice(&mut self, missing: &Missing, published: Option<QoS>) -> Option<String> {
+    /// rule. `from` is the broker that has the message, and `published` the QoS of a known publisher.
+    pub(super) fn advice(
+        &mut self,
+        missing: &Missing,
+        from: &str,
+        published: Option<QoS>,
+    ) -> Option<String> {
         let Previews { system, links, .. } = &self.previews;
         let changes = changes(system, links, missing, published)?;
         let (fix, confs) = Fix::new(system, links, &changes);
@@ -69,11 +74,16 @@ impl<'a> Offers<'a> {
             return None;
         }
         let mut words = fix.words_with("", &Proof::NotTried);
-        if overwrites(&fixed, missing.link) && !overwrites(system, missing.link) {
-            words +=
-                "; but with both directions, an old retained message can overwrite a newer one";
+        let adds_direction = matches!(changes[0], Change::Rule { .. });
+        if adds_direction && published.is_none() {
+            words += &format!("; do that only if the topic must also come from {from}");
         }
-        if matches!(changes[0], Change::Rule { .. }) {
+        // Twinboard's broker does not overwrite, but its files may be saved for mosquitto.
+        if adds_direction || overwrites(&fixed, missing.link) && !overwrites(system, missing.link) {
+            words += "; with both directions, an old retained message can overwrite a newer one \
+                      in mosquitto";
+        }
+        if adds_direction {
             let direction = missing.direction;
             words += &format!(
                 "; write `{direction}` in place of `both` if the rule has the wrong direction"

@@ -23,6 +23,7 @@ mod guesses;
 mod limits;
 pub(crate) mod losses;
 mod missing_rule;
+mod near_rule;
 mod rights;
 mod routes;
 mod routing;

@@ -9,10 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::missing_rule::{self, Missing, Offers};
-use super::rights;
 use super::routing::{Delivery, Denial, Hop, Walk, Walker};
 use super::scenario::system;
-use super::system::{Link, Node, System};
+use super::system::{Client, Link, Node, System};
+use super::{near_rule, rights};
 use crate::broker::acl::Action;
 use crate::broker::differences::Difference;
 use crate::broker::is_reserved_topic;
@@ -158,26 +158,54 @@ fn at_each_broker(system: &System, walker: &mut Walker<'_>, topic: &Topic) -> Ve
             routes.push(route);
         }
     }
-    offer_missing_rules(system, topic, &mut routes);
+    offer_missing_rules(system, &walker.names, topic, &mut routes);
     routes
 }
 
-/// Says which rule would forward the message: first from the brokers of its known publishers, and
-/// first for the bridges that have a similar rule. `routes` begins with one for each broker.
-fn offer_missing_rules(system: &System, topic: &Topic, routes: &mut [Route]) {
+/// Says which rule would forward the message, first for the bridges that have a similar rule. If its
+/// publishers are known, only their routes count, and only until all its subscribers get it. `routes`
+/// begins with one for each broker.
+fn offer_missing_rules(system: &System, names: &[String], topic: &Topic, routes: &mut [Route]) {
+    let qos_at = |node: &Node| {
+        let messages = node.clients.iter().flat_map(|client| &client.publishes);
+        messages.filter(|(name, _)| name == topic).map(|(_, qos)| *qos).max()
+    };
+    let knows_publisher = system.nodes.iter().any(|node| qos_at(node).is_some());
     let mut ends = Vec::new();
     for (site, route) in routes.iter_mut().enumerate() {
-        let clients = system.nodes.get(site).into_iter().flat_map(|node| &node.clients);
-        let messages = clients.flat_map(|client| &client.publishes);
-        let published = messages.filter(|(name, _)| name == topic).map(|(_, qos)| *qos).max();
+        let published = system.nodes.get(site).and_then(qos_at);
+        if knows_publisher && (published.is_none() || reaches_all_subscribers(system, names, route))
+        {
+            route.ends.iter_mut().for_each(|end| end.fix = None);
+            continue;
+        }
         let without_rule = route.ends.iter_mut().filter(|end| end.missing.is_some());
         ends.extend(without_rule.map(|end| (end, published)));
     }
-    ends.sort_by_key(|(end, published)| (published.is_none(), end.is_for_other_topics));
+    // A similar rule shows which direction of its bridge is meant.
+    let link_of = |end: &End| end.missing.as_ref().map(|missing| missing.link);
+    let similar = ends.iter().filter(|(end, _)| !end.is_for_other_topics);
+    let with_similar_rule: BTreeSet<_> = similar.map(|(end, _)| link_of(end)).collect();
+    ends.retain(|(end, _)| !end.is_for_other_topics || !with_similar_rule.contains(&link_of(end)));
+    ends.sort_by_key(|(end, _)| end.is_for_other_topics);
     let mut offers = Offers::new(system);
     for (end, published) in ends.into_iter().take(MAX_OFFERS) {
-        end.fix = end.missing.as_ref().and_then(|missing| offers.advice(missing, published));
+        end.fix =
+            end.missing.as_ref().and_then(|missing| offers.advice(missing, &end.broker, published));
     }
+}
+
+/// Whether a message has a known subscriber, and gets to the broker of each one.
+fn reaches_all_subscribers(system: &System, names: &[String], route: &Route) -> bool {
+    let wants =
+        |client: &Client, topic| client.subscribes.iter().any(|(filter, _)| filter.matches(topic));
+    let mut elsewhere = system.nodes.iter().zip(names).filter(|(_, name)| **name != route.broker);
+    !route.clients.is_empty()
+        && elsewhere.all(|(node, name)| {
+            node.clients.iter().filter(|client| wants(client, &route.topic)).all(|client| {
+                route.arrivals.iter().any(|copy| copy.broker == *name && wants(client, &copy.topic))
+            })
+        })
 }
 
 /// Remarks on the size limits of a broker, which the small test messages do not try.
@@ -476,15 +504,7 @@ fn no_matching_rule(
     direction: Direction,
     MessageAt { site, topic, .. }: MessageAt<'_>,
 ) -> End {
-    let name = topic.as_str();
-    let spellings = [
-        format!("/{name}"),
-        name.trim_matches('/').to_owned(),
-        name.trim_start_matches('/').to_owned(),
-        name.to_lowercase(),
-    ];
-    let has_rule = |topic: Topic| !link.settings.rules.matching(direction, &topic).is_empty();
-    let similar = spellings.iter().find(|name| Topic::parse(name).is_ok_and(has_rule));
+    let similar = near_rule::hint(link, direction, topic);
     let keeps_old_subscriptions = direction == Direction::In
         && !link.settings.cleansession
         && link.conf.settings.limits.has(Difference::OldSubscriptions)
@@ -495,8 +515,8 @@ fn no_matching_rule(
             .any(|(rule, _)| rule.filter(direction).as_str().starts_with(['#', '+']));
     let hint = if is_hidden_by_dollar {
         ", because `#` and `+` do not match a first level that begins with `$`".to_owned()
-    } else if let Some(name) = similar {
-        format!("; there is a rule for `{name}`")
+    } else if let Some(hint) = &similar {
+        format!("; {hint}")
     } else if keeps_old_subscriptions {
         OLD_SUBSCRIPTION.to_owned()
     } else {

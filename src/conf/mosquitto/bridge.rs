@@ -319,9 +319,10 @@ pub(super) fn finish(reader: &mut ConfReader<'_>) {
         section.check_protocol_version(reader);
 
         let mut settings = section.settings;
-        match section.tls.bridge() {
-            Ok(tls) => settings.tls = tls,
-            Err(mistake) => reader.reject_unless_for_mosquitto(mistake),
+        let (tls, mistake) = section.tls.bridge();
+        settings.tls = tls;
+        if let Some(mistake) = mistake {
+            reader.reject_unless_for_mosquitto(mistake);
         }
         settings.local_cleansession = section.local_cleansession.unwrap_or(settings.cleansession);
         settings.local_clientid = section

@@ -235,40 +235,39 @@ impl TransportOptions {
         (Transport { tls, ..plain }, mistake)
     }
 
-    /// The TLS of a bridge; none if no option asks for it.
-    pub(super) fn bridge(self) -> Result<Option<BridgeTls>, Mistake> {
-        let Some(first) = self.first else { return Ok(None) };
+    /// The TLS of a bridge, if it uses any, and the mistake in its options.
+    pub(super) fn bridge(self) -> (Option<BridgeTls>, Option<Mistake>) {
+        let Some(first) = self.first else { return (None, None) };
         if self.authorities == Authorities::default() {
-            return Err(misleading_at(
-                &first,
-                "the bridge would not use TLS, because no option says which certificate \
-                 authority it trusts",
-                &format!(
-                    "if the remote port has no TLS, remove the bridge's TLS options; if it has, \
-                     {ADD_TLS}"
-                ),
-            ));
+            let what = "the bridge would not use TLS, because no option says which certificate \
+                        authority it trusts";
+            let mut help = format!(
+                "if the remote port has no TLS, remove the bridge's TLS options; if it has, \
+                 {ADD_TLS}"
+            );
+            if self.certfile.is_some() && self.keyfile.is_none() {
+                help += ". If `bridge_certfile` has that authority, rename it to `bridge_cafile`";
+            }
+            return (None, Some(misleading_at(&first, what, &help)));
         }
-        let certificate = match (self.certfile, self.keyfile) {
-            (Some(chain), Some(key)) => {
-                Some(Certificate { chain, key, issuers: self.authorities.file.clone() })
-            }
-            (None, None) => None,
-            _ => {
-                return Err(misleading_at(
-                    self.of_certificate.as_ref().unwrap_or(&first),
-                    "a certificate of the bridge needs a key, and a key needs a certificate",
-                    "give both `bridge_certfile` and `bridge_keyfile`, or neither",
-                ));
-            }
-        };
-        Ok(Some(BridgeTls {
+        let mistake = (self.certfile.is_some() != self.keyfile.is_some()).then(|| {
+            misleading_at(
+                self.of_certificate.as_ref().unwrap_or(&first),
+                "a certificate of the bridge needs a key, and a key needs a certificate",
+                "give both `bridge_certfile` and `bridge_keyfile`, or neither",
+            )
+        });
+        let issuers = self.authorities.file.clone();
+        let certificate =
+            self.certfile.zip(self.keyfile).map(|(chain, key)| Certificate { chain, key, issuers });
+        let tls = BridgeTls {
             authorities: self.authorities,
             certificate,
             any_host: self.any_host,
             oldest: self.oldest,
             protocol: self.alpn,
-        }))
+        };
+        (Some(tls), mistake)
     }
 
     /// The mistake for TLS options that belong to no listener. If `notes` already says that

@@ -40,18 +40,28 @@ fn how_to_keep_flag(system: &System, link: &Link<'_>) -> Correction {
                 bridge with MQTT 5, which mosquitto 1 does not have",
         );
     }
-    let session = if link.conf.may_know("bridge_session_expiry_interval") {
-        "For a persistent session, add `bridge_session_expiry_interval 86400`, which needs \
-        mosquitto 2.1"
-    } else {
-        "With mosquitto 2.0, the remote broker then queues nothing for the bridge during a cut"
+    let set = |option, value: &str| {
+        Correction::set(
+            link.lines.options.get(option),
+            link.lines.connection,
+            &format!("{option} {value}"),
+        )
     };
-    let text = "bridge_protocol_version mqttv50";
-    let words = format!(
-        "if the remote broker accepts MQTT 5, write `{text}`, which keeps the flag. {session}"
-    );
-    let old = link.lines.options.get("bridge_protocol_version");
-    Correction { words, ..Correction::set(old, link.lines.connection, text) }
+    let mqtt_5 = set("bridge_protocol_version", "mqttv50");
+    let (expiry, seconds) = BridgeOption::SessionExpiry.line();
+    let condition = "; the remote broker must accept MQTT 5";
+    if link.settings.cleansession || link.settings.session_expiry_s > 0 {
+        mqtt_5.followed_by(condition)
+    } else if link.conf.may_know(expiry) {
+        mqtt_5
+            .and(set(expiry, &seconds))
+            .followed_by(condition)
+            .followed_by(", and this one must be mosquitto 2.1")
+    } else {
+        mqtt_5
+            .followed_by(condition)
+            .followed_by(", and then queues nothing for the bridge during a cut")
+    }
 }
 
 fn find(system: &System, found: &mut Findings) {
