@@ -17,6 +17,8 @@ use crate::conf::scenario::StepTarget;
 use crate::conf::site::{Effect, Image, Location, Store, StoreFault};
 use crate::experiment::{Cause, Ending, Failure, Outcome, Retained, Way, of_bridge, of_broker};
 use crate::text::counted;
+#[cfg(feature = "live")]
+use {super::fix::USUAL_QUEUE, crate::program::state::group_digits};
 
 /// The outcomes for a whole system: its brokers, then its bridges. Brokers that cannot be simulated
 /// are left out, and so are their bridges. Of a broker whose main config file is unseen, only the
@@ -158,6 +160,38 @@ impl<'a> Losses<'a> {
     #[cfg(feature = "live")]
     pub(crate) fn count(&self) -> usize {
         self.faults().filter(|row| row.outcome.is_some()).count()
+    }
+
+    /// The brokers that keep a queue in this row, each with the limit of that queue in words. The
+    /// bridges of Twinboard's broker refuse messages instead of losing them.
+    #[cfg(feature = "live")]
+    pub(crate) fn queue_limits(&self, row: &Row) -> Vec<(String, String)> {
+        let of_node = |node: &Node| Some((node.name.clone(), queue_limit(&node.conf)?));
+        match &row.subject {
+            Subject::Broker { node, .. }
+                if row.outcome.is_some_and(|outcome| outcome.lost == 0) =>
+            {
+                Vec::from_iter(of_node(&self.system.nodes[*node]))
+            }
+            Subject::Broker { .. } => Vec::new(),
+            Subject::Bridge { link, ways } => {
+                let link = &self.previews.links[*link];
+                let limits = ways.iter().filter(|way| way.queues()).filter_map(|way| {
+                    match link.sender(way.direction).map(|node| &self.system.nodes[node]) {
+                        Some(node) if node.conf.settings.limits.like_mosquitto => of_node(node),
+                        None if link.service().is_none() => {
+                            let limit = format!(
+                                "{} messages, if it has mosquitto's default",
+                                group_digits(USUAL_QUEUE as u64)
+                            );
+                            Some((link.settings.addresses.first()?.to_string(), limit))
+                        }
+                        _ => None,
+                    }
+                });
+                limits.collect()
+            }
+        }
     }
 
     /// The rest of the sentence "a crash loses …", if the row is a trade-off.
@@ -412,4 +446,23 @@ impl<'a> Losses<'a> {
             }
         }
     }
+}
+
+/// How much a broker queues for one receiver; none if it has no limit.
+#[cfg(feature = "live")]
+fn queue_limit(conf: &Config) -> Option<String> {
+    let limits = &conf.settings.limits;
+    let all = [(limits.max_queued_messages, "messages"), (limits.max_queued_bytes, "bytes")];
+    let set = all.into_iter().filter(|(most, _)| *most > 0);
+    let amounts = set
+        .map(|(most, unit)| format!("{} {unit} (`max_queued_{unit}`)", group_digits(most as u64)));
+    let amount = amounts.reduce(|first, second| format!("{first} or {second}"))?;
+    Some(if !limits.like_mosquitto {
+        amount + " for an offline client"
+    } else if conf.has_unseen_main_file() && !conf.lines.options.contains_key("max_queued_messages")
+    {
+        amount + " by default"
+    } else {
+        amount
+    })
 }

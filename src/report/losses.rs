@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::broker::MosquittoVersion;
-use crate::experiment::{Outcome, QUEUED};
+use crate::experiment::{Failure, Outcome, QUEUED};
 use crate::lint::System;
 use crate::lint::losses::{Advice, Losses, Row};
 use crate::text::{joined, listed, table, visible};
@@ -17,17 +17,31 @@ const MAX_ROWS: usize = 16;
 /// A merged row names at most this many brokers or bridges, and counts all.
 const MAX_NAMES: usize = 2;
 
-/// A sentence for each amount that a crash can lose.
+/// A sentence for each amount that a crash can lose, and for each limit of a bridge's queue.
 pub(crate) fn trade_offs(losses: &Losses<'_>) -> String {
-    let mut brokers: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for row in &losses.rows {
-        if let Some(loss) = losses.crash_loss(row) {
-            brokers.entry(loss).or_default().push(format!("`{}`", row.broker));
-        }
+    let crashes =
+        losses.rows.iter().filter_map(|row| Some((row.broker.clone(), losses.crash_loss(row)?)));
+    let cuts = losses.rows.iter().filter(|row| matches!(row.failure, Failure::Cut(_)));
+    sentences(crashes, |names, loss| format!("A crash of {names} loses {loss}."))
+        + &queue_limits(losses, cuts)
+}
+
+/// A sentence for each limit up to which these rows keep their queues.
+pub(crate) fn queue_limits<'a>(losses: &Losses<'_>, rows: impl Iterator<Item = &'a Row>) -> String {
+    let limits = rows.flat_map(|row| losses.queue_limits(row));
+    sentences(limits, |names, limit| format!("A queue at {names} keeps only {limit}."))
+}
+
+/// A line for each fact, with all brokers for which it holds. `facts` are pairs of a broker and a fact.
+fn sentences(
+    facts: impl Iterator<Item = (String, String)>,
+    sentence: fn(&str, &str) -> String,
+) -> String {
+    let mut brokers: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for (broker, fact) in facts {
+        brokers.entry(fact).or_default().insert(format!("`{broker}`"));
     }
-    let lines = brokers
-        .into_iter()
-        .map(|(loss, names)| format!("A crash of {} loses {loss}.", listed(names, MAX_NAMES + 1)));
+    let lines = brokers.iter().map(|(fact, names)| sentence(&listed(names, MAX_NAMES + 1), fact));
     lines.map(|line| visible(line) + "\n").collect()
 }
 

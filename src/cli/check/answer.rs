@@ -7,7 +7,7 @@
 //! 4. Notes, open ports and absent files, and the table of ports if it was not printed before.
 //! 5. What was found, assumed and not checked, and the summary.
 //!
-//! *Trade-offs* are the lines about what a crash loses, which is not counted as a problem. A single
+//! *Trade-offs* are the lines about what a crash or a full queue loses, which is no problem. A single
 //! broker without problems gets only a few sentences. In a terminal, findings look like the
 //! messages of a compiler; in a pipe, they are plain lines.
 
@@ -141,6 +141,7 @@ fn texts_of_losses(
     }
     if review.check.losses {
         // The table has rows for the crashes.
+        table.extend(losses.iter().map(|losses| losses::queue_limits(losses, losses.rows.iter())));
         LossTexts { table, trade_offs: String::new() }
     } else if table.is_empty() {
         LossTexts { table, trade_offs }
@@ -175,7 +176,8 @@ fn short_facts(broker: &Node, trade_offs: &str, checked: &Checked) -> String {
     if !left_out.is_empty() {
         limits.push(left_out.join(" "));
     }
-    as_lines(ports::sentence(broker)) + trade_offs + &as_lines(limits)
+    let trade_offs = trade_offs.replacen('\n', " ", trade_offs.lines().count().saturating_sub(1));
+    as_lines(ports::sentence(broker)) + &trade_offs + &as_lines(limits)
 }
 
 fn as_lines(lines: impl IntoIterator<Item = String>) -> String {

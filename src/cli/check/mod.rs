@@ -153,8 +153,8 @@ impl Check {
         let comments = AllowComments::new(&allowed_lines);
         let mut all = Findings { shown: Vec::new(), allowed: 0 };
         for system in &checked.systems {
-            let examined = lint::examine(system, Depth::Fixes, |finding| {
-                if finding.is_loss() && !self.losses {
+            let mut examined = lint::examine(system, Depth::Fixes, |finding| {
+                if finding.is_loss() && !self.losses && !finding.is_stale_state() {
                     return false;
                 }
                 let is_allowed =
@@ -162,6 +162,12 @@ impl Check {
                 all.allowed += usize::from(is_allowed);
                 !is_allowed
             });
+            // Only `--losses` lets a loss change the exit status.
+            for (finding, _) in &mut examined.found {
+                if finding.is_loss() && !self.losses {
+                    finding.severity = Severity::Note;
+                }
+            }
             all.allowed += examined.allowed;
             all.shown.push(examined.found);
         }

@@ -119,7 +119,7 @@ impl Finding {
             Severity::Note
                 if is_about_start
                     || is_about_connections
-                    || is_of(&[&service::CHECK, &mistake::MISLEADING]) =>
+                    || is_of(&[&service::CHECK, &mistake::MISLEADING, &retain_flag::CHECK]) =>
             {
                 Harm::MayNotWork
             }
@@ -132,6 +132,12 @@ impl Finding {
         // The version in the compose file has this fault, so it is a mistake.
         let is_of_own_version = self.is_about_old_mosquitto() && self.severity > Severity::Note;
         LOSSES.iter().any(|check| check.id == self.id) && !is_of_own_version
+    }
+
+    /// Whether it says that a broker keeps old retained messages, although nothing fails.
+    #[cfg(feature = "live")]
+    pub(crate) fn is_stale_state(&self) -> bool {
+        self.id == retain_flag::CHECK.id && self.severity > Severity::Note
     }
 
     /// Whether the finding comes from the parser of the config file.

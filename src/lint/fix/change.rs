@@ -22,7 +22,7 @@ use crate::mqtt::packet::ProtocolLevel;
 use crate::mqtt::{BridgeRule, BridgeRules, ClientId, Direction, QoS};
 
 /// Mosquitto's default for `max_queued_messages`.
-pub(super) const USUAL_QUEUE: usize = 1_000;
+pub(in crate::lint) const USUAL_QUEUE: usize = 1_000;
 const DAY_S: u32 = 86_400;
 
 /// A change of the settings. The first field is the index of the bridge or the broker in the

@@ -27,6 +27,8 @@ pub(super) mod verify;
 use std::collections::BTreeMap;
 use std::fmt;
 
+#[cfg(feature = "live")]
+pub(super) use self::change::USUAL_QUEUE;
 pub(super) use self::change::{BridgeOption, BrokerOption, Change};
 pub(crate) use self::edit::Edit;
 use self::preview::NewFindings;

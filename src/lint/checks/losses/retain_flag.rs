@@ -72,8 +72,8 @@ fn find(system: &System, found: &mut Findings) {
         let name = &link.settings.name;
         if !link.is_known_as_bridge() && loses(Direction::In) {
             let what = format!(
-                "bridge {name} receives later changes and deletions of retained messages without the retain flag, \
-                 so this broker keeps the old values that the bridge got when it connected"
+                "bridge {name} receives changes without the retain flag, so this broker keeps \
+                 the old retained values until the bridge reconnects"
             );
             let at = link.at(link.lines.line_or_start("try_private"));
             found.add_corrected(
@@ -92,9 +92,8 @@ fn find(system: &System, found: &mut Findings) {
                  later subscribers, and deleting a retained message here does not delete it there"
             );
             let at = link.at(link.lines.line_or_start("bridge_outgoing_retain"));
+            // The line is needed there, and the remote broker retains nothing anyway.
             if system.remote_limits(&link).is_some_and(|limits| !limits.retain_available) {
-                let fix = "keep this line while the remote broker has `retain_available false`";
-                found.add(Severity::Note, at, what, fix);
                 continue;
             }
             let fix = "remove `bridge_outgoing_retain false`, unless you want that";
@@ -118,8 +117,8 @@ mod tests {
         check(
             "topic # in 2\ntry_private false",
             &[
-                "a.conf:4 warning: bridge a receives later changes and deletions of retained messages without the \
-                 retain flag, so this broker keeps the old values that the bridge got when it connected",
+                "a.conf:4 warning: bridge a receives changes without the retain flag, so this broker keeps the old \
+                 retained values until the bridge reconnects",
             ],
         );
         check(
