@@ -153,7 +153,7 @@ pub(crate) fn introduce(folder: &Folder, system: &system::System) {
             report::losses::text(&losses, &losses.faults().collect::<Vec<_>>(), |_| Vec::new());
         let losses = table + &report::losses::trade_offs(&losses);
         output::err_lines(format_args!("{}\n{losses}", system.description));
-        for line in lint::limits(&real).lines() {
+        for line in lint::limits(&real, &lint::Said::default()).lines() {
             errln!("{line}");
         }
     }

@@ -151,6 +151,17 @@ impl Config {
 }
 
 impl Reach {
+    /// How a compose file publishes the port, such as ` (1884:1883)`; empty if that changes nothing.
+    pub(crate) fn mapping(&self) -> String {
+        let port = self.listener.port;
+        match &self.published {
+            Some(ports) if !ports.text.is_empty() && ports.text != format!("{port}:{port}") => {
+                format!(" ({})", ports.text)
+            }
+            _ => String::new(),
+        }
+    }
+
     /// The row of the table, in the order of [`COLUMNS`].
     pub(crate) fn cells(&self) -> [String; 6] {
         let Listener { port, transport, .. } = &self.listener;
@@ -160,12 +171,7 @@ impl Reach {
             Protocol::WebSockets => " WebSocket",
             Protocol::Http => " HTTP",
         };
-        let mapping = match &self.published {
-            Some(ports) if !ports.text.is_empty() && ports.text != format!("{port}:{port}") => {
-                format!(" ({})", ports.text)
-            }
-            _ => String::new(),
-        };
+        let mapping = self.mapping();
         let tls = if transport.tls.is_some() { " TLS" } else { "" };
         let port = format!("{port}{protocol}{tls}{mapping}");
         let login = match self.login {

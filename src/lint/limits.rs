@@ -18,8 +18,6 @@ use crate::text::{counted, listed};
 
 /// A line names at most this many brokers or places, and counts the others.
 const MAX_NAMES: usize = 3;
-/// The release of mosquitto 2.0 with which the broker's differences were compared.
-const SIMULATED_PATCH: u8 = 21;
 const UNREADABLE: &str = "a file cannot be read";
 const OF_IMAGE: &str = "the container's image must have the file that is named here, and `check` cannot look into an image";
 
@@ -103,15 +101,24 @@ impl Limits {
     }
 }
 
-pub(crate) fn limits(system: &System) -> Limits {
+/// What an answer says elsewhere, so that these lines need not repeat it.
+#[derive(Default)]
+pub(crate) struct Said {
+    /// The lines with a finding that their file cannot be read.
+    pub unreadable: BTreeSet<(String, Option<usize>)>,
+    /// Whether the table of losses names the simulated versions.
+    pub versions: bool,
+}
+
+pub(crate) fn limits(system: &System, said: &Said) -> Limits {
     let mut assumed = Facts::default();
     let mut unfollowed = Facts::default();
     for node in &system.nodes {
-        assume_broker(node, &mut assumed);
+        assume_broker(node, said, &mut assumed);
         add_unseen(&node.conf, &mut unfollowed);
         unfollowed.add_gaps(gaps_of_broker(node));
     }
-    add_unreadable(system, &mut unfollowed);
+    add_unreadable(system, said, &mut unfollowed);
     let links: Vec<_> = system.links().collect();
     let hint = refused_defaults(system, &links);
     for link in &links {
@@ -126,8 +133,7 @@ pub(crate) fn limits(system: &System) -> Limits {
 fn add_unseen(conf: &Config, unseen: &mut Facts) {
     let Some(site) = conf.site() else { return };
     if site.is_part {
-        let fact = "this is a part of a broker's config, and acts only if the main config file includes it \
-                    (`include_dir`); the broker's listeners and persistence are unknown";
+        let fact = "the main config file that includes it (`include_dir`) is not here";
         unseen.add(conf.beginning().0.to_owned(), fact);
     }
     let Some(container) = &site.container else { return };
@@ -154,7 +160,7 @@ fn add_unseen(conf: &Config, unseen: &mut Facts) {
     unseen.add_gaps(gaps.collect());
 }
 
-fn add_unreadable(system: &System, unfollowed: &mut Facts) {
+fn add_unreadable(system: &System, said: &Said, unfollowed: &mut Facts) {
     let confs = || system.nodes.iter().map(|node| &node.conf);
     let of_images: BTreeSet<_> = confs()
         .filter_map(|conf| Some((conf, conf.site()?)))
@@ -162,7 +168,9 @@ fn add_unreadable(system: &System, unfollowed: &mut Facts) {
         .collect();
     let all = system.mistakes.iter().chain(confs().flat_map(|conf| &conf.notes));
     for mistake in all.filter(|mistake| is_about_unreadable(&mistake.message)) {
-        if !mistake.line.is_some_and(|line| of_images.contains(&(&mistake.file, line))) {
+        if !said.unreadable.contains(&(mistake.file.clone(), mistake.line))
+            && !mistake.line.is_some_and(|line| of_images.contains(&(&mistake.file, line)))
+        {
             unfollowed.add(Place::of(mistake).to_string(), UNREADABLE);
         }
     }
@@ -189,39 +197,22 @@ fn refused_defaults(system: &System, links: &[Link<'_>]) -> String {
             "`notifications false`"
         });
     }
-    let defaults = match changes.len() {
-        0 => return String::new(),
-        1 => "the default",
-        _ => "the defaults",
-    };
-    format!(
-        "; if the bridge does not connect, try {}: many brokers refuse {defaults}",
-        changes.join(", and then ")
-    )
+    if changes.is_empty() {
+        return String::new();
+    }
+    format!("; if it refuses, try {}", changes.join(", and then "))
 }
 
-fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
+fn assume_broker(Node { name, conf, .. }: &Node, said: &Said, assumed: &mut Facts) {
     let Some(site) = conf.site() else { return };
     if !conf.settings.limits.like_mosquitto {
         return;
     }
     let mut add = |fact: &str| assumed.add(format!("broker `{name}`"), fact);
-    match site.container.as_ref().map(|container| (conf.image(), &container.image_name)) {
-        Some((Some(Image::V1), image)) => add(&format!(
-            "the image `{image}` has mosquitto 1; the simulation is that of 2.0.{SIMULATED_PATCH}"
-        )),
-        Some((Some(Image::V2_0(patch @ SIMULATED_PATCH)), image)) => {
-            add(&format!("the image `{image}` has mosquitto 2.0.{patch}"));
-        }
-        Some((Some(Image::V2_0(patch)), image)) => {
-            add(&format!(
-                "the image `{image}` has mosquitto 2.0.{patch}; the simulation is that of 2.0.{SIMULATED_PATCH}"
-            ));
-        }
-        Some((Some(Image::V2_1), image)) => add(&format!("the image `{image}` has mosquitto 2.1")),
-        Some((None, _)) | None => {
-            add("the version is mosquitto 2.1");
-        }
+    if !said.versions
+        && let Some(version) = assumed_version(conf)
+    {
+        add(&version);
     }
     if conf.has_unseen_main_file() {
         return;
@@ -247,9 +238,21 @@ fn assume_broker(Node { name, conf, .. }: &Node, assumed: &mut Facts) {
     let has_files = ["password_file", "acl_file", "keyfile"]
         .iter()
         .any(|option| conf.lines.options.contains_key(option));
-    if has_files {
+    if has_files && site.absent_files.is_empty() {
         add("the file permissions are right");
     }
+}
+
+/// What is assumed about the version of mosquitto; none if the tag of an image states it.
+fn assumed_version(conf: &Config) -> Option<String> {
+    let version = match conf.image() {
+        None => return Some("the version is mosquitto 2.1".to_owned()),
+        Some(Image::V1) => "1".to_owned(),
+        Some(Image::V2_0(patch)) => format!("2.0.{patch}"),
+        Some(Image::V2_1) => "2.1".to_owned(),
+    };
+    let image = &conf.site()?.container.as_ref()?.image_name;
+    (!image.contains(&format!(":{version}"))).then(|| format!("`{image}` has mosquitto {version}"))
 }
 
 /// `hint` ends the sentence about a remote broker that may not be mosquitto.

@@ -179,13 +179,10 @@ impl<'a> Losses<'a> {
                 let limits = ways.iter().filter(|way| way.queues()).filter_map(|way| {
                     match link.sender(way.direction).map(|node| &self.system.nodes[node]) {
                         Some(node) if node.conf.settings.limits.like_mosquitto => of_node(node),
-                        None if link.service().is_none() => {
-                            let limit = format!(
-                                "{} messages, if it has mosquitto's default",
-                                group_digits(USUAL_QUEUE as u64)
-                            );
-                            Some((link.settings.addresses.first()?.to_string(), limit))
-                        }
+                        None if link.service().is_none() && !link.settings.peer => Some((
+                            link.settings.addresses.first()?.to_string(),
+                            default_queue_limit(),
+                        )),
                         _ => None,
                     }
                 });
@@ -217,7 +214,7 @@ impl<'a> Losses<'a> {
             seconds @ 120.. if seconds % 60 == 0 => counted(seconds / 60, "minute"),
             seconds => counted(seconds, "second"),
         };
-        Some(format!("up to its last {amount}; a shorter `autosave_interval` costs more writes"))
+        Some(format!("up to its last {amount} (`autosave_interval`)"))
     }
 
     /// What to do about the losses of a row: one piece of advice for each cause. It contradicts
@@ -459,10 +456,16 @@ fn queue_limit(conf: &Config) -> Option<String> {
     let amount = amounts.reduce(|first, second| format!("{first} or {second}"))?;
     Some(if !limits.like_mosquitto {
         amount + " for an offline client"
-    } else if conf.has_unseen_main_file() && !conf.lines.options.contains_key("max_queued_messages")
+    } else if conf.has_unseen_main_file()
+        && !conf.lines.options.keys().any(|option| option.starts_with("max_queued_"))
     {
-        amount + " by default"
+        default_queue_limit()
     } else {
         amount
     })
+}
+
+#[cfg(feature = "live")]
+fn default_queue_limit() -> String {
+    format!("{} messages by default (`max_queued_messages`)", group_digits(USUAL_QUEUE as u64))
 }

@@ -48,7 +48,7 @@ pub(crate) use {
     examination::AllowComments,
     fix::preview::{Counts, NewFindings},
     fix::safety,
-    limits::limits,
+    limits::{Said, limits},
     standstill::stands_still,
 };
 

@@ -19,8 +19,14 @@ const MAX_NAMES: usize = 2;
 
 /// A sentence for each amount that a crash can lose, and for each limit of a bridge's queue.
 pub(crate) fn trade_offs(losses: &Losses<'_>) -> String {
-    let crashes =
-        losses.rows.iter().filter_map(|row| Some((row.broker.clone(), losses.crash_loss(row)?)));
+    // A broker that loses all its data has that row in the table.
+    let faults = losses.faults().filter(|row| matches!(row.failure, Failure::NewContainer(_)));
+    let without_volume: BTreeSet<_> = faults.map(|row| &row.broker).collect();
+    let crashes = losses
+        .rows
+        .iter()
+        .filter(|row| !without_volume.contains(&row.broker))
+        .filter_map(|row| Some((row.broker.clone(), losses.crash_loss(row)?)));
     let cuts = losses.rows.iter().filter(|row| matches!(row.failure, Failure::Cut(_)));
     sentences(crashes, |names, loss| format!("A crash of {names} loses {loss}."))
         + &queue_limits(losses, cuts)
@@ -138,7 +144,7 @@ fn simulated_as(system: &System) -> String {
         system.nodes.iter().filter(|node| node.conf.origins.deployment.other_broker.is_none());
     let kinds = simulated.map(|node| match &node.conf.settings.limits {
         limits if !limits.like_mosquitto => "Twinboard's broker",
-        limits if limits.mosquitto_version == MosquittoVersion::V2_0 => "mosquitto 2.0",
+        limits if limits.mosquitto_version == MosquittoVersion::V2_0 => "mosquitto 2.0.21",
         _ => "mosquitto 2.1",
     });
     joined(kinds.collect::<BTreeSet<_>>(), "and")

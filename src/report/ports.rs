@@ -7,19 +7,40 @@ use crate::conf::reach::COLUMNS;
 use crate::lint::Node;
 use crate::text::{joined, listed, table, visible};
 
-/// A row for each port of these brokers; empty if there is none.
-pub(crate) fn text<'a>(brokers: impl Iterator<Item = &'a Node> + Clone) -> String {
+/// A row for each port of these brokers; empty if there is none. A single config file gets a
+/// [`sentence`], unless nobody reaches one of its ports. `is_reported` says that a line has the warning
+/// `open-listener`: if all ports have it, only the further restrictions are news.
+pub(crate) fn text<'a>(
+    brokers: impl Iterator<Item = &'a Node> + Clone,
+    is_reported: impl Fn((&str, usize)) -> bool,
+) -> String {
+    let restrictions = listed_restrictions(brokers.clone());
+    let are_all_reported = brokers.clone().all(|Node { conf, .. }| {
+        conf.known_reach().iter().all(|port| is_reported(conf.at(port.listener.line)))
+    });
+    if are_all_reported {
+        return restrictions
+            .iter()
+            .map(|words| visible(format!("Who can connect: {words}.")) + "\n")
+            .collect();
+    }
+    if let [broker] = brokers.clone().collect::<Vec<_>>()[..]
+        && broker.conf.files().all(|file| file == broker.conf.file)
+        && broker.conf.known_reach().iter().all(|port| port.from_machine || port.from_containers)
+    {
+        return sentence(broker).map(|line| visible(line) + "\n").unwrap_or_default();
+    }
     let row = |name: &str, cells: [String; 6]| {
         [name.to_owned()].into_iter().chain(cells).map(visible).collect::<Vec<_>>()
     };
     let mut rows = vec![row("broker", COLUMNS.map(str::to_owned))];
-    rows.extend(brokers.clone().flat_map(|node| {
+    rows.extend(brokers.flat_map(|node| {
         node.conf.known_reach().into_iter().map(|port| row(&node.name, port.cells()))
     }));
-    let restrictions = listed_restrictions(brokers).into_iter().map(visible);
+    let restrictions = restrictions.into_iter().map(visible);
     let lines: String =
         restrictions.chain(table(&rows)).map(|line| format!("  {line}\n")).collect();
-    if rows.len() > 1 { format!("Who can connect:\n{lines}") } else { String::new() }
+    format!("Who can connect:\n{lines}")
 }
 
 /// Who can connect to one broker, in one sentence; none if its ports are not known.
@@ -37,7 +58,12 @@ pub(crate) fn sentence(broker: &Node) -> Option<String> {
             (false, false) => "its own container",
         };
         let [port, .., login, _] = reach.cells();
-        format!("{place} on port {port} ({login})")
+        ((place, login), port)
+    });
+    let ports: Vec<_> = ports.collect();
+    let ports = ports.chunk_by(|one, next| one.0 == next.0).map(|alike| {
+        let (place, login) = &alike[0].0;
+        format!("{place} on port {} ({login})", joined(alike.iter().map(|(_, port)| port), "or"))
     });
     let clauses = [vec![joined(ports, "and")], listed_restrictions([broker].into_iter())];
     Some(format!("Who can connect: {}.", clauses.concat().join("; ")))

@@ -53,8 +53,8 @@ impl AbsentFiles {
                 counted(paths.len(), "file")
             ),
             fix: format!(
-                "you can ignore this if the broker's machine has the files{}; otherwise, put them \
-                 there or correct their paths, or the broker or its bridge will not work",
+                "mosquitto needs each one, so add it or correct its path; ignore this if the \
+                 broker's machine has the files{}",
                 String::from_iter(other_sources)
             ),
             ..by_place.into_values().next()?

@@ -7,9 +7,9 @@
 //! 4. Notes, open ports and absent files, and the table of ports if it was not printed before.
 //! 5. What was found, assumed and not checked, and the summary.
 //!
-//! *Trade-offs* are the lines about what a crash or a full queue loses, which is no problem. A single
-//! broker without problems gets only a few sentences. In a terminal, findings look like the
-//! messages of a compiler; in a pipe, they are plain lines.
+//! *Trade-offs* are the lines about what a crash or a full queue loses, which is not counted as a
+//! problem. A single broker without problems gets only a few sentences. In a terminal, findings look
+//! like the messages of a compiler; in a pipe, they are plain lines.
 
 use std::collections::BTreeSet;
 
@@ -20,13 +20,13 @@ use super::read::Checked;
 use super::review::Review;
 use crate::cli::process::{output, terminal};
 use crate::compat::markers::is_about_unreadable;
-use crate::conf::mosquitto::Document;
-use crate::conf::site::{Location, Source};
+use crate::conf::mosquitto::{Config, Document};
+use crate::conf::site::{Location, Site, Source};
 use crate::lint::losses::Losses;
-use crate::lint::{self, Advised, Finding, Fix, Harm, Node, Severity};
+use crate::lint::{self, Advised, Finding, Fix, Harm, Node, Said, Severity};
 use crate::report::findings::{self, Entry, Family, Likeness};
 use crate::report::{losses, ports};
-use crate::text::{SCREEN_LINE, brief, counted, shortened, visible, wrapped};
+use crate::text::{SCREEN_LINE, brief, counted, listed, shortened, visible, wrapped};
 
 // The findings of a `Family` are printed as one entry, with one fix for all of them.
 const OPEN_LISTENERS: Family = Family {
@@ -38,6 +38,8 @@ const OPEN_LISTENERS: Family = Family {
 const TLS_FILES: Family =
     Family { noun: "TLS files", fix: "correct the paths, or put the files there" };
 
+/// More lines that Twinboard ignores are only counted.
+const MAX_IGNORED: usize = 6;
 const NO_TABLE: &str = "The table of losses is left out until the reported problems are solved; \
                         `--losses` shows it.\n";
 
@@ -47,19 +49,32 @@ type Found = (Finding, Option<Fix>);
 /// Prints the whole answer. `allowed` is the number of findings that are silenced.
 pub(super) fn print(mut found: Vec<Found>, advised: &Advised, allowed: usize, review: &Review<'_>) {
     let checked = review.checked;
+    let nodes: Vec<_> = checked.systems.iter().flat_map(|system| &system.nodes).collect();
+    let ignored = take_ignored_lines(&mut found, &nodes);
     found.sort_by_key(|(finding, _)| finding.harm());
+    let unreadable = found.iter().filter(|(finding, _)| is_about_unreadable(&finding.message));
+    let unreadable = unreadable.map(|(finding, _)| (finding.file.clone(), finding.line)).collect();
     let absent = AbsentFiles::take(&mut found, checked);
     let mut findings: Vec<_> = found.iter().map(|(finding, _)| finding.clone()).collect();
     findings.extend(absent.iter().map(|absent| absent.finding.clone()));
     let losses: Vec<_> = checked.systems.iter().map(Losses::of).collect();
     let loss_texts = texts_of_losses(&losses, &findings, advised, review);
-    let nodes: Vec<_> = checked.systems.iter().flat_map(|system| &system.nodes).collect();
     match nodes[..] {
         [broker] if findings.is_empty() && loss_texts.table.is_empty() => {
             output::out_wrapped(&short_facts(broker, &loss_texts.trade_offs, checked));
         }
-        _ => print_sections(&found, absent.as_ref(), &nodes, &loss_texts, checked),
+        _ => {
+            print_sections(&found, absent.as_ref(), &nodes, &loss_texts, checked);
+            // The findings name the file of a single broker, and "Not checked" names a part of one.
+            let is_named =
+                |site: &Site| site.source == Source::File && !findings.is_empty() || site.is_part;
+            let is_obvious = matches!(nodes[..], [only] if only.conf.site().is_some_and(is_named));
+            let brokers = checked.found.iter().filter(|_| !is_obvious).cloned();
+            let said = Said { unreadable, versions: loss_texts.has_rows };
+            output::out_wrapped(&as_lines(brokers.chain(checked.facts(&said))));
+        }
     }
+    output::out_wrapped(&as_lines(ignored));
 
     let lossy: usize = losses.iter().map(Losses::count).sum();
     let mut more = String::new();
@@ -77,7 +92,29 @@ pub(super) fn print(mut found: Vec<Found>, advised: &Advised, allowed: usize, re
     output::out_wrapped(&findings::summary(&findings, checked.file_count, &more));
 }
 
-/// Prints everything above the summary. `found` is sorted by harm.
+/// Takes out the notes on options that only Twinboard ignores, in the files of real mosquittos.
+/// Returns a sentence with their lines. A plugin is listed as not checked anyway.
+fn take_ignored_lines(found: &mut Vec<Found>, nodes: &[&Node]) -> Option<String> {
+    let confs = nodes
+        .iter()
+        .map(|node| &node.conf)
+        .filter(|conf| conf.site().is_some() && conf.settings.limits.like_mosquitto);
+    let files: BTreeSet<_> = confs.clone().flat_map(Config::files).collect();
+    let plugins: BTreeSet<_> = confs
+        .flat_map(|conf| conf.origins.settings.plugins.iter().map(|plugin| conf.at(plugin.line)))
+        .collect();
+    let ignored = found.extract_if(.., |(finding, _)| {
+        finding.is_ignored_line() && files.contains(finding.file.as_str())
+    });
+    let places = ignored.filter_map(|(Finding { file, line, .. }, _)| {
+        line.filter(|line| !plugins.contains(&(file.as_str(), *line)))
+            .map(|line| format!("{file}:{line}"))
+    });
+    let places = listed(places, MAX_IGNORED);
+    (!places.is_empty()).then(|| format!("Not checked: {places}: Twinboard ignores this option."))
+}
+
+/// Prints the findings and the tables. `found` is sorted by harm.
 fn print_sections(
     found: &[Found],
     absent: Option<&AbsentFiles>,
@@ -85,7 +122,7 @@ fn print_sections(
     loss_texts: &LossTexts,
     checked: &Checked,
 ) {
-    let LossTexts { table, trade_offs } = loss_texts;
+    let LossTexts { table, trade_offs, .. } = loss_texts;
     // A scenario on the loopback needs no table of ports, unless a trade-off would then be the
     // first line.
     let has_only_trade_offs = found.is_empty() && table.is_empty() && !trade_offs.is_empty();
@@ -94,7 +131,11 @@ fn print_sections(
             || conf.site().is_some()
             || conf.reach().iter().any(|port| port.from_network)
     });
-    let ports = ports::text(listed_nodes.clone());
+    let open = found.iter().filter(|(finding, _)| finding.harm() == Harm::OpenPort);
+    let open: BTreeSet<_> =
+        open.map(|(finding, _)| (finding.file.as_str(), finding.line)).collect();
+    let ports =
+        ports::text(listed_nodes.clone(), |(file, line)| open.contains(&(file, Some(line))));
     let shuts_out_clients = listed_nodes.any(|node| !node.conf.restrictions().is_empty());
     let early_ports = if shuts_out_clients { &ports } else { "" };
     let late_ports = if shuts_out_clients { "" } else { &ports };
@@ -104,13 +145,15 @@ fn print_sections(
     output::out_wrapped(&format!("{early_ports}{table}"));
     print_findings(minor, checked);
     print_entries((absent.map(AbsentFiles::entry).into_iter().collect(), String::new()), checked);
-    output::out_wrapped(&format!("{late_ports}{trade_offs}{}", as_lines(checked.facts())));
+    output::out_wrapped(&format!("{late_ports}{trade_offs}"));
 }
 
 /// What the answer says about lost messages. At most one of the two texts is not empty.
 struct LossTexts {
     /// The table of losses with the lines below it, or the line that says why it is left out.
     table: String,
+    /// Whether `table` has rows, and so names the simulated versions.
+    has_rows: bool,
     /// The trade-offs, if there is no table for them to follow.
     trade_offs: String,
 }
@@ -127,7 +170,7 @@ fn texts_of_losses(
     if stands_still && !review.check.losses {
         let has_any = !trade_offs.is_empty() || losses.iter().any(|losses| losses.count() > 0);
         let table = if has_any { NO_TABLE.to_owned() } else { String::new() };
-        return LossTexts { table, trade_offs: String::new() };
+        return LossTexts { table, has_rows: false, trade_offs: String::new() };
     }
     let mut table: String = losses.iter().map(|losses| table_of(losses, advised, review)).collect();
     let lacks_folder =
@@ -139,15 +182,16 @@ fn texts_of_losses(
     if !table.is_empty() && (may_not_work || lacks_folder) {
         table += "  The table assumes that the reported problems are solved.\n";
     }
+    if table.is_empty() {
+        return LossTexts { table, has_rows: false, trade_offs };
+    }
     if review.check.losses {
         // The table has rows for the crashes.
         table.extend(losses.iter().map(|losses| losses::queue_limits(losses, losses.rows.iter())));
-        LossTexts { table, trade_offs: String::new() }
-    } else if table.is_empty() {
-        LossTexts { table, trade_offs }
     } else {
-        LossTexts { table: table + &trade_offs, trade_offs: String::new() }
+        table += &trade_offs;
     }
+    LossTexts { table, has_rows: true, trade_offs: String::new() }
 }
 
 fn table_of(losses: &Losses<'_>, advised: &Advised, review: &Review<'_>) -> String {
@@ -161,7 +205,7 @@ fn table_of(losses: &Losses<'_>, advised: &Advised, review: &Review<'_>) -> Stri
 fn short_facts(broker: &Node, trade_offs: &str, checked: &Checked) -> String {
     let mut assumed = Vec::new();
     let mut not_checked = Vec::new();
-    for limits in checked.systems.iter().map(lint::limits) {
+    for limits in checked.systems.iter().map(|system| lint::limits(system, &Said::default())) {
         assumed.extend(limits.assumed);
         not_checked.extend(limits.not_checked);
     }

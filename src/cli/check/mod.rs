@@ -19,9 +19,12 @@ use self::review::Review;
 use super::open;
 use super::process::output::{self, errln, outln};
 use crate::files::folder::transaction::Contents;
-use crate::lint::{self, Advised, AllowComments, CHECKS, Depth, Finding, Fix, Severity, System};
+use crate::lint::{
+    self, Advised, AllowComments, CHECKS, Depth, Finding, Fix, Said, Severity, System,
+};
 use crate::mqtt::Topic;
 use crate::report;
+use crate::text::visible;
 
 /// Find problems in config files and scenarios before you run them.
 #[derive(Debug, Args)]
@@ -87,7 +90,7 @@ pub(crate) fn check(check: &Check) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     if let Some(check) = check.explain {
-        output::out_wrapped(&format!("{}: {}\n\n{}\n", check.id, check.about, check.why));
+        output::out_wrapped(&check.explanation());
         return ExitCode::SUCCESS;
     }
     if (check.fix || check.diff)
@@ -99,8 +102,8 @@ pub(crate) fn check(check: &Check) -> ExitCode {
     let checked = check.read(&Contents::new());
     if let Some(topic) = &check.topic {
         let status = print_routes(&checked.systems, topic, check.format);
-        for line in checked.facts() {
-            errln!("{line}");
+        for line in checked.found.iter().cloned().chain(checked.facts(&Said::default())) {
+            output::err_wrapped(&(visible(line) + "\n"));
         }
         return status;
     }

@@ -23,7 +23,7 @@ use crate::files::discover::{Choices, Project};
 use crate::files::folder::home::has_secrets;
 use crate::files::folder::transaction::{Contents, real};
 use crate::files::folder::{Folder, is_scenario};
-use crate::lint::{self, Finding, System};
+use crate::lint::{self, Finding, Said, System};
 use crate::net::tls;
 use crate::program::command;
 
@@ -35,7 +35,7 @@ pub(super) struct Checked {
     /// The number of checked files, for the summary.
     pub file_count: usize,
     /// A sentence that lists the brokers of the project.
-    found: Option<String>,
+    pub found: Option<String>,
     /// Sentences about what was guessed or left out.
     pub remarks: Vec<String>,
     /// The files, by the names that findings use for them.
@@ -99,10 +99,10 @@ impl Checked {
         checked
     }
 
-    /// What was found, assumed and not checked, in sentences.
-    pub(super) fn facts(&self) -> impl Iterator<Item = String> {
-        let limits = self.systems.iter().flat_map(|system| lint::limits(system).lines());
-        self.found.iter().chain(&self.remarks).cloned().chain(limits)
+    /// What was left out, assumed and not checked, in sentences.
+    pub(super) fn facts(&self, said: &Said) -> impl Iterator<Item = String> {
+        let limits = self.systems.iter().flat_map(|system| lint::limits(system, said).lines());
+        self.remarks.iter().cloned().chain(limits)
     }
 
     fn add_scenario(&mut self, folder: Result<Folder, ConfError>, host: &str, changed: &Contents) {

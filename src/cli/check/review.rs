@@ -89,8 +89,8 @@ impl<'a> Review<'a> {
         if access(self.checked).ne(access(&after)) {
             return Proof::ChangesAccess;
         }
-        let risk = fix.edits.iter().find_map(|edit| file_risk(self.checked, &edit.file));
-        risk.map_or(Proof::Verified, Proof::FileRisk)
+        let has_risk = fix.edits.iter().any(|edit| file_risk(self.checked, &edit.file).is_some());
+        if has_risk { Proof::FileRisk } else { Proof::Verified }
     }
 
     fn before(&self) -> &[Finding] {

@@ -156,17 +156,45 @@ pub(crate) fn log_fields() -> impl for<'a> FormatFields<'a> + Send + Sync + 'sta
 
 /// As [`out_lines`], but a terminal gets long lines wrapped, with a hanging indent.
 pub(crate) fn out_wrapped(text: &str) {
-    let Some(width) = super::terminal::width() else { return out_lines(text) };
-    for line in text.lines() {
-        let (indent, words) = line.split_at(line.len() - line.trim_start().len());
-        let lines = crate::text::wrapped(words, width.saturating_sub(indent.len() + 2));
-        out_lines(format_args!("{indent}{}\n", lines.join(&format!("\n{indent}  "))));
-    }
+    out_lines(wrapped(text, super::terminal::width()));
+}
+
+/// The same for standard error.
+pub(crate) fn err_wrapped(text: &str) {
+    err_lines(wrapped(text, super::terminal::width_of(&io::stderr())));
+}
+
+/// A row of a table continues below its last column, if that begins in the left half of the screen.
+fn wrapped(text: &str, width: Option<usize>) -> String {
+    let Some(width) = width else { return text.to_owned() };
+    let lines = text.lines().map(|line| {
+        let indent = line.len() - line.trim_start_matches(' ').len();
+        let column =
+            line.rfind("  ").map(|at| at + 2).filter(|at| (indent + 1..=width / 2).contains(at));
+        let (start, words) = line.split_at(column.unwrap_or(indent));
+        let hanging = column.unwrap_or(indent + 2);
+        let parts = crate::text::wrapped(words, width.saturating_sub(hanging));
+        format!("{start}{}\n", parts.join(&format!("\n{:hanging$}", "")))
+    });
+    lines.collect()
 }
 
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
+
+    #[test]
+    fn a_long_line_continues_with_its_indent_or_below_its_last_column() {
+        let wrapped = |text| super::wrapped(text, Some(26));
+        assert_eq!(
+            wrapped("    fix: write `topic a out 1` here"),
+            "    fix: write\n      `topic a out 1` here\n"
+        );
+        assert_eq!(
+            wrapped("  ok  reset  it is back after 1 s"),
+            "  ok  reset  it is back\n             after 1 s\n"
+        );
+    }
 
     #[test]
     fn an_event_of_the_log_is_one_line() {

@@ -9,7 +9,11 @@ use super::output::errln;
 
 /// The terminal's width in columns; none when it is unknown or standard output is not a terminal.
 pub(crate) fn width() -> Option<usize> {
-    if !std::io::stdout().is_terminal() {
+    width_of(&super::output::data())
+}
+
+pub(crate) fn width_of(stream: &impl IsTerminal) -> Option<usize> {
+    if !stream.is_terminal() {
         return None;
     }
     let (columns, _) = ratatui::crossterm::terminal::size().ok()?;

@@ -417,10 +417,7 @@ impl AccessSection<'_> {
             Some(listener) => format!("port {}", listener.port),
             None => "the broker".to_owned(),
         };
-        let what = format!(
-            "{subject} refuses every client: with a listener, only clients with a password are \
-             accepted, and there are no passwords"
-        );
+        let what = format!("{subject} refuses every client: it requires a password, and has none");
         let help = if self.password_file.is_some() {
             "add a user to the password file: `mosquitto_passwd FILE USER`"
         } else {

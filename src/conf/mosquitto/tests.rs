@@ -330,8 +330,8 @@ fn anonymous_clients_need_permission() {
     };
     assert_eq!(
         note("# board\nlistener 1884 # open"),
-        "b.conf:2: the broker refuses every client: with a listener, only clients with a password \
-         are accepted, and there are no passwords\n    listener 1884 # open\n    \
+        "b.conf:2: the broker refuses every client: it requires a password, and has \
+         none\n    listener 1884 # open\n    \
          help: add a `password_file` below this line, or write `allow_anonymous true`, which lets everybody in; \
          without that, each client and bridge needs a login"
     );

@@ -191,8 +191,8 @@ mod tests {
 
     #[test]
     fn a_listener_that_refuses_all() {
-        let expected = "a.conf:2 warning: the broker refuses every client: with a listener, only \
-                        clients with a password are accepted, and there are no passwords: \
+        let expected = "a.conf:2 warning: the broker refuses every client: it requires a \
+                        password, and has none: \
                         `allow_anonymous false`";
         expect(&REFUSES_ALL, "listener 1\nallow_anonymous false\n", [expected]);
         expect(&REFUSES_ALL, "listener 1\n", [""; 0]);

@@ -95,6 +95,21 @@ pub(crate) enum Harm {
     OpenPort,
 }
 
+#[cfg(feature = "live")]
+impl Check {
+    /// The text of `check --explain`, with the sources of what the check knows.
+    pub(crate) fn explanation(&self) -> String {
+        let mut text = format!("{}: {}\n\n{}\n", self.id, self.about, self.why);
+        if self.id == service::CHECK.id {
+            text += "\nSources:\n";
+            for service in crate::broker::service::all() {
+                text += &format!("  {}: {}\n", service.name, service.source);
+            }
+        }
+        text
+    }
+}
+
 impl Finding {
     #[cfg(feature = "live")]
     pub(crate) fn harm(&self) -> Harm {
@@ -138,6 +153,12 @@ impl Finding {
     #[cfg(feature = "live")]
     pub(crate) fn is_stale_state(&self) -> bool {
         self.id == retain_flag::CHECK.id && self.severity > Severity::Note
+    }
+
+    /// Whether it only says that Twinboard ignores a line of mosquitto.
+    #[cfg(feature = "live")]
+    pub(crate) fn is_ignored_line(&self) -> bool {
+        self.id == mistake::UNSUPPORTED.id && self.severity == Severity::Note
     }
 
     /// Whether the finding comes from the parser of the config file.

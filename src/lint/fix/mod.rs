@@ -80,7 +80,7 @@ pub(crate) enum Proof {
     NotEnough,
     ChangesAccess,
     /// `check --fix` must not change one of the files.
-    FileRisk(Risk),
+    FileRisk,
 }
 
 /// What gets worse with a fix, the mildest first.
@@ -297,7 +297,7 @@ impl Fix {
             }
             _ => "",
         };
-        let mut words = self.steps(here) + &self.judgement(proof, !location.is_empty());
+        let mut words = self.steps(here) + &self.judgement(proof);
         for risk in &self.side_effects {
             words += &format!("; but {risk}");
         }
@@ -305,20 +305,23 @@ impl Fix {
         format!("{words}{cost}{version}{location}{new}")
     }
 
-    /// The word "verified", or else an objection that the other words of the advice do not give.
-    fn judgement(&self, proof: &Proof, names_location: bool) -> String {
-        let is_named = |risk: &Risk| match risk {
-            Risk::NoLocation | Risk::NoFolder => names_location,
-            Risk::NewFinding(id) => self.new_findings.mistakes.contains(id),
-            // The steps say where the lines belong.
-            Risk::NoConfigFile => true,
-            _ => self.side_effects.contains(risk),
+    /// The word "verified", or else a harm that the other words of the advice do not name. Why else
+    /// `check --fix` holds back is said only by that command.
+    fn judgement(&self, proof: &Proof) -> String {
+        let is_unnamed_harm = |risk: &Risk| match risk {
+            Risk::NewFinding(id) => !self.new_findings.mistakes.contains(id),
+            Risk::Loop
+            | Risk::OtherRemote
+            | Risk::OldVersion
+            | Risk::SharedStore(_)
+            | Risk::Stops(_)
+            | Risk::ReachesOutside(_)
+            | Risk::LosesMore(_) => true,
+            _ => false,
         };
         match (proof, &self.approval) {
             (Proof::ChangesAccess, _) => "; that changes who can connect".to_owned(),
-            (_, Approval::Refused(risk)) | (Proof::FileRisk(risk), _) if !is_named(risk) => {
-                format!(" (not done by `--fix`: {risk})")
-            }
+            (_, Approval::Refused(risk)) if is_unnamed_harm(risk) => format!("; but {risk}"),
             (Proof::Verified, Approval::Given) if self.new_findings.is_empty() => {
                 " (verified by simulation)".to_owned()
             }

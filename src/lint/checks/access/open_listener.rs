@@ -28,7 +28,7 @@ fn find(system: &System, found: &mut Findings) {
             if !reach.from_network || reach.login != Login::None {
                 continue;
             }
-            let port = reach.listener.port;
+            let port = format!("{}{}", reach.listener.port, reach.mapping());
             let clients = match &reach.listener.bind_address {
                 Some(host) if !matches!(host.trim_matches(['[', ']']), "0.0.0.0" | "::" | "0") => {
                     format!("every client that reaches {host}")

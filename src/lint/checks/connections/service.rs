@@ -149,7 +149,7 @@ fn report(
     what: &str,
     fix: &str,
 ) {
-    let what = format!("{}: {what} (see {})", service.name, service.source);
+    let what = format!("{}: {what}", service.name);
     found.add(severity, at, what, fix);
 }
 
@@ -297,9 +297,7 @@ mod tests {
     fn check(host: &str, lines: &str, expected: &[&str]) {
         let text = format!("connection a\naddress {host}:8883\n{lines}\n");
         let found = found(&CHECK, &system(&[("a.conf", &text)]));
-        let without_sources: Vec<_> =
-            found.iter().map(|text| text.split_once(" (see ").expect("a source").0).collect();
-        assert_eq!(without_sources, expected, "{text}");
+        assert_eq!(found, expected, "{text}");
     }
 
     #[test]
