@@ -77,6 +77,8 @@ pub(crate) struct Clients {
     /// The names of the nodes that are frozen.
     frozen: BTreeSet<String>,
     last_command: Option<Duration>,
+    /// When a cable was last cut, mended or changed otherwise.
+    last_cable_command: Option<Duration>,
     /// When the last packet came that may have begun a wait.
     last_packet: Option<Duration>,
 }
@@ -278,6 +280,7 @@ impl Clients {
                     followed.disconnect_reason = Some(reason.clone());
                 }
             }
+            Event::Cable { .. } => self.last_cable_command = Some(entry.at),
             Event::Node { node, action } => {
                 self.record_node_action(entry.at, node, *action, system);
             }
@@ -353,7 +356,7 @@ impl Clients {
     }
 
     /// A broker has accepted a message, from any client or bridge.
-    pub(super) fn message(&mut self, at: Duration, message: &Accepted<'_>, system: &SystemFacts) {
+    pub(super) fn message(&mut self, entry: &Entry, message: &Accepted<'_>, system: &SystemFacts) {
         if self.all.is_empty() {
             return;
         }
@@ -366,12 +369,12 @@ impl Clients {
         for followed in
             self.all.values_mut().filter(|followed| followed.client.session.broker == *broker)
         {
-            followed.subscribing.message(&followed.client, at, message);
+            followed.subscribing.message(&followed.client, entry.at, message);
             followed.retaining.message(message);
         }
         self.wills.message(message);
         if message.publish.retain {
-            self.retained.insert(at, message);
+            self.retained.insert(entry, message);
         } else if is_at_rumqttd && publish.payload.is_empty() {
             self.retained.remove(broker, topic);
         }
@@ -499,6 +502,9 @@ impl Clients {
             self.takeovers.end(connection.number, reason != cable::CLOSED_BY_TARGET, causes);
         let is_by_broker =
             !is_by_client && [cable::CLOSED_BY_BOTH, cable::CLOSED_BY_TARGET].contains(&reason);
+        if system.is_users_client(connection) {
+            self.doubt_last_retained(at, connection.number);
+        }
         let Some(key) = self.accepted.remove(&connection.number) else { return };
         let is_by_lab = self.last_command.is_some_and(|command| at < command + COMMAND_EFFECT);
         let Some(followed) = self.all.get(&key) else { return };
@@ -534,6 +540,18 @@ impl Clients {
         followed.retaining.end();
         followed.client.connection = None;
         followed.client.since = at;
+    }
+
+    /// Expects nobody to get the last retained messages of a connection that ends right after a command
+    /// for a cable. The broker may have closed it long before, while a silent cable held them back.
+    fn doubt_last_retained(&mut self, at: Duration, connection: u64) {
+        let since = at.saturating_sub(LOST_AFTER);
+        if self.last_cable_command < Some(since) {
+            return;
+        }
+        for topic in self.retained.doubt(connection, since) {
+            self.all.values_mut().for_each(|followed| followed.retaining.excuse(&topic));
+        }
     }
 
     /// Whether its packets may be missing because of a fault.
@@ -626,6 +644,9 @@ impl FollowedClient {
                 if !is_sent && ack.reason.is_error() =>
             {
                 retained.remove(&client.session.broker, topic);
+            }
+            (Packet::PubAck(_) | Packet::PubRec(_), Some(topic)) if !is_sent => {
+                retained.confirm(&client.session.broker, topic);
             }
             (Packet::Publish(publish), Some(topic)) if is_sent => {
                 subscribing.publish();

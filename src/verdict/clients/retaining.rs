@@ -19,7 +19,7 @@ use crate::mqtt::packet::{Publish, RetainHandling, SubscribeOptions};
 use crate::mqtt::{Filter, QoS, Topic};
 use crate::program::state::group_digits;
 use crate::text::counted;
-use crate::trace::{Endpoint, payload_preview};
+use crate::trace::{Endpoint, Entry, Event, payload_preview};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
 use crate::verdict::tracker::SessionKey;
@@ -49,6 +49,17 @@ pub(super) struct RetainedMessage {
     /// Whether the broker has restarted without persistence since then, so that it has lost the
     /// message.
     is_lost: bool,
+    receipt: Receipt,
+}
+
+/// Whether the broker has read a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Receipt {
+    Certain,
+    /// It came over this connection, and has no acknowledgement.
+    Open(u64),
+    /// That connection has broken off right after it.
+    Doubtful,
 }
 
 /// What each broker is known to retain.
@@ -64,7 +75,7 @@ impl RetainedTable {
         self.of(broker)?.get(topic).filter(|message| !message.is_lost)
     }
 
-    pub(super) fn insert(&mut self, since: Duration, message: &Accepted<'_>) {
+    pub(super) fn insert(&mut self, entry: &Entry, message: &Accepted<'_>) {
         let Accepted { publisher: SessionKey { broker, .. }, topic, publish } = *message;
         let retained = self.0.entry(broker.clone()).or_default();
         let payload = &publish.payload;
@@ -73,8 +84,32 @@ impl RetainedTable {
         } else if retained.len() < MAX_RETAINED || retained.contains_key(topic) {
             // The payload is a part of a larger buffer, which must not stay in memory.
             let payload = Bytes::copy_from_slice(&payload[..payload.len().min(MAX_PAYLOAD)]);
-            retained.insert(topic.clone(), RetainedMessage { payload, since, is_lost: false });
+            let receipt = match &entry.event {
+                Event::Packet(event) => Receipt::Open(event.connection.number),
+                _ => Receipt::Certain,
+            };
+            let message = RetainedMessage { payload, since: entry.at, is_lost: false, receipt };
+            retained.insert(topic.clone(), message);
         }
+    }
+
+    pub(super) fn confirm(&mut self, broker: &Endpoint, topic: &Topic) {
+        if let Some(message) = self.0.get_mut(broker).and_then(|retained| retained.get_mut(topic)) {
+            message.receipt = Receipt::Certain;
+        }
+    }
+
+    /// Doubts what a connection has brought since this time without an acknowledgement, and returns
+    /// the topics.
+    pub(super) fn doubt(&mut self, connection: u64, since: Duration) -> Vec<Topic> {
+        let mut topics = Vec::new();
+        for (topic, message) in self.0.values_mut().flatten() {
+            if message.receipt == Receipt::Open(connection) && message.since >= since {
+                message.receipt = Receipt::Doubtful;
+                topics.push(topic.clone());
+            }
+        }
+        topics
     }
 
     pub(super) fn remove(&mut self, broker: &Endpoint, topic: &Topic) {
@@ -153,7 +188,9 @@ impl Retaining {
         };
         let filters: Vec<_> = granted.iter().filter(asks).map(|(filter, _)| filter).collect();
         for (topic, message) in retained.into_iter().flatten() {
-            if !filters.iter().any(|filter| filter.matches(topic)) {
+            if message.receipt == Receipt::Doubtful
+                || !filters.iter().any(|filter| filter.matches(topic))
+            {
                 continue;
             }
             let has_come = self.early.contains(topic);

@@ -391,6 +391,40 @@ fn a_subscription_counts_from_its_suback_until_its_unsubscribe_or_the_end_of_its
 }
 
 #[test]
+fn a_message_at_the_end_of_a_broken_connection_need_not_be_retained() {
+    for (is_mended, qos, seconds_until_cut, is_expected) in [
+        (true, QoS::AtMostOnce, 0, false),
+        (false, QoS::AtMostOnce, 0, true),
+        (true, QoS::AtMostOnce, 5, true),
+        (true, QoS::AtLeastOnce, 0, true),
+    ] {
+        for subscribes_first in [false, true] {
+            let mut trace = TestTrace::outside();
+            let publisher = trace.clean_client("pub");
+            if is_mended {
+                trace.add_event(Event::Cable {
+                    cable: CableName::new("front"),
+                    command: CableCommand::Mend,
+                });
+            }
+            trace.client_sends(publisher, &message("s", "1", qos, RETAINED));
+            if qos == QoS::AtLeastOnce {
+                trace.broker_sends(publisher, &Packet::PubAck(id(1).into()));
+            }
+            trace.wait(seconds_until_cut);
+            if subscribes_first {
+                trace.clean_subscriber("sub", "s");
+            }
+            trace.cut(publisher);
+            if !subscribes_first {
+                trace.clean_subscriber("sub", "s");
+            }
+            trace.assert_mistake(is_expected.then_some((Cause::RetainedGone, "such as s")));
+        }
+    }
+}
+
+#[test]
 fn retained_messages_that_never_come_are_counted() {
     for (delivered, cause) in
         [(0, Some(Cause::RetainedGone)), (2, Some(Cause::RetainedMissing)), (5, None)]

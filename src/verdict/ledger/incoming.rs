@@ -159,7 +159,7 @@ impl Ledger {
             if is_allowed { self.deliveries_for(from, topic, qos, retain) } else { Vec::new() };
         if is_allowed {
             self.clients.message(
-                entry.at,
+                entry,
                 &Accepted { publisher: from, topic, publish },
                 &self.system,
             );
