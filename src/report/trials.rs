@@ -15,7 +15,7 @@ use crate::text::{brief, counted, visible};
 /// What the client does, and the outcomes so far. Later calls only add lines.
 pub(crate) fn lines(results: &Results) -> Vec<String> {
     let width = Trial::ALL.iter().map(|trial| trial.to_string().len()).max().unwrap_or_default();
-    let mut lines: Vec<_> = results.introduction.iter().map(brief).collect();
+    let mut lines = results.introduction.clone();
     for (index, outcome) in results.outcomes.iter().enumerate() {
         let grade = outcome.grade.to_string();
         let trial = outcome.trial.to_string();

@@ -148,7 +148,12 @@ fn in_mqtt(problem: &Problem) -> Option<String> {
             "let the library and the message callback cope with a large payload, or set \
              `max_packet_size` in the broker"
         }
-        P::BadPayload(..)
+        P::BadTopic { is_invented: true, .. } => {
+            "a wildcard matches any topic, so check the topic and the payload before you use \
+             them, and catch errors in the message callback"
+        }
+        P::BadTopic { .. }
+        | P::BadPayload(..)
         | P::LostConnection
         | P::Unacknowledged(_)
         | P::LoopEnded

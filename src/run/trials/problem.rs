@@ -114,6 +114,12 @@ pub(super) enum Problem {
     /// The harmful payloads, and the effect of the first one. None is named if only all together do
     /// harm.
     BadPayload(Vec<Payload>, Box<Self>),
+    /// Each payload on this topic does harm. `is_invented` says that the test has made the topic up.
+    BadTopic {
+        topic: Topic,
+        is_invented: bool,
+        harm: Box<Self>,
+    },
     LostConnection,
     Unacknowledged(usize),
     /// After the payloads it no longer reconnects, so its network loop must have ended.
@@ -439,6 +445,12 @@ impl fmt::Display for Problem {
                     format!("after {first}, {harm}; also harmful: {}", joined(more, "and"))
                 }
             },
+            Self::BadTopic { topic, is_invented: true, harm } => {
+                format!("after each message on the guessed topic {topic}, {harm}")
+            }
+            Self::BadTopic { topic, harm, .. } => {
+                format!("after an empty payload on {topic}, and after each other one there, {harm}")
+            }
             Self::LostConnection => "it lost its connection".to_owned(),
             Self::Unacknowledged(count) => {
                 format!("it left {} without an acknowledgement", counted(count, "message"))

@@ -34,6 +34,8 @@ pub(super) struct Clues {
 #[derive(Default)]
 pub(super) struct Targets {
     pub topics: Vec<Topic>,
+    /// Those of them that the client is not known to expect.
+    pub invented: BTreeSet<Topic>,
     /// The filters with a wildcard that match no known command topic.
     pub guessed: Vec<Filter>,
     /// Whether [`MAX_TARGETS`] has left out a subscription or a known command topic.
@@ -47,7 +49,7 @@ impl Targets {
         let wildcards = filters.iter().filter(|filter| filter.levels().any(is_wildcard)).count();
         // Each filter gets one topic, and those with a wildcard share the rest.
         let share = 1 + MAX_TARGETS.saturating_sub(filters.len()) / wildcards.max(1);
-        for filter in filters.into_iter().take(MAX_TARGETS) {
+        for &filter in filters.iter().take(MAX_TARGETS) {
             let known = clues.commands.iter().filter(|topic| filter.matches(topic));
             let mut topics = distinct(known.cloned());
             targets.is_incomplete |= topics.len() > share;
@@ -62,8 +64,58 @@ impl Targets {
             targets.topics.extend(distinct(topics).into_iter().take(share));
         }
         targets.topics = distinct(targets.topics);
+        let is_known = |topic: &Topic| {
+            clues.commands.contains(topic)
+                || filters.iter().any(|filter| filter.levels().eq(topic.levels()))
+        };
+        targets.invented =
+            targets.topics.iter().filter(|topic| !is_known(topic)).cloned().collect();
         targets
     }
+}
+
+/// The topics in few words. Those that differ in one level are written together, as `a/{b, c, d}/set`.
+pub(super) fn folded(mut topics: Vec<&Topic>) -> Vec<String> {
+    const MIN_FOLDED: usize = 4;
+    let mut parts = Vec::new();
+    while let Some(&first) = topics.first() {
+        let levels: Vec<_> = first.levels().collect();
+        let groups = (0..levels.len()).map(|at| {
+            (at, topics.iter().filter_map(|topic| name_at(topic, &levels, at)).collect::<Vec<_>>())
+        });
+        match groups.max_by_key(|(_, names)| names.len()) {
+            Some((at, names)) if names.len() >= MIN_FOLDED => {
+                let names = format!("{{{}}}", names.join(", "));
+                parts.push([&levels[..at], &[&names], &levels[at + 1..]].concat().join("/"));
+                topics.retain(|topic| name_at(topic, &levels, at).is_none());
+            }
+            _ => parts.push(topics.remove(0).to_string()),
+        }
+    }
+    parts
+}
+
+/// The level `at` of a topic that otherwise has these levels, if it can stand in a list.
+fn name_at<'a>(topic: &'a Topic, levels: &[&str], at: usize) -> Option<&'a str> {
+    let own: Vec<_> = topic.levels().collect();
+    let is_alike =
+        own.len() == levels.len() && own[..at] == levels[..at] && own[at + 1..] == levels[at + 1..];
+    own.get(at)
+        .copied()
+        .filter(|name| is_alike && !name.is_empty() && !name.contains([',', ' ', '{', '}']))
+}
+
+/// Whether the topic `new` is `old` with another id, by which a name in CONNECT has changed, too.
+pub(super) fn has_only_new_id([old, new]: [&Topic; 2], [old_name, new_name]: [&str; 2]) -> bool {
+    let is_same_change = |(old, new): (&str, &str)| {
+        old == new
+            || old.replace(old_name, new_name) == new
+            || old_name.replace(old, new) == new_name
+    };
+    !old_name.is_empty()
+        && old_name != new_name
+        && old.levels().count() == new.levels().count()
+        && old.levels().zip(new.levels()).all(is_same_change)
 }
 
 /// Only the broker publishes below `$SYS`.

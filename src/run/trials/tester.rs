@@ -15,6 +15,7 @@ use crossbeam_channel::{Receiver, Sender, unbounded};
 
 use super::player::{Look, Player, Update};
 use super::{Plan, Results, Step, Trial};
+use crate::text::brief;
 use crate::world::Snapshot;
 
 /// What the caller of [`Tester::next`] must do.
@@ -145,7 +146,8 @@ impl Tester {
                     self.wait = None;
                 }
                 Update::Wait(goal, end) => self.wait = Some((goal, end)),
-                Update::Sentence(text) => self.results.introduction.push(text),
+                Update::Sentence(text) => self.results.introduction.push(brief(text)),
+                Update::Topics(line) => self.results.introduction.push(format!("    {line}")),
                 Update::Outcome(outcome) => self.results.outcomes.push(outcome),
                 Update::Unchecked(what) => self.results.unchecked.push(what),
                 Update::Failure(why) => self.results.failure = Some(why),

@@ -7,14 +7,15 @@ use std::time::Duration;
 
 use super::{Player, Update};
 use crate::mqtt::Topic;
+use crate::mqtt::packet::Connect;
 use crate::run::trials::Trial;
-use crate::run::trials::series::differing_ids;
-use crate::run::trials::targets::{Clues, MAX_TARGETS, Targets, declared_commands};
+use crate::run::trials::targets::{
+    Clues, MAX_TARGETS, Targets, declared_commands, folded, has_only_new_id,
+};
 use crate::text::listed;
 
 /// The user has at least this time to read the announcement, and to stop the test.
 const TIME_TO_STOP: Duration = Duration::from_secs(6);
-const TOPICS_PER_LINE: usize = 3;
 
 #[derive(Default)]
 pub(super) struct Announcement {
@@ -32,18 +33,19 @@ impl Player {
         }
         self.announcement.at = self.now;
         self.announcement.series_count = self.log.series.len();
-        self.announcement.topics = self.targets().topics;
-        self.report(Update::Sentence(
-            "The trial `payloads` will publish unexpected messages on:".to_owned(),
-        ));
-        for line in self.announcement.topics.chunks(TOPICS_PER_LINE) {
-            self.report(Update::Sentence(format!("    {}", listed(line, TOPICS_PER_LINE))));
-        }
-        let client = if self.is_program() { "program" } else { "device" };
-        let option = if self.plan.is_in_lab { "" } else { ", and run it with `--skip payloads`" };
+        let Targets { topics, invented, .. } = self.targets();
+        let option = self.plan.option_hint(", and use `--skip payloads`");
         self.report(Update::Sentence(format!(
-            "The {client} will act on them. If that can do harm, stop the test now{option}."
+            "It will get unexpected payloads on these topics. If that can do harm, stop now{option}."
         )));
+        let known = folded(topics.iter().filter(|topic| !invented.contains(topic)).collect());
+        if !known.is_empty() {
+            self.report(Update::Topics(known.join(", ")));
+        }
+        if !invented.is_empty() {
+            self.report(Update::Topics(format!("guessed: {}", listed(invented, MAX_TARGETS))));
+        }
+        self.announcement.topics = topics;
     }
 
     pub(super) async fn leave_time_to_stop(&mut self) {
@@ -65,14 +67,19 @@ impl Player {
     }
 
     /// Those of the present targets that were announced, or have replaced an announced one that
-    /// differs only in a random id.
+    /// differs only in an id that its CONNECT shows.
     pub(super) fn announced_topics(&self) -> Vec<Topic> {
         let announced = &self.announcement.topics;
         let mut topics = self.targets().topics;
         let gone: Vec<_> = announced.iter().filter(|old| !topics.contains(old)).collect();
+        let connects = self.profile.first_connections.iter().zip(&self.profile.connections);
+        let renamed: Vec<_> =
+            connects.flat_map(|(old, new)| names_in(old).zip(names_in(new))).collect();
+        let replaces = |old: &Topic, new: &Topic| {
+            renamed.iter().any(|names| has_only_new_id([old, new], (*names).into()))
+        };
         topics.retain(|topic| {
-            announced.contains(topic)
-                || gone.iter().any(|old| differing_ids(old.as_str(), topic.as_str()).is_some())
+            announced.contains(topic) || gone.iter().any(|old| replaces(old, topic))
         });
         topics
     }
@@ -92,4 +99,10 @@ impl Player {
             self.report(Update::Unchecked(format!("payloads on more than {MAX_TARGETS} topics")));
         }
     }
+}
+
+/// The client id, and the topic of the will.
+fn names_in(connect: &Connect) -> impl Iterator<Item = &str> {
+    let will = connect.will.as_ref().map(|will| will.message.topic.as_str());
+    [connect.client_id.as_str()].into_iter().chain(will)
 }

@@ -56,6 +56,8 @@ pub(super) enum Update {
     Wait(&'static str, Duration),
     /// A sentence for the introduction of the report.
     Sentence(String),
+    /// A line of announced topics, which must not be shortened.
+    Topics(String),
     Outcome(Outcome),
     /// Something that the test says nothing about.
     Unchecked(String),

@@ -11,8 +11,8 @@ use std::time::Duration;
 use super::recovery::STEADY_TIME;
 use super::waits::{SHORT_SLACK, SLACK};
 use super::{Findings, Player, Update};
-use crate::mqtt::QoS;
 use crate::mqtt::packet::ProtocolLevel;
+use crate::mqtt::{QoS, Topic};
 use crate::run::trials::payload::Payload;
 use crate::run::trials::problem::Problem;
 use crate::run::trials::series::GREETING;
@@ -20,10 +20,15 @@ use crate::run::trials::{Step, Trial};
 use crate::text::listed;
 use crate::world::printed_error::ErrorKind;
 
+/// At most so many known topics, and as many guessed ones, are tried one by one.
+const MAX_SINGLE_TOPICS: usize = 10;
+
 /// What has shown at once while the client got each payload.
 struct FirstPass {
     first_harm: Option<Problem>,
     harmful: Vec<Payload>,
+    /// A topic on which each payload does harm.
+    harmful_topic: Option<Topic>,
     /// The payloads that have shown no harm, each with the kind of error that has followed it.
     suspects: Vec<(Payload, Option<ErrorKind>)>,
 }
@@ -57,7 +62,8 @@ impl Player {
         let probes_with_reset = needs_reset && self.survives_a_reset().await;
         self.leave_time_to_stop().await;
         let received_before = self.log.received;
-        let FirstPass { mut first_harm, mut harmful, mut suspects } = self.deliver_all().await;
+        let FirstPass { mut first_harm, mut harmful, harmful_topic, mut suspects } =
+            self.deliver_all().await;
         if self.log.received == received_before {
             return Findings::undecided("the messages did not reach it");
         }
@@ -73,7 +79,10 @@ impl Player {
             }
         }
         match first_harm {
-            Some(harm) => Findings::problem(Problem::BadPayload(harmful, Box::new(harm))),
+            Some(harm) => Findings::problem(match harmful_topic {
+                Some(topic) => self.blame_topic(topic, harm),
+                None => Problem::BadPayload(harmful, Box::new(harm)),
+            }),
             None if probes_with_reset => {
                 Findings::success("it still runs, and reconnects".to_owned())
             }
@@ -87,6 +96,54 @@ impl Player {
         }
     }
 
+    fn blame_topic(&self, topic: Topic, harm: Problem) -> Problem {
+        if self.announced_topics().len() > 1 {
+            self.report(Update::Unchecked("most payloads on its other topics".to_owned()));
+        }
+        let is_invented = self.targets().invented.contains(&topic);
+        Problem::BadTopic { topic, is_invented, harm: Box::new(harm) }
+    }
+
+    /// Finds a topic on which this payload alone does harm, and returns its index among the announced
+    /// ones. The topic of the command is not at fault, because the client survives that.
+    async fn find_topic(&mut self, payload: Payload, harm: &Problem) -> Option<usize> {
+        let topics = self.announced_topics();
+        let command = self.plan.command.as_ref().map(|command| command.topic.clone());
+        let unless_command = |at: usize| (command.as_ref() != Some(&topics[at])).then_some(at);
+        if topics.len() == 1 {
+            return unless_command(0);
+        }
+        let invented = self.targets().invented;
+        let (guessed, known): (Vec<_>, Vec<_>) =
+            (0..topics.len()).partition(|at| invented.contains(&topics[*at]));
+        let order: Vec<_> = [known, guessed]
+            .into_iter()
+            .flat_map(|group| group.into_iter().take(MAX_SINGLE_TOPICS))
+            .collect();
+        for at in order {
+            if self.harms_on(payload, at, harm).await {
+                return unless_command(at);
+            }
+        }
+        // The harm may still come.
+        self.discard_process().await;
+        None
+    }
+
+    /// Whether a payload does harm on the announced topic with this index alone.
+    async fn harms_on(&mut self, payload: Payload, at: usize, harm: &Problem) -> bool {
+        if self.is_broken && !self.prepare_for_payload(true).await {
+            return false;
+        }
+        let topic = Vec::from_iter(self.announced_topics().into_iter().nth(at));
+        let is_harmful =
+            self.deliver_on(&topic, payload, Some(harm), Duration::ZERO).await.is_some();
+        if is_harmful {
+            self.discard_process().await;
+        }
+        is_harmful
+    }
+
     /// Sends one payload after the other. A program gets a new process after each harmful one.
     async fn deliver_all(&mut self) -> FirstPass {
         let has_mqtt5 =
@@ -98,9 +155,19 @@ impl Player {
         let mut suspects = Vec::new();
         // The payloads that the present process has got, each with its time.
         let mut given = Vec::new();
+        // The index of a topic on which each payload so far has done harm.
+        let mut suspect_topic = None;
         for payload in payloads {
             if payload.repeats(&harmful) {
                 continue;
+            }
+            if let (Some(at), Some(harm)) = (suspect_topic, &first_harm) {
+                if self.harms_on(payload, at, harm).await {
+                    harmful.push(payload);
+                    continue;
+                }
+                suspect_topic = None;
+                given.clear();
             }
             if self.is_broken {
                 given.clear();
@@ -125,8 +192,13 @@ impl Player {
             self.discard_process().await;
             given.push((payload, sent));
             harmful.push(self.confirm_culprit(&given, earlier_harm).await.unwrap_or(payload));
+            if payload == Payload::ALL[0] {
+                suspect_topic = self.find_topic(payload, earlier_harm).await;
+            }
         }
-        FirstPass { first_harm, harmful, suspects }
+        let harmful_topic =
+            suspect_topic.and_then(|at| self.announced_topics().into_iter().nth(at));
+        FirstPass { first_harm, harmful, harmful_topic, suspects }
     }
 
     /// Returns whether the client is ready for a payload. After the first harm, only harm that
@@ -188,17 +260,29 @@ impl Player {
         Some(back?.saturating_sub(began))
     }
 
-    /// Sends one payload, and returns the harm that shows at once or within `delay`. `earlier_harm`
-    /// is what an earlier payload has done.
+    /// Does [`Self::deliver_on`] for all announced topics.
     async fn deliver(
         &mut self,
         payload: Payload,
         earlier_harm: Option<&Problem>,
         delay: Duration,
     ) -> Option<Problem> {
+        let topics = self.announced_topics();
+        self.deliver_on(&topics, payload, earlier_harm, delay).await
+    }
+
+    /// Sends one payload, and returns the harm that shows at once or within `delay`. `earlier_harm`
+    /// is what an earlier payload has done.
+    async fn deliver_on(
+        &mut self,
+        topics: &[Topic],
+        payload: Payload,
+        earlier_harm: Option<&Problem>,
+        delay: Duration,
+    ) -> Option<Problem> {
         let slack =
             if earlier_harm.is_none() { SLACK.max(self.plan.patience) } else { SHORT_SLACK };
-        let messages = payload.messages(&self.announced_topics());
+        let messages = payload.messages(topics);
         let sent = self.now;
         let exits_before = self.log.exits;
         let expected = self.log.received + messages.len();
