@@ -40,8 +40,13 @@ pub(super) struct Profile {
 
     /// The time from the start of its process to its first connection.
     pub start_time: Duration,
-    /// The time from its first connection to its last new subscription.
+    /// The time from its first connection to its last new subscription, or to its status.
     pub setup_time: Duration,
+    /// It has answered the command so soon after the first connection of a process. Before that, it may
+    /// be busy with its start.
+    pub earliest_answer: Duration,
+    /// How long it was seen to be busy; zero if no command has had to wait for that.
+    pub busy_time: Duration,
 }
 
 /// How a client uses its connection.

@@ -44,8 +44,8 @@ pub(super) struct Answer {
 
 impl Player {
     /// Sends the command twice. The answer is what follows both times, and is not published anyway
-    /// at that time.
-    pub(super) async fn learn_answers(&mut self) -> Result<(), String> {
+    /// at that time. The client has been watched `since` then.
+    pub(super) async fn learn_answers(&mut self, since: Duration) -> Result<(), String> {
         let Some(topic) = self.plan.command.as_ref().map(|command| command.topic.clone()) else {
             return Ok(());
         };
@@ -104,6 +104,8 @@ impl Player {
                 }
             }
         }
+        self.profile.earliest_answer = self.now.saturating_sub(since);
+        self.note_answer(first_sent);
         let topics =
             listed(self.answers.iter().map(|answer| &self.log.series[answer.series].topic), 3);
         self.report(Update::Sentence(if topics.is_empty() {
@@ -187,9 +189,29 @@ impl Player {
         // chance.
         let chances = if regular.is_empty() { 1 } else { 2 };
         let limit = SLACK.max(self.plan.patience) / chances;
-        let sent = self.send_command(&regular, limit, is_complete).await;
+        let connected = self.log.links().last().map_or(self.now, |link| link.began);
+        let ready_at = connected + self.profile.earliest_answer;
+        let first_sent = self.send_command(&regular, limit, is_complete).await;
+        let mut sent = first_sent;
+        // A client that is still starting may answer later, or may have ignored the command.
+        if sent + SHORT_SLACK < ready_at && !is_complete(self, sent) {
+            let rest = ready_at.saturating_sub(self.now);
+            if self
+                .wait_until("it has finished its start", rest, |player| {
+                    is_complete(player, first_sent)
+                })
+                .await
+            {
+                self.pause("its answer is complete", GREETING).await;
+            } else {
+                sent = self.send_command(&regular, limit, is_complete).await;
+            }
+        }
         if chances > 1 && !is_complete(self, sent) {
             self.send_command(&regular, limit, is_complete).await;
+        }
+        if is_complete(self, sent) {
+            self.note_answer(first_sent);
         }
         if self.answers.iter().all(|answer| self.answer_count(answer, sent) == 0) {
             return Some(Problem::NoAnswer(self.log.series[first].topic.clone()));
@@ -203,6 +225,23 @@ impl Player {
                 _ => None,
             }
         })
+    }
+
+    /// Learns from the answer to the command that was `sent` then how long a start takes.
+    fn note_answer(&mut self, sent: Duration) {
+        let Some(process) = self.log.processes.last() else { return };
+        let [connected] = *self.log.connections_since(process.started) else { return };
+        let series = self.answers.iter().map(|answer| &self.log.series[answer.series]);
+        let Some(answered) =
+            series.filter_map(|series| Some(series.beats(sent..Duration::MAX).first()?.at)).max()
+        else {
+            return;
+        };
+        let profile = &mut self.profile;
+        profile.earliest_answer = profile.earliest_answer.min(answered.saturating_sub(connected));
+        if answered > sent + ANSWER_TIME {
+            profile.busy_time = profile.earliest_answer;
+        }
     }
 
     /// How many messages on the topic of `answer` have answered the command since it was `sent`. On

@@ -39,7 +39,12 @@ impl Player {
         } else if self.log.links_open_since((since + self.now) / 2) == 0 {
             Style::ComesAndGoes
         } else {
-            self.profile.setup_time = self.log.last_new_filter.saturating_sub(since);
+            let statuses =
+                self.log.wills().filter_map(|will| self.log.series_on(&will.message.topic));
+            let firsts =
+                statuses.filter_map(|series| series.beats(Duration::ZERO..self.now).first());
+            let ready = firsts.map(|beat| beat.at).fold(self.log.last_new_filter, Duration::max);
+            self.profile.setup_time = ready.saturating_sub(since);
             Style::StaysConnected
         };
         self.profile.was_dropped = self.log.runs()
@@ -53,7 +58,7 @@ impl Player {
             self.note_greeting(since, 0);
         }
         self.report(Update::Sentence(self.profile.describe(&self.log)));
-        self.learn_answers().await?;
+        self.learn_answers(since).await?;
         self.report_hidden_wills();
         let minutes = self.estimate().as_secs().div_ceil(60);
         if minutes >= 2 {

@@ -77,6 +77,7 @@ impl Player {
     pub(super) async fn restart(&mut self) {
         let subscribes = self.log.subscribes;
         if let Some(connected) = self.start_new_process().await {
+            self.pause("it has finished its start", self.profile.busy_time).await;
             self.settle(&(connected..connected)).await;
             self.calm.push(connected..self.now);
             self.note_greeting(connected, subscribes);
