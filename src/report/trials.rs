@@ -14,12 +14,16 @@ use crate::text::{brief, counted, visible};
 
 /// What the client does, and the outcomes so far. Later calls only add lines.
 pub(crate) fn lines(results: &Results) -> Vec<String> {
-    let width = Trial::ALL.iter().map(|trial| trial.to_string().len()).max().unwrap_or_default();
+    let width = Trial::ALL.iter().map(|trial| trial.name().len()).max().unwrap_or_default();
     let mut lines = results.introduction.clone();
     for (index, outcome) in results.outcomes.iter().enumerate() {
         let grade = outcome.grade.to_string();
-        let trial = outcome.trial.to_string();
-        lines.push(format!("  {grade:4}  {trial:width$}  {}", brief(&outcome.text)));
+        let trial = outcome.trial.name();
+        let text = match results.outcomes[..index].iter().find(|earlier| outcome.repeats(earlier)) {
+            Some(earlier) => format!("as in `{}`", earlier.trial.name()),
+            None => outcome.text.clone(),
+        };
+        lines.push(format!("  {grade:4}  {trial:width$}  {}", brief(text)));
         if !outcome.is_listed() {
             lines.extend(outcome.fixes.iter().map(|fix| format!("        fix: {fix}")));
             let mut earlier_errors = results.outcomes[..index].iter().filter_map(Outcome::error);
@@ -50,11 +54,15 @@ pub(crate) fn last_lines(report: &Report, results: &Results) -> Vec<String> {
         let trials: Vec<_> = problem.trials.iter().map(|trial| trial.name()).collect();
         let trials =
             if trials.is_empty() { "seen in its packets".to_owned() } else { trials.join(", ") };
-        lines.push(format!("{number:3}. {} ({trials})", brief(&problem.text)));
-        let printed = |error| format!("     it printed: {error}");
-        lines.extend(problem.crashes.iter().map(printed));
+        // A crash is the cause of all the rest.
+        let crashes = problem.crashes.iter().map(|error| format!("It crashed: {error}"));
+        let mut label = format!("{number}.");
+        for text in crashes.chain([format!("{} ({trials})", brief(&problem.text))]) {
+            lines.push(format!("{:>4} {text}", std::mem::take(&mut label)));
+        }
         lines.extend(problem.fix.iter().map(|fix| format!("     fix: {fix}")));
-        lines.extend(problem.handled_errors.iter().map(printed));
+        lines
+            .extend(problem.handled_errors.iter().map(|error| format!("     it printed: {error}")));
     }
     let choices = results.choices();
     if !choices.is_empty() {

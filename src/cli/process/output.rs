@@ -165,7 +165,7 @@ pub(crate) fn err_wrapped(text: &str) {
 }
 
 /// A row of a table continues below its last column, if that begins in the left half of the screen.
-fn wrapped(text: &str, width: Option<usize>) -> String {
+pub(crate) fn wrapped(text: &str, width: Option<usize>) -> String {
     let Some(width) = width else { return text.to_owned() };
     let lines = text.lines().map(|line| {
         let indent = line.len() - line.trim_start_matches(' ').len();

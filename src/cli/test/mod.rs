@@ -21,7 +21,7 @@ use crossbeam_channel::bounded;
 use time::UtcOffset;
 
 use super::open;
-use super::process::output::{errln, outln};
+use super::process::output::{self, errln};
 use super::process::{signals, terminal};
 use super::script::live_target::LiveTarget;
 
@@ -180,7 +180,8 @@ fn play(
         let now = run.player.snapshot.now + snapshot_received_at.elapsed();
         let next = tester.next(&run.player.snapshot, now);
         for line in trials::lines(&tester.results).split_off(printed) {
-            spinner.suspend(|| if prints_to_stdout { outln!("{line}") } else { errln!("{line}") });
+            let print = if prints_to_stdout { output::out_wrapped } else { output::err_wrapped };
+            spinner.suspend(|| print(&(line + "\n")));
             printed += 1;
         }
         spinner.set_prefix(tester.progress(now));
@@ -205,8 +206,9 @@ fn play(
         print_output(&snapshot);
     }
     let lines = trials::lines(results).into_iter().skip(if prints_to_stdout { printed } else { 0 });
-    let text = lines.chain(trials::last_lines(&report, results)).map(|line| line + "\n").collect();
-    Ok((report, text))
+    let text: String =
+        lines.chain(trials::last_lines(&report, results)).map(|line| line + "\n").collect();
+    Ok((report, output::wrapped(&text, terminal::width().filter(|_| prints_to_stdout))))
 }
 
 impl Test {

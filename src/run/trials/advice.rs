@@ -18,13 +18,14 @@ pub(super) struct Circumstances<'a> {
     pub library: Option<Library>,
     /// Whether an error has ended the program's network thread.
     pub has_lost_network_thread: bool,
+    pub has_crashed: bool,
     /// Whether the client has given up in the same way on another occasion, such as its start.
     pub gives_up_elsewhere: bool,
 }
 
 /// The fix for a problem, or None if the problem only says that a trial was not decided.
 pub(super) fn fix(problem: &Problem, circumstances: &Circumstances<'_>) -> Option<String> {
-    let Circumstances { plan, library, has_lost_network_thread, gives_up_elsewhere } =
+    let Circumstances { plan, library, has_lost_network_thread, has_crashed, gives_up_elsewhere } =
         *circumstances;
     let needs_network_thread = problem.is_timeout()
         || matches!(problem, Problem::GaveUp(_) | Problem::StillOffline { .. });
@@ -46,6 +47,10 @@ pub(super) fn fix(problem: &Problem, circumstances: &Circumstances<'_>) -> Optio
     let option = plan.option_hint(match problem {
         _ if problem.is_ending() && !plan.is_supervised => {
             "; if a supervisor starts it again, test it with `--restart`"
+        }
+        _ if has_crashed => "",
+        Problem::BadTopic { is_invented: false, .. } => {
+            "; if any message there is meant to do that, use `--skip payloads`"
         }
         _ if problem.is_timeout() && !plan.patience.is_zero() => {
             "; if it is only slow, raise `--patience`"
@@ -121,15 +126,7 @@ fn in_mqtt(problem: &Problem) -> Option<String> {
                 "use the same client id for each connection, so that the broker ends the old one first"
             }
         },
-        P::StillOnline { why, .. } => match why {
-            WhyOnline::WillNotRetained => "set the retain flag of the will",
-            WhyOnline::NoFarewell => {
-                "publish the payload of the will before DISCONNECT, with the retain flag"
-            }
-            WhyOnline::FarewellNotRetained => {
-                "set the retain flag of the status that it publishes before DISCONNECT"
-            }
-        },
+        P::StillOnline { why, .. } => for_stale_status(*why),
         P::NoWill { is_retained: true, .. } => {
             "give CONNECT a retained will such as `offline` on that topic"
         }
@@ -163,6 +160,18 @@ fn in_mqtt(problem: &Problem) -> Option<String> {
         P::NoAttempt(_) | P::Undecided(_) => return None,
     };
     Some(fix.to_owned())
+}
+
+fn for_stale_status(why: WhyOnline) -> &'static str {
+    match why {
+        WhyOnline::WillNotRetained => "set the retain flag of the will",
+        WhyOnline::NoFarewell => {
+            "publish the payload of the will before DISCONNECT, with the retain flag"
+        }
+        WhyOnline::FarewellNotRetained => {
+            "set the retain flag of the status that it publishes before DISCONNECT"
+        }
+    }
 }
 
 fn session_steps(needs: &[Need]) -> String {

@@ -79,6 +79,13 @@ impl Group<'_> {
 }
 
 impl Outcome {
+    /// Whether an earlier trial has shown exactly these problems.
+    pub(crate) fn repeats(&self, earlier: &Self) -> bool {
+        let [own, others] =
+            [self, earlier].map(|outcome| outcome.problems.iter().map(|rated| &rated.problem));
+        !self.problems.is_empty() && own.eq(others)
+    }
+
     /// Whether one of its problems is bad enough for [`Results::listed_problems`].
     pub(crate) fn is_listed(&self) -> bool {
         self.problems.iter().any(|rated| rated.severity.is_listed())
@@ -90,7 +97,10 @@ impl Results {
     pub(crate) fn listed_problems(&self) -> Vec<ListedProblem> {
         let mut groups = self.groups();
         groups.retain(|group| group.worst().severity.is_listed());
-        groups.sort_by_key(|group| Reverse(group.worst().severity.clone()));
+        groups.sort_by_key(|group| {
+            let has_crashed = group.0.iter().any(|(_, outcome)| outcome.has_crashed);
+            Reverse((group.worst().severity.clone(), has_crashed))
+        });
         let mut quoted = Vec::new();
         let mut listed: Vec<_> = groups.iter().map(|group| group.listed(&mut quoted)).collect();
         for diagnosis in self.other_causes() {

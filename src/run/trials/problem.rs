@@ -461,7 +461,7 @@ impl fmt::Display for Problem {
                 "it did not try to connect within {} s; `--patience` waits longer",
                 time.as_secs()
             ),
-            Self::Undecided(why) => format!("this could not be decided: {why}"),
+            Self::Undecided(why) => format!("not decided: {why}"),
         })
     }
 }

@@ -41,8 +41,8 @@ pub(crate) struct Outcome {
     pub grade: Grade,
     /// What was observed, in a few words.
     pub text: String,
-    /// An error that the program has printed. It is given only if the trial has failed, if the
-    /// trial is `payloads`, or if the program has crashed.
+    /// An error that the program has printed. It is given only if the trial has failed, if a
+    /// payload may have done harm, or if the program has crashed.
     pub(super) printed: Option<PrintedError>,
     /// Whether the program or one of its threads has crashed. If not, it has handled its error.
     pub(super) has_crashed: bool,
@@ -149,8 +149,7 @@ impl Results {
         }
     }
 
-    /// The last line of a report: "FAILED: 3 of 8 trials, 1 warning". It counts the trials that
-    /// have failed, or else those that have passed.
+    /// The last line of a report: "FAILED: 3 of 8 trials failed, 1 warning".
     pub(crate) fn summary(&self) -> String {
         let [skipped, ok, warnings, failed] =
             [Grade::Skipped, Grade::Ok, Grade::Warning, Grade::Failed]
@@ -169,8 +168,8 @@ impl Results {
         let undecided = self.outcomes.iter().filter(|outcome| outcome.grade == Grade::Undecided);
         let undecided = joined(undecided.map(|outcome| outcome.trial.name()), "and");
         let played = counted(self.outcomes.len() - skipped, "trial");
-        let count = if failed > 0 { failed } else { ok + warnings };
-        let mut parts = vec![format!("{ruling}: {count} of {played}")];
+        let (count, verb) = if failed > 0 { (failed, "failed") } else { (ok + warnings, "passed") };
+        let mut parts = vec![format!("{ruling}: {count} of {played} {verb}")];
         if warnings > 0 {
             parts.push(counted(warnings, "warning"));
         }

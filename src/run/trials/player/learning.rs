@@ -110,6 +110,7 @@ impl Player {
             Some(port) => format!("The test's broker has port {port}. {FIXED}"),
             None => FIXED.to_owned(),
         };
+        let crash = self.tracebacks.worst(&(Duration::ZERO..Duration::MAX), &[]);
         match (self.log.other_protocol, self.log.exits) {
             (Some(protocol), _) => {
                 format!("It speaks {protocol}, but the test has only plain MQTT over TCP")
@@ -120,12 +121,15 @@ impl Player {
                  Publish and subscribe only when it is connected"
                     .to_owned()
             }
-            (None, 0) => format!(
-                "It did not connect within {} s. {hint}. If it is only slow, use `--patience`",
-                limit.as_secs()
-            ),
+            (None, 0) => {
+                let waited = format!("It did not connect within {} s. {hint}", limit.as_secs());
+                match crash {
+                    Some(error) => format!("It printed: {error}. {waited}"),
+                    None => format!("{waited}. If it is only slow, use `--patience`"),
+                }
+            }
             (None, _) => format!(
-                "It did not connect, and {}. {hint}",
+                "It {}. It did not connect. {hint}",
                 self.how_it_ended().trim_end_matches('.')
             ),
         }
@@ -195,7 +199,7 @@ impl Player {
         }
     }
 
-    /// Reports what the test says nothing about.
+    /// Reports what the test says nothing about. What holds for each program is left to the manual.
     pub(super) fn report_unchecked(&self) {
         let Self { log, plan, .. } = self;
         let keeps_running = self.profile.style != Style::RunsOnce;
@@ -203,13 +207,6 @@ impl Player {
             series.is_spontaneous(&self.calm) && Rhythm::of(series, &self.calm).is_none()
         });
         let irregular = listed(irregular.map(|series| &series.topic), 3);
-        let watched =
-            if plan.is_thorough { Duration::from_mins(1).max(plan.patience) } else { SHORT_WATCH };
-        let longer = plan.option_hint(if plan.is_thorough {
-            " (`--patience`)"
-        } else {
-            " (a full test does that)"
-        });
         let cannot_see_attempts =
             !plan.sees_closed_ports && plan.trials.iter().any(|trial| trial.stops_broker());
         let mut unchecked = Vec::new();
@@ -220,10 +217,10 @@ impl Player {
         if keeps_running && log.subscribes == 0 {
             unchecked.push("receiving, because it never subscribed".to_owned());
         }
-        if keeps_running {
+        if keeps_running && !plan.is_thorough {
             unchecked.push(format!(
-                "topics with more than {} s between their messages{longer}",
-                watched.as_secs()
+                "topics with more than {} s between their messages",
+                SHORT_WATCH.as_secs()
             ));
         }
         if !irregular.is_empty() {
@@ -235,16 +232,16 @@ impl Player {
         if cannot_see_attempts {
             unchecked.push("whether it tried to connect while the broker was down".to_owned());
         }
-        if keeps_running && plan.trials.iter().any(|trial| trial.is_outage()) {
-            unchecked
-                .push("long outages, in which a buffer may overflow or retries may end".to_owned());
+        // A buffer for its readings may overflow then.
+        let has_readings = log.series.iter().any(|series| Rhythm::of(series, &self.calm).is_some());
+        if has_readings && plan.trials.iter().any(|trial| trial.is_outage()) {
+            unchecked.push("long outages".to_owned());
         }
         let ends_program =
             plan.trials.iter().any(|trial| matches!(trial, Trial::Kill | Trial::Stop));
         if ends_program && self.has_status() {
-            unchecked.push("the status that Ctrl+C (SIGINT) leaves behind".to_owned());
+            unchecked.push("its status after Ctrl+C".to_owned());
         }
-        unchecked.push("the contents of its messages".to_owned());
         for what in unchecked {
             self.report(Update::Unchecked(what));
         }

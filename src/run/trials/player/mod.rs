@@ -309,7 +309,8 @@ impl Player {
         let mut outcome =
             Outcome::new(trial, problems.first().map_or(Grade::Ok, Problem::grade), &text);
         outcome.has_crashed = has_crashed;
-        if outcome.grade == Grade::Failed || trial == Trial::Payloads || has_crashed {
+        let is_about_payloads = trial == Trial::Payloads && outcome.grade != Grade::Ok;
+        if outcome.grade == Grade::Failed || is_about_payloads || has_crashed {
             outcome.printed = error;
         }
         let has_lost_network_thread = outcome.has_lost_network_thread();
@@ -320,6 +321,7 @@ impl Player {
                 plan: &self.plan,
                 library: self.plan.library.max(self.tracebacks.library),
                 has_lost_network_thread,
+                has_crashed,
                 gives_up_elsewhere: covers_earlier,
             };
             let fix = advice::fix(&problem, &circumstances);

@@ -45,10 +45,9 @@ impl Player {
             && !guessed.is_empty()
         {
             let option = self.plan.option_hint(" (name a real one with `--send`)");
-            *success = format!("{success}; the topic for {guessed} was guessed{option}");
-            self.report(Update::Unchecked(format!(
-                "whether the payloads reached its handler for {guessed}"
-            )));
+            *success = format!(
+                "{success}; the topic for {guessed} was guessed, and may miss its handler{option}"
+            );
         }
         findings
     }
