@@ -97,8 +97,9 @@ fn a_fix_is_the_changed_lines_and_works_in_the_file() {
             "burst",
             "topic t out 2",
             String::new(),
-            "write `topic t out 1` in line 7; with QoS 1 instead of 2, a message can be \
-             delivered twice",
+            "add `max_inflight_messages 0` to b.conf; any further broker that gets QoS 2 from \
+             there over a bridge needs that line, too. If you cannot change a broker, use QoS 1, \
+             or see `--explain burst`",
         ),
         // QoS 2 would lose each 21st message.
         (
@@ -153,10 +154,9 @@ fn a_fix_is_the_changed_lines_and_works_in_the_file() {
             .find(|(finding, _)| finding.id == id)
             .expect(id);
         // Of these changes, `--fix` makes only the one that replaces nothing that the user has written.
-        let (steps, rest) = finding.fix.split_once(" (").expect("a judgement");
-        let (judgement, cost) = rest.split_once(')').expect("its end");
-        assert_eq!(format!("{steps}{cost}"), advice, "{finding}");
-        assert_eq!(judgement == "verified by simulation", id == "default-qos", "{judgement}");
+        let unjudged = finding.fix.replace(" (verified by simulation)", "");
+        assert_eq!(unjudged, advice, "{finding}");
+        assert_eq!(unjudged != finding.fix, id == "default-qos", "{finding}");
         apply(&fix.expect("a fix"), &mut files);
         let left = check(&read(&files));
         assert!(

@@ -13,6 +13,7 @@ use crate::advice::USER;
 use crate::common::answer::{answer_in, folder, shown};
 use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};
+use crate::following::reader::{self, Files};
 
 /// A broker `edge` with a bridge to a broker `hub`. In all texts, `HUB` and `TLS` are ports, and `DIR` is the folder.
 struct Case {
@@ -46,7 +47,7 @@ const MQTT_5: &str = "topic t in 1\nbridge_protocol_version mqttv50";
 const UNKNOWN: &str = "# unknown";
 
 #[rustfmt::skip]
-const CASES: [Case; 31] = [
+const CASES: [Case; 33] = [
     Case { new_edge: "-bridge_insecure", ..edge("misleading", "bridge_insecure true", "remove the bridge's TLS options") },
     Case { hub: TLS, new_edge: CAFILE, ..edge("misleading", "address localhost:TLS\nbridge_insecure true", "bridge_cafile FILE") },
     Case { hub: TLS, new_edge: CAFILE, ..edge("unreachable", "address localhost:TLS", "bridge_cafile FILE") },
@@ -66,6 +67,8 @@ const CASES: [Case; 31] = [
         new_edge: "remote_username u\nremote_password p",
         ..edge("refused", "", "a `remote_username` and a `remote_password`")
     },
+    Case { hub: "max_qos 0", ..edge("refused", "topic t out 0\nnotification_topic state", "notifications_local_only true") },
+    edge("refused", "max_inflight_messages 0\nbridge_protocol_version mqttv50", "bridge_protocol_version mqttv311"),
     edge("refused", "start_type once", "start_type automatic"),
     edge("echo", "topic t both 1\ntry_private false", "try_private true"),
     edge("undone", "topic t in 1\n+topic t out 1", "bridge_attempt_unsubscribe false"),
@@ -224,6 +227,62 @@ fn each_fix_that_names_an_option_works_in_mosquitto_2_0_and_2_1() {
     for case in &CASES {
         follow(case, "mosquitto", "2.0.11", &unknown);
         follow(case, &newer, "2.1", &BTreeSet::new());
+    }
+}
+
+#[test]
+#[ignore = "needs mosquitto, and mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
+fn with_the_advice_for_qos_2_a_whole_backlog_arrives() {
+    let newer = std::env::var("TWINBOARD_MOSQUITTO").expect("a mosquitto 2.1");
+    for (program, remote) in [("mosquitto", "hub"), (&newer, "hub"), (&newer, "simulated")] {
+        let folder = folder(&[]);
+        let new = |name, lines: &str| {
+            Process::new(program, folder.path(), name, free_port(), &format!("user root\n{lines}"))
+        };
+        let mut hub = new("hub", "persistence true");
+        let address = hub.address();
+        let mut edge = new(
+            "edge",
+            &format!("connection up\naddress {address}\nrestart_timeout 1\ntopic t out 2"),
+        );
+        let choice = format!("--address={address}={remote}");
+        let (said, _) = answer_in(folder.path(), &["check", "--losses", "--format=json", &choice]);
+        let findings: Vec<Finding> = serde_json::from_str(&said).expect(&said);
+        let Finding { cure, .. } =
+            findings.iter().find(|finding| finding.id == "burst").expect(&said);
+        assert!(cure.starts_with("add "), "{cure}");
+        let files = Files::from(["./edge.conf", "./hub.conf"].map(|name| {
+            let text = std::fs::read_to_string(folder.path().join(name)).expect("a file");
+            (name.to_owned(), text.lines().map(str::to_owned).collect())
+        }));
+        for (name, lines) in reader::follow(cure, ("./edge.conf", None), &files).expect(cure) {
+            std::fs::write(folder.path().join(name), lines.join("\n") + "\n").expect("a file");
+        }
+        assert_backlog_arrives(&mut edge, &mut hub);
+    }
+}
+
+/// Starts both brokers, and queues 100 messages while the hub is down.
+fn assert_backlog_arrives(edge: &mut Process, hub: &mut Process) {
+    hub.start();
+    let mut subscriber = Client::new("subscriber", false);
+    subscriber.connect(hub.address()).expect("a connection");
+    subscriber.subscribe("t", QoS::AtLeastOnce).expect("a subscription");
+    hub.end(true);
+    edge.start();
+    let mut publisher = Client::new("publisher", true);
+    publisher.connect(edge.address()).expect("a connection");
+    for number in 0..100 {
+        publisher.publish("t", &number.to_string(), QoS::ExactlyOnce, false).expect("a connection");
+        publisher.finish().expect("a handshake");
+    }
+    hub.start();
+    subscriber.connect(hub.address()).expect("a connection");
+    let mut arrived = BTreeSet::new();
+    while arrived.len() < 100 {
+        if let ClientEvent::Arrived(message) = subscriber.receive().expect("a further message") {
+            arrived.insert(message.payload.to_vec());
+        }
     }
 }
 

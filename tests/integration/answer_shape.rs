@@ -61,7 +61,7 @@ fn check_and_sim_have_the_same_table_and_it_does_not_change_the_exit_status() {
         &said,
         &[
             "`persistence true` and `persistence_file hub.db` to ./hub.conf",
-            "`topic a out 1` in ./edge.conf:6",
+            "`max_inflight_messages 0` to ./hub.conf",
             "A crash of `edge` loses up to its last 30 minutes",
             "lost in 3 simulated",
         ],
@@ -193,7 +193,7 @@ fn answers_name_what_they_assume_and_do_not_follow() {
     );
     for command in ["check", "sim"] {
         let expected = [
-            "Assumed: the version is mosquitto 2.1",
+            "simulated as mosquitto 2.1",
             "Assumed: `far:1883`",
             "Not checked: ./a.conf:3: with `persistent_client_expiration`",
             "Not checked: ./a.conf:6: with `start_type lazy`",
@@ -395,7 +395,7 @@ fn a_file_with_only_comments_is_no_further_broker() {
         &["only comments", "in 1 file"],
         &[],
     );
-    assert_says(&answer(&[comments], &["check"]), &["Found: bridge"], &[]);
+    assert_says(&answer(&[comments], &["check"]), &["./bridge.conf"], &[]);
 }
 
 #[test]
@@ -494,11 +494,7 @@ fn a_dockerfile_names_the_version_without_a_compose_file() {
             &["check", "--losses"],
         );
         assert_eq!(said.contains("`user` is given twice"), is_refused, "{said}");
-        assert_says(
-            &said,
-            &["Found: hub (hub.conf, in a container)", "[open-listener]", "/mosquitto/data/"],
-            &[],
-        );
+        assert_says(&said, &["[open-listener]", "/mosquitto/data/"], &[]);
     }
 }
 
@@ -522,4 +518,46 @@ fn a_config_file_that_the_image_does_not_read_and_a_star_in_an_acl_are_named() {
         );
         assert_says(&said, &["copied to another place", "`*` is no wildcard"], &[]);
     }
+}
+
+#[test]
+fn a_queue_is_kept_only_up_to_its_limit() {
+    for (lines, limit) in [
+        ("topic t out 1", Some("`a` keeps only 1,000 messages (")),
+        ("topic t out 1\nmax_queued_messages 5000", Some("`a` keeps only 5,000 messages")),
+        ("topic t out 1\nmax_queued_bytes 90000", Some("or 90,000 bytes")),
+        ("topic t in 1", Some("`far:1883` keeps only 1,000 messages by default")),
+        ("topic t out 1\nmax_queued_messages 0", None),
+    ] {
+        let conf = format!("{LOCAL}{SAVES}connection up\naddress far\n{lines}\n");
+        for arguments in [&["check"][..], &["check", "--losses"]] {
+            let said = answer(&[("a.conf", &conf)], arguments);
+            assert_eq!(said.contains(limit.unwrap_or("A queue")), limit.is_some(), "{said}");
+        }
+    }
+}
+
+#[test]
+fn a_state_that_goes_stale_comes_first_and_does_not_change_the_exit_status() {
+    let conf = format!("{LOCAL}connection up\naddress far\ntry_private false\ntopic t in 1\n");
+    let (said, status) = answer_in(folder(&[("a.conf", &conf)]).path(), &["check"]);
+    assert!(said.starts_with("./a.conf:5: note[retain-flag]") && status == Some(0), "{said}");
+}
+
+#[test]
+fn what_one_line_says_is_not_said_again() {
+    let conf = format!(
+        "{OPEN}persistence false\npassword_file /mosquitto/config/users\nplugin /usr/lib/a.so\n"
+    );
+    let compose = compose("2.0.20", &[".:/mosquitto/config"]) + "    ports: ['1884:1883']\n";
+    assert_says(
+        &answer(&[("compose.yml", &compose), ("mosquitto.conf", &conf)], &["check"]),
+        &[
+            "port 1883 (1884:1883) accepts",
+            "cannot be read here",
+            "a plugin can",
+            "`persistence true`",
+        ],
+        &["Who can", "a file cannot be read", "keep the line", "`--fix`", "Found", "Assumed"],
+    );
 }

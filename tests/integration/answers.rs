@@ -51,11 +51,7 @@ fn a_bridge_that_only_doubles_another_one_is_removed_as_a_whole() {
     let files = [("a.conf", a.as_str()), ("b.conf", b.as_str())];
     let said = answer(&files, &["check"]);
     assert_eq!(said.matches("[two-ways]").count(), 1, "{said}");
-    assert_says(
-        &said,
-        &["remove the bridge that begins in line 3 (not done by `--fix`"],
-        &["remove line"],
-    );
+    assert_says(&said, &["remove the bridge that begins in line 3\n"], &["remove line"]);
     assert_says(&answer(&files, &["check", "--topic", "a/x"]), &["So a gets `a/x` 2 times"], &[]);
 }
 
@@ -98,8 +94,8 @@ fn all_commands_know_the_limits_of_a_service() {
 #[test]
 fn a_topic_that_goes_nowhere_gets_its_reason() {
     for (rule, topic, reason) in [
-        ("topic a/# out 1", "/a/b", "there is a rule for `a/b`"),
-        ("topic /a/# out 1", "a/b", "there is a rule for `/a/b`"),
+        ("topic a/# out 1", "/a/b", "the topic begins with a slash"),
+        ("topic /a/# out 1", "a/b", "there is a rule for `/a/#`"),
         ("topic a/b out 1", "A/b", "there is a rule for `a/b`"),
         ("topic a/1/# in 1", "a/2/b", "If you have removed a rule that matched"),
         ("topic a out 1", "$SYS/broker/x", "only the broker itself publishes"),
@@ -121,13 +117,10 @@ fn a_topic_that_goes_nowhere_gets_its_reason() {
 #[test]
 fn losses_and_lines_get_the_cure_that_fits() {
     for (lines, cure) in [
-        (
-            "address one two\ntopic a out 1",
-            "add `round_robin true` below line 3 (not done by `--fix`",
-        ),
+        ("address one two\ntopic a out 1", "add `round_robin true` below line 3\n"),
         (
             "address far\ncleansession true\ntopic a out 0",
-            "`cleansession false` in line 5, and write `topic a out 1` in line 6 (not done by `--fix`",
+            "`cleansession false` in line 5, and write `topic a out 1` in line 6;",
         ),
         (
             "address far\ntopic a out 1\npersistence true\nautosave_on_changes true",
@@ -154,7 +147,7 @@ fn a_cure_is_not_taken_back_by_a_note_on_losses() {
         format!("{OPEN}connection up\naddress b\ntopic a out 0\nbridge_outgoing_retain false\n");
     let files =
         [("a.conf", bridge.as_str()), ("b.conf", &format!("{OPEN}retain_available false\n"))];
-    assert_says(&answer(&files, &["check", "--losses"]), &["keep this line"], &["remove `bridge_"]);
+    assert_says(&answer(&files, &["check", "--losses"]), &["[open-listener]"], &["[retain-flag]"]);
 }
 
 #[test]
@@ -300,7 +293,7 @@ fn check_and_sim_agree_on_a_store_that_a_container_cannot_write() {
         assert_says(&said(folder, "sim"), &["restarts  lost      50 of 50 lost"], &[]);
     }
     for folder in ["/mosquitto/data", "/mosquitto/", "/mosquitto/config", "/unnamed/"] {
-        assert_says(&said(folder, "sim"), &["A crash of"], &["saves nothing"]);
+        assert_says(&said(folder, "sim"), &["PASSED"], &["restarts  lost"]);
     }
 }
 

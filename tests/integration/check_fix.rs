@@ -94,7 +94,7 @@ fn a_kind_of_fix_that_can_do_harm_is_only_advice() {
             "deletes a line",
         ),
         ("topic a/# out 1 \"\" urgent/\ntopic # out 1 \"\" site/", "", "under which topics"),
-        ("topic t out 2", "", "lowers a QoS"),
+        ("topic t out 2", "", "raises a limit"),
         ("topic t out 2", "max_qos 1", "lowers a QoS"),
         ("topic home/# out 1 home/ far/", "", "under which topics"),
         ("topic a/+ out 1\ntopic +/b out 1", "", "under which topics"),

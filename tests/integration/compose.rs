@@ -30,7 +30,7 @@ fn included_and_extended_files_get_the_variables_of_the_project() {
             let said = answer(&files, &["check"]);
             assert_says(
                 &said,
-                &["Found: mqtt (mqtt/mosquitto.conf, in a container)."],
+                &["/mosquitto/data/` to ./mqtt/mosquitto.conf"],
                 &["error["],
             );
             assert_eq!(said.contains("[open-listener]"), is_open, "{outer}{env}\n{said}");
@@ -108,7 +108,7 @@ fn a_closing_bracket_may_stand_below_its_key() {
     ] {
         let said =
             answer(&[("compose.yaml", &service(lines)), ("mosquitto.conf", OPEN)], &["check"]);
-        assert_says(&said, &["in a container", "[open-listener]"], &["error["]);
+        assert_says(&said, &["/mosquitto/data/",  "[open-listener]"], &["error["]);
     }
 }
 
@@ -137,7 +137,7 @@ fn keys_and_variables_that_are_not_followed_are_named() {
         &[
             "compose.yaml:5: the compose key `volumes_from`",
             "variable `PORT`",
-            "`eclipse-mosquitto:2` has mosquitto 2.1",
+            "simulated as mosquitto 2.1",
         ],
         &[],
     );
@@ -183,7 +183,7 @@ fn a_dockerfile_is_read_with_its_continued_lines() {
         let files =
             [("compose.yaml", compose), ("Dockerfile", &dockerfile), ("mosquitto.conf", OPEN)];
         let said = answer(&files, &["check"]);
-        assert_says(&said, &["has mosquitto 2.0.18"], &[]);
+        assert_says(&said, &["simulated as mosquitto 2.0"], &[]);
         assert_eq!(said.contains("refuses all clients"), !reads_it, "{dockerfile}{said}");
     }
 }
@@ -197,7 +197,7 @@ fn no_broker_vanishes_behind_include_or_extends() {
         let files = [("app/compose.yaml", outer), (name, &hub), ("hub/mosquitto.conf", OPEN)];
         assert_says(
             &answer(&files, &["check"]),
-            &["[open-listener]", "in a container"],
+            &["[open-listener]", "/mosquitto/data/"],
             &["error["],
         );
     }

@@ -113,7 +113,7 @@ fn a_container_gets_the_answer_of_its_version() {
         ("1.6", no_slash, "gets a new container", "mosquitto 2.1"),
         ("2.0", no_slash, "has mosquitto 2.0", "datamosquitto"),
         ("2.0.11", &mounted, "do not remove the `mount_point`", "mosquitto 2.1:"),
-        ("2.0.12", &mounted, "the simulation is that of 2.0.21", "do not remove"),
+        ("2.0.12", &mounted, "simulated as mosquitto 2.0.21", "do not remove"),
         ("2.0.11", &early(1884), "opens another listener for it", "does not start"),
         ("2.0.11", &early(1883), "mosquitto 2.0 does not start", "refuses-all"),
         ("2.1", &early(1884), "mosquitto 2.1 does not start", "opens another listener"),
@@ -126,7 +126,7 @@ fn a_container_gets_the_answer_of_its_version() {
         (
             "1.6",
             "listener 1883\npassword_file /mosquitto/config/users\n",
-            " password ",
+            "(password)",
             "no password",
         ),
         ("1.6", &own_sys, "mosquitto 1 drops them", "mixed"),

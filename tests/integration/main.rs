@@ -37,6 +37,7 @@ mod folders;
 mod following;
 mod fuse;
 mod fuzz;
+mod guesses;
 mod leaks;
 mod lessons;
 mod library;

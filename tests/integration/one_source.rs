@@ -32,7 +32,6 @@ fn advice_names_the_harm_for_which_fix_holds_back() {
 fn a_missing_rule_keeps_the_qos_of_its_publisher_with_the_lines_that_it_needs() {
     let scenario = "title = 'T'\n[[board]]\nname = 'a'\nconf = 'a.conf'\n\
         program = [{ name = 'n', kind = 'counter' }]\n[[board]]\nname = 'b'\nconf = 'b.conf'\n";
-    let cures = ["`notifications_local_only true`", "`max_inflight_messages 0`"];
     for (lines, topic, rule, needs_cures) in [
         ("", "count", "`topic count out 2`", false),
         ("like_mosquitto true", "count", "`topic count out 2`", true),
@@ -45,14 +44,14 @@ fn a_missing_rule_keeps_the_qos_of_its_publisher_with_the_lines_that_it_needs() 
             &["check", "--topic", topic],
         );
         assert_says(&said, &[rule], &["also reports `burst`"]);
-        assert_eq!(cures.map(|cure| said.contains(cure)), [needs_cures; 2], "{said}");
+        assert_eq!(said.contains("`max_inflight_messages 0` to ./b.conf"), needs_cures, "{said}");
     }
 }
 
 #[test]
-fn a_bug_is_reported_until_both_brokers_have_its_cure() {
+fn a_bug_is_reported_until_the_receiver_has_its_cure() {
     const CURE: &str = "max_inflight_messages 0\n";
-    for (at_edge, at_hub, is_reported) in [("", CURE, true), (CURE, "", true), (CURE, CURE, false)]
+    for (at_edge, at_hub, is_reported) in [("", CURE, true), (CURE, "", false), (CURE, CURE, false)]
     {
         let edge = format!("{LOCAL}{at_edge}{UP}topic t in 2\n");
         let said = answer(
@@ -103,5 +102,44 @@ fn a_comment_allows_a_finding_for_each_command_and_in_each_file() {
                 assert_eq!(said.contains("open-listener"), comment.is_empty(), "{files:?}\n{said}");
             }
         }
+    }
+}
+
+/// The expected lines are those with which mosquitto 2.0.21 and 2.1.2 lose nothing.
+#[test]
+fn the_cure_for_qos_2_harms_no_other_bridge_and_no_reader_of_the_state() {
+    const LIFT: &str = "add `max_inflight_messages 0` to";
+    const NO_STATE: &str = "add `notifications_local_only true`";
+    let onward = |lines| format!("connection on\naddress far.invalid:9\n{lines}");
+    for (of_edge, of_hub, cure) in [
+        ("", String::new(), &*format!("{LIFT} ./hub.conf;")),
+        ("topic u in 2", String::new(), &format!("{LIFT} ./edge.conf, and {LIFT} ./hub.conf;")),
+        ("", onward("topic u out 2"), NO_STATE),
+        ("", onward("topic u out 1\nbridge_protocol_version mqttv50"), NO_STATE),
+        ("notification_topic state", onward("topic u out 2"), "write `topic t out 1`"),
+        ("", onward("topic broker/# out 2 $SYS/ hub/"), "write `topic t out 1`"),
+    ] {
+        let edge = format!("{LOCAL}{UP}topic t out 2\n{of_edge}\n");
+        let said =
+            answer(&[("edge.conf", &edge), ("hub.conf", &format!("{OPEN}{of_hub}\n"))], &["check"]);
+        let (_, row) = said.split_once("bridge `up` is cut").expect(&said);
+        assert!(row.split_once("fix: ").is_some_and(|(_, fix)| fix.starts_with(cure)), "{said}");
+    }
+}
+
+#[test]
+fn persistence_is_advised_with_a_folder() {
+    const FOLDER: &str = "persistence_location /var/lib/mosquitto/";
+    for (file, lines, advice, added) in [
+        ("etc/mosquitto/mosquitto.conf", "", FOLDER, 2),
+        ("pi/root/etc/mosquitto/mosquitto.conf", "", FOLDER, 2),
+        ("usr/local/etc/mosquitto/mosquitto.conf", "", "writable `persistence_location`", 0),
+        ("mosquitto.conf", "user mosquitto\n", "writable `persistence_location`", 0),
+        ("mosquitto.conf", "", FOLDER, 1),
+    ] {
+        let files = [(file, &*format!("{LOCAL}{lines}"))];
+        assert_says(&answer(&files, &["check"]), &[advice], &[]);
+        let patch = answer(&files, &["check", "--diff"]);
+        assert_eq!(patch.matches("\n+persistence").count(), added, "{patch}");
     }
 }

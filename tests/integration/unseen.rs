@@ -207,8 +207,8 @@ fn copies_end_where_docker_puts_them() {
             ("keys/users", crate::advice::USER),
             ("other/mosquitto.conf.example", OPEN),
         ];
-        let expected = ["(password)", "has mosquitto 2.0.21", "no mistake"];
-        let said = answer(&files, &["check"]).replace("  password  ", "(password)");
+        let expected = ["(password)", "as mosquitto 2.0.21", "no mistake"];
+        let said = answer(&files, &["check"]);
         assert_says(&said, &expected, &["Not checked"]);
     }
 }

@@ -10,7 +10,7 @@ use std::path::Path;
 use serde::Deserialize;
 
 use self::reader::{Files, follow};
-use crate::common::answer::{answer_in, folder};
+use crate::common::answer::{answer, answer_in, assert_says, folder};
 
 /// Words of advice, each with the checks whose findings they announce.
 const ANNOUNCEMENTS: [(&str, &[&str]); 3] = [
@@ -95,6 +95,14 @@ struct Outcome {
 }
 
 impl Outcome {
+    fn add_texts(&mut self, name: &str, texts: &[(&str, String)]) {
+        let folder = folder(&texts.iter().map(|(name, text)| (*name, &**text)).collect::<Vec<_>>());
+        let files = texts
+            .iter()
+            .map(|(name, text)| (format!("./{name}"), text.lines().map(str::to_owned).collect()));
+        self.add(name, folder.path(), &files.collect());
+    }
+
     /// Leaves the folder with all the advice of its findings and its table.
     fn add(&mut self, name: &str, folder: &Path, files: &Files) {
         let answers = [Question::Findings, Question::Table, Question::Topic]
@@ -179,14 +187,75 @@ fn all_advice_for_random_systems_holds() {
     // In these systems, fixes depend on each other or on MQTT 5, or a corrected line reveals more.
     let rare = crate::sample::of([28, 48, 49, 114, 120]);
     for seed in (0..u64::from(crate::sample::count(9))).chain(rare) {
-        let texts = systems::random(seed);
-        let folder = folder(&texts.iter().map(|(name, text)| (*name, &**text)).collect::<Vec<_>>());
-        let files = texts
-            .iter()
-            .map(|(name, text)| (format!("./{name}"), text.lines().map(str::to_owned).collect()));
-        outcome.add(&format!("seed {seed}"), folder.path(), &files.collect());
+        outcome.add_texts(&format!("seed {seed}"), &systems::random(seed));
     }
     outcome.assert_sound();
+}
+
+fn edge_with(lines: &str) -> String {
+    format!("listener 1883 127.0.0.1\nallow_anonymous true\nconnection up\n{lines}\n")
+}
+
+#[test]
+fn a_topic_that_reaches_all_its_subscribers_gets_no_advice() {
+    let folder = folder(&[]);
+    answer_in(folder.path(), &["new", "--like", "dual-board"]);
+    let path = folder.path().join("board2.conf");
+    let right = std::fs::read_to_string(&path).expect("a file");
+    let fixes = |topic| -> Vec<String> {
+        let (said, _) = answer_in(folder.path(), &["check", "--topic", topic]);
+        said.lines().filter_map(|line| Some(line.split_once("fix: ")?.1.to_owned())).collect()
+    };
+    assert_eq!([fixes("sensors/card1"), fixes("sensors/all")].concat(), [""; 0]);
+    for wrong in ["# none", "topic sensors/card1 out", "topic sensor/card1 in"] {
+        let text = right.replace("\ntopic sensors/card1 in", &format!("\n{wrong}"));
+        let files =
+            Files::from([("./board2.conf".to_owned(), text.lines().map(str::to_owned).collect())]);
+        write(folder.path(), &files);
+        let [fix] = &fixes("sensors/card1")[..] else { panic!("not one fix for {wrong}") };
+        write(folder.path(), &follow(fix, ("", None), &files).expect(fix));
+        assert_eq!(fixes("sensors/card1"), [""; 0], "{fix}");
+    }
+}
+
+#[test]
+fn a_rule_that_nearly_matches_is_named_before_another_one_is_advised() {
+    let mut outcome = Outcome::default();
+    for (rule, difference) in [
+        ("doors/# out 1", "has `door` in place of `doors`"),
+        ("DOOR/FRONT out 1", "differs in upper and lower case"),
+        ("door out 1", "has more levels"),
+        ("door/+/state out 1", "has fewer levels"),
+        ("/door/# out 1", "does not begin with a slash"),
+        ("door/# out 1 home/ far/", "lacks the prefix `home/`"),
+    ] {
+        let conf = edge_with(&format!("address far.invalid\ntopic {rule}"));
+        let said = answer(&[("edge.conf", &conf)], &["check", "--topic", systems::TOPIC]);
+        let (before_fix, _) = said.split_once("fix: ").expect(&said);
+        assert_says(before_fix, &[&format!("./edge.conf:5, but the topic {difference}")], &[]);
+        outcome.add_texts(rule, &[("edge.conf", conf)]);
+    }
+    outcome.assert_sound();
+}
+
+#[test]
+fn advice_is_tried_with_all_its_lines_and_asks_for_none_that_is_there() {
+    let conf = edge_with("address far.invalid\ntry_private false\ntopic t in 1");
+    let said = answer(&[("edge.conf", &conf)], &["check"]);
+    assert_says(&said, &["mqttv50`, and add `bridge_session_expiry"], &["also reports"]);
+    let mut outcome = Outcome::default();
+    outcome.add_texts("retain flag", &[("edge.conf", conf)]);
+    outcome.assert_sound();
+    for half in ["bridge_certfile", "bridge_keyfile"] {
+        let conf = edge_with(&format!(
+            "address far.invalid:8883\nbridge_cafile /a\n{half} /a\ntopic t out 1"
+        ));
+        assert_says(
+            &answer(&[("edge.conf", &conf)], &["check"]),
+            &["needs a key"],
+            &["bridge_cafile"],
+        );
+    }
 }
 
 /// The findings about one container with this tag, and with these lines below its listener.

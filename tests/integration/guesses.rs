@@ -1,0 +1,112 @@
+//! `check` states no guess as a fact: where an address leads, what a build does, and which services run together.
+
+use crate::common::answer::{OPEN, answer, answer_in, assert_says, folder};
+
+const LOCAL: &str = "listener 1883 127.0.0.1\nallow_anonymous true\n";
+const CONF: &str = "/mosquitto/config/mosquitto.conf";
+
+fn bridge(name: &str, host: &str) -> String {
+    format!("connection {name}\naddress {host}:1883\ntopic t out 1\n")
+}
+
+#[test]
+fn two_hosts_are_one_broker_only_if_their_names_or_the_user_say_so() {
+    for (first, second, is_one) in [
+        ("hub", "backup.invalid", false),
+        ("hub", "192.0.2.1", false),
+        ("192.0.2.1", "192.0.2.2", false),
+        ("hub.east.invalid", "hub.west.invalid", false),
+        ("hub", "hub.backup.invalid", false),
+        ("hub", "hub.local", true),
+    ] {
+        let edge = format!("{LOCAL}{}{}", bridge("a", first), bridge("b", second));
+        let files = [("hub.conf", OPEN), ("edge.conf", &edge)];
+        let said = answer(&files, &["check"]);
+        assert_eq!(said.contains("[two-ways]"), is_one, "{said}");
+        let [first, second] = [first, second].map(|host| format!("{host}:1883=hub"));
+        assert_eq!(said.contains(&second), !is_one, "{said}");
+        let told = answer(&files, &["check", "--address", &first, "--address", &second]);
+        assert_says(&told, &["[two-ways]: a message"], &[]);
+    }
+}
+
+#[test]
+fn a_guessed_address_is_the_condition_of_only_those_findings_that_rest_on_it() {
+    let back = bridge("back", "edge");
+    for (of_hub, of_edge, said) in [
+        (&*back, "", "warning[loop]: if 192.0.2.1:1883 is `hub`, a message"),
+        ("retain_available false", "", "warning[refused]: if 192.0.2.1:1883 is `hub`, bridge"),
+        ("max_queued_messages 5", "topic u in 1", ", if 192.0.2.1:1883 is `hub`\n"),
+        ("", "topic u out 1 a b", "warning[glued-prefix]: the prefix"),
+    ] {
+        let edge = format!("{OPEN}{}{of_edge}\n", bridge("up", "192.0.2.1"));
+        let files = [("hub.conf", &*format!("{OPEN}{of_hub}\n")), ("edge.conf", &edge)];
+        assert_says(&answer(&files, &["check"]), &[said], &["error["]);
+        assert_says(
+            &answer(&files, &["check", "--address", "192.0.2.1:1883=hub"]),
+            &[],
+            &["is `hub`"],
+        );
+    }
+}
+
+/// The answer for a service whose Dockerfile copies a wrong config file, unless `CONF` is `good.txt`.
+fn of_build(service: &str, flags: &str) -> String {
+    let dockerfile =
+        format!("FROM eclipse-mosquitto\nARG CONF=bad.txt\nCOPY {flags} $CONF {CONF}\n");
+    let files = [
+        ("compose.yml", &*format!("services:\n  hub:\n    {service}\n")),
+        ("Dockerfile", &dockerfile),
+        (".env", "CONF=good.txt\n"),
+        ("good.txt", OPEN),
+        ("bad.txt", &format!("{OPEN}nonsense 1\n")),
+    ];
+    answer(&files, &["check"])
+}
+
+#[test]
+fn the_arguments_of_a_build_choose_the_config_file() {
+    for args in
+        ["{CONF: good.txt}", "[CONF=good.txt]", "[CONF]", "{CONF: }", "['CONF=${X:-good.txt}']"]
+    {
+        let said = of_build(&format!("build: {{context: ., args: {args}}}"), "");
+        assert_says(&said, &["good.txt"], &["nonsense", "Not checked"]);
+    }
+    assert_says(&of_build("build: {context: ., args: [OTHER=1]}", "--chmod=644"), &["error["], &[]);
+}
+
+#[test]
+fn what_is_not_understood_inside_a_known_key_or_step_is_unknown() {
+    for (service, flags) in [
+        ("build: {context: ., args: {CONF: $OF_THE_SHELL}}", ""),
+        ("build: {context: ., additional_contexts: [a=b]}", ""),
+        ("build: {context: ., dockerfile_inline: FROM alpine}", ""),
+        ("build: .\n    volumes: [{source: a, target: /a, volume: {subpath: b}}]", ""),
+        ("build: .\n    volumes: [{type: image, source: a, target: /a}]", ""),
+        (&format!("build: .\n    command: mosquitto -c {CONF} -p 1884"), ""),
+        ("build: .", "--exclude=*.txt"),
+    ] {
+        assert_says(&of_build(service, flags), &["nonsense", "Not checked"], &["error["]);
+    }
+}
+
+#[test]
+fn services_run_together_only_with_a_common_profile_or_without_one() {
+    let conf = format!(
+        "{OPEN}persistence true\npersistence_location /mosquitto/data/\n{}remote_clientid id\n",
+        bridge("up", "far.invalid")
+    );
+    for (profiles, are_together) in [("live", false), ("live, trial", true), ("", true)] {
+        let service = |name, profiles| {
+            format!(
+                "  {name}:\n    image: eclipse-mosquitto\n    profiles: [{profiles}]\n    \
+                 volumes: ['./a.conf:{CONF}', './data:/mosquitto/data']\n"
+            )
+        };
+        let compose = format!("services:\n{}{}", service("a", "trial"), service("b", profiles));
+        let folder = folder(&[("compose.yml", &compose), ("a.conf", &conf)]);
+        let (said, status) = answer_in(folder.path(), &["check"]);
+        let facts = ["in the same file", "error[same-client-id]"].map(|words| said.contains(words));
+        assert_eq!((facts, status), ([are_together; 2], Some(are_together.into())), "{said}");
+    }
+}
