@@ -45,6 +45,7 @@ fn each_mistake_is_named_in_its_trial() {
         ("none", "--only reset,restore --send lamp/set=off", "warn warn", "overwrote `off`"),
         ("needs-broker", "--only late-broker --restart", "ok", ""),
         ("crashes", "--only restart,kill", "FAIL ok", "exit status 1"),
+        ("crashes", "--only reset,restart", "FAIL FAIL", "restart      as in `reset`"),
         ("crashes", "--only restart --restart", "warn", "from the outage never arrived"),
         ("subscribes-once", "--only reset,payloads", "FAIL ok", "did not subscribe to lamp/set"),
         ("online-once", "--only reset", "FAIL", "lamp/status says `offline` while it is connected"),
@@ -95,14 +96,14 @@ fn the_report_ends_with_the_problems_and_the_place_of_the_error() {
     let expected = format!(
         "…
 3 problems:
-  1. After an empty payload, an error ended its network thread; also harmful: … (payloads)
-     it printed: json.decoder.JSONDecodeError: … (at lamp.py:{line})
+  1. It crashed: json.decoder.JSONDecodeError: … (at lamp.py:{line})
+     After an empty payload, an error ended its network thread; also harmful: … (payloads)
      fix: check each payload …
   2. Its status on lamp/status still says `online` after its end, … (kill)
      fix: give CONNECT a retained will …
   3. It ended with exit status 1: ConnectionRefusedError: … (late-broker)
      fix: repeat the first connection …
-FAILED: 1 of 3 trials, 2 warnings, in …"
+FAILED: 1 of 3 trials failed, 2 warnings, in …"
     );
     assert!(crate::manual::matches(&expected, &text), "{text}");
     assert_eq!(text.matches("fix: ").count(), 3, "{text}");

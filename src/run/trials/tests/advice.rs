@@ -134,3 +134,18 @@ fn a_status_that_is_published_only_once_is_one_problem_also_after_an_empty_disk(
     assert!(results.listed_problems()[0].trials.contains(&Trial::EmptyDisk));
     assert!(results.choices().is_empty());
 }
+
+#[test]
+fn a_program_that_has_crashed_gets_no_advice_for_slow_ones() {
+    for (habit, has_crashed) in [(Habit::StopsPublishing, false), (Habit::LossEndsReadings, true)] {
+        let results = play(Plan { trials: vec![Trial::Reset], ..plan() }, paho(habit));
+        assert_eq!(results.summary(), "FAILED: 1 of 1 trial failed");
+        assert_eq!(results.outcomes[0].fixes[0].contains("--patience"), !has_crashed);
+    }
+}
+
+#[test]
+fn an_error_that_the_program_handles_is_not_quoted() {
+    let results = play(only(Trial::Payloads), paho(Habit::LogsErrors));
+    assert_eq!(results.outcomes[0].error(), None);
+}

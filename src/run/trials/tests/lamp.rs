@@ -145,6 +145,18 @@ pub(super) enum Habit {
     CrashesWithoutBroker,
     /// It runs on without trying again, after a failed attempt as after a lost connection.
     EndsClient,
+    /// Its first process subscribes to `lamp/register`, and later ones to `lamp/poweroff`.
+    ReplacesSubscription,
+    /// Like `RandomId`, and it subscribes to a topic with that id.
+    IdInTopic,
+    /// Like `Wildcard`, and it dies of any message for a lamp that it does not know.
+    DiesOfTopic,
+    /// In its first 30 seconds, it reads no packets.
+    BusyAtFirst,
+    /// In its first 30 seconds, it ignores the command.
+    DeafAtFirst,
+    /// An error ends its thread for the readings when it loses its connection.
+    LossEndsReadings,
 }
 
 /// What Python prints after its heading, for an error in a callback of paho.
@@ -223,6 +235,10 @@ impl Lamp {
         self.has(habit) && self.connections > 1
     }
 
+    fn is_starting(&self, habit: Habit, now: Duration) -> bool {
+        self.has(habit) && now < self.started + Duration::from_secs(30)
+    }
+
     fn has_state_as_will(&self) -> bool {
         self.has(Habit::WillIsOff) || self.has(Habit::WillStaysOff)
     }
@@ -236,6 +252,7 @@ impl Lamp {
             None if now >= self.next_attempt => self.connect(network)?,
             None => {}
             Some(_) if self.model.habit == Habit::NoLoop => return Ok(()),
+            Some(_) if self.is_starting(Habit::BusyAtFirst, now) => {}
             Some(link) if network.is_silent() => {
                 let silence = now.saturating_sub(self.last_heard).as_secs();
                 if silence >= self.model.library.silence_limit && !self.has(Habit::NeverNotices) {
@@ -285,6 +302,11 @@ impl Lamp {
                 let line = format!("[{:.2?}] ERROR: the broker has gone\n", network.now);
                 network.output += &line;
             }
+            Habit::LossEndsReadings => {
+                network.output += "Exception in thread readings:\n";
+                network.output += &TRACEBACK.replace("paho/mqtt/client", "threading");
+                self.next_reading = Duration::MAX;
+            }
             Habit::LossEndsThread => self.end_thread(network),
             Habit::RestartsThread => {
                 self.end_thread(network);
@@ -321,7 +343,11 @@ impl Lamp {
         };
         let has_will =
             ![Habit::NoWill, Habit::OnlyAnnounces, Habit::Heartbeat].contains(&self.model.habit);
-        let id = if self.has(Habit::RandomId) { self.started.as_millis() } else { 0 };
+        let id = if self.has(Habit::RandomId) || self.has(Habit::IdInTopic) {
+            self.started.as_millis()
+        } else {
+            0
+        };
         let connect = Connect {
             client_id: ClientId::new(&format!("lamp-{id}")),
             keep_alive_s: self.model.library.keep_alive,
@@ -375,7 +401,10 @@ impl Lamp {
                 .expect("the broker is there");
         }
         let filter = match self.model.habit {
-            Habit::Wildcard | Habit::DiesBehindWildcard => "lamp/+",
+            Habit::Wildcard | Habit::DiesBehindWildcard | Habit::DiesOfTopic => "lamp/+",
+            Habit::IdInTopic => &format!("lamp/{}/set", self.started.as_millis()),
+            Habit::ReplacesSubscription if self.started.as_secs() < 3 => "lamp/register",
+            Habit::ReplacesSubscription => "lamp/poweroff",
             Habit::SubscribesLater if self.connections > 1 => "lamp/poweroff",
             _ => "lamp/set",
         };
@@ -452,6 +481,7 @@ impl Lamp {
             properties().any(|property| matches!(property, Property::ResponseTopic(_)));
         match self.model.habit {
             _ if publish.topic.as_str() == "lamp/poweroff" => return Err(()),
+            Habit::DiesOfTopic if publish.topic.as_str() == "lamp/test" => return Err(()),
             _ if publish.topic.as_str() != "lamp/set" => {}
             Habit::DiesBehindWildcard if payload.is_empty() => return Err(()),
             Habit::DiesOfBrokenRequest if is_request && payload == b"{\"" => return Err(()),
@@ -484,7 +514,7 @@ impl Lamp {
         // Behind a wildcard, it also receives its own messages, which have QoS 0.
         let Some(id) = publish.packet_id else { return Ok(()) };
         self.send(network, Packet::PubAck(id.into()));
-        if payload == b"ON" && !self.is_deaf {
+        if payload == b"ON" && !self.is_deaf && !self.is_starting(Habit::DeafAtFirst, network.now) {
             self.is_on = true;
             (0..self.times(Habit::AddsHandlers, Habit::AnswersOnOldConnection))
                 .for_each(|_| self.publish_state(network));

@@ -441,7 +441,7 @@ fn what_was_not_decided_does_not_pass() {
         Model { library: Library { keep_alive: 3_600, ..PAHO_PYTHON }, ..paho(Habit::Correct) };
     assert_eq!(play(only(Trial::Silence), model).ruling(), TestRuling::NotDecided);
     let some = play(Plan { trials: vec![Trial::Reset, Trial::Silence], ..plan() }, model);
-    assert_eq!(some.summary(), "PASSED: 1 of 2 trials, not decided: silence");
+    assert_eq!(some.summary(), "PASSED: 1 of 2 trials passed, not decided: silence");
 }
 
 #[test]
@@ -483,4 +483,9 @@ fn no_single_trial_fails_a_slow_program_that_the_full_test_passes() {
             }
         }
     }
+}
+
+#[test]
+fn a_program_that_is_busy_with_its_start_has_time_for_it() {
+    assert_findings(&[(Habit::BusyAtFirst, "", ""), (Habit::DeafAtFirst, "", "")]);
 }

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use super::lamp::Habit;
 use super::{first_finding, only, paho, plan, play, play_watched};
+use crate::mqtt::Topic;
+use crate::run::trials::targets::{folded, has_only_new_id};
 use crate::run::trials::{Grade, Next, Plan, Step, Trial};
 
 #[test]
@@ -49,4 +51,48 @@ fn payloads_reach_the_handler_behind_a_wildcard_and_a_guess_is_named() {
         assert_eq!(outcome.grade, Grade::Ok);
         assert_eq!(["guessed", "`--send`"].map(|word| outcome.text.contains(word)), [is_guess; 2]);
     }
+}
+
+#[test]
+fn only_an_id_from_connect_may_change_in_an_announced_topic() {
+    for (habit, grade) in
+        [(Habit::ReplacesSubscription, Grade::Undecided), (Habit::IdInTopic, Grade::Ok)]
+    {
+        let plan =
+            Plan { trials: vec![Trial::LateBroker, Trial::Payloads], command: None, ..plan() };
+        assert_eq!(play(plan, paho(habit)).outcomes[1].grade, grade, "{habit:?}");
+    }
+    for (topics, ids, is_same) in [
+        (["a/pi-17/set", "a/pi-42/set"], ["17", "42"], true),
+        (["a/17/set", "a/42/set"], ["pi-17", "pi-42"], true),
+        (["a/17/status", "a/42/reboot"], ["17", "42"], false),
+        (["relay/1", "relay/2"], ["pi", "pi"], false),
+        (["relay/1", "relay/2"], ["pi-17", "pi-42"], false),
+        (["a/17", "a/42/off"], ["17", "42"], false),
+    ] {
+        let topics = topics.map(|name| Topic::parse(name).expect("a topic"));
+        assert_eq!(has_only_new_id(topics.each_ref(), ids), is_same, "{topics:?} {ids:?}");
+    }
+}
+
+#[test]
+fn a_topic_on_which_each_payload_does_harm_is_blamed() {
+    for command in [plan().command, None] {
+        let results = play(Plan { command, ..only(Trial::Payloads) }, paho(Habit::DiesOfTopic));
+        assert_eq!(
+            first_finding(&results),
+            "FAIL payloads: after each message on the guessed topic lamp/test, it ended"
+        );
+        assert!(results.outcomes[0].fixes[0].contains("check the topic"));
+    }
+}
+
+#[test]
+fn topics_that_differ_in_one_level_are_announced_together() {
+    let topics = ["a/1/set", "b", "a/2/set", "a/3/set", "a/4/set", "a/5,6/set", "a/1/get"];
+    let topics = topics.map(|name| Topic::parse(name).expect("a topic"));
+    assert_eq!(
+        folded(topics.iter().collect()),
+        ["a/{1, 2, 3, 4}/set", "b", "a/5,6/set", "a/1/get"]
+    );
 }
