@@ -345,7 +345,8 @@ pub(crate) enum Lead {
     Told(usize, u16),
     /// By the name of its host or its container, or by a port of the same machine.
     Named(usize, u16),
-    /// It is the only broker that listens on that port and does not itself connect to the address.
+    /// It is the only broker that listens on that port and does not itself connect to the address,
+    /// or its name is the first part of the host.
     Guessed(usize, u16),
     /// Each of these brokers could be meant.
     Unclear(Vec<usize>),

@@ -13,8 +13,8 @@ fn bridge(name: &str, host: &str) -> String {
 fn two_hosts_are_one_broker_only_if_their_names_or_the_user_say_so() {
     for (first, second, is_one) in [
         ("hub", "backup.invalid", false),
-        ("hub", "192.0.2.1", false),
-        ("192.0.2.1", "192.0.2.2", false),
+        ("hub", "10.0.0.1", false),
+        ("10.0.0.1", "10.0.0.2", false),
         ("hub.east.invalid", "hub.west.invalid", false),
         ("hub", "hub.backup.invalid", false),
         ("hub", "hub.local", true),
@@ -34,18 +34,40 @@ fn two_hosts_are_one_broker_only_if_their_names_or_the_user_say_so() {
 fn a_guessed_address_is_the_condition_of_only_those_findings_that_rest_on_it() {
     let back = bridge("back", "edge");
     for (of_hub, of_edge, said) in [
-        (&*back, "", "warning[loop]: if 192.0.2.1:1883 is `hub`, a message"),
-        ("retain_available false", "", "warning[refused]: if 192.0.2.1:1883 is `hub`, bridge"),
-        ("max_queued_messages 5", "topic u in 1", ", if 192.0.2.1:1883 is `hub`\n"),
+        (&*back, "", "warning[loop]: if 10.0.0.1:1883 is `hub`, a message"),
+        ("retain_available false", "", "warning[refused]: if 10.0.0.1:1883 is `hub`, bridge"),
+        ("max_queued_messages 5", "topic u in 1", ", if 10.0.0.1:1883 is `hub`\n"),
         ("", "topic u out 1 a b", "warning[glued-prefix]: the prefix"),
     ] {
-        let edge = format!("{OPEN}{}{of_edge}\n", bridge("up", "192.0.2.1"));
+        let edge = format!("{OPEN}{}{of_edge}\n", bridge("up", "10.0.0.1"));
         let files = [("hub.conf", &*format!("{OPEN}{of_hub}\n")), ("edge.conf", &edge)];
         assert_says(&answer(&files, &["check"]), &[said], &["error["]);
         assert_says(
-            &answer(&files, &["check", "--address", "192.0.2.1:1883=hub"]),
+            &answer(&files, &["check", "--address", "10.0.0.1:1883=hub"]),
             &[],
             &["is `hub`"],
+        );
+    }
+}
+
+#[test]
+fn the_cloud_behind_a_hub_is_not_guessed_to_be_its_edge() {
+    for (host, bound_to, is_guessed) in [
+        ("mqtt.example.com", "", false),
+        ("203.0.113.7", "", false),
+        ("10.0.0.9", "10.0.0.1", false),
+        ("10.0.0.9", "0.0.0.0", true),
+        ("pi.lan", "", true),
+        ("edge.example.com", "", true),
+    ] {
+        let edge =
+            format!("listener 1883 {bound_to}\nallow_anonymous true\n{}", bridge("up", "hub"));
+        let hub = format!("{OPEN}{}", bridge("cloud", host));
+        let said = answer(&[("edge.conf", &edge), ("hub.conf", &hub)], &["check"]);
+        assert_eq!(
+            ["[loop]", "warning[loop]: if "].map(|words| said.contains(words)),
+            [is_guessed; 2],
+            "{said}"
         );
     }
 }

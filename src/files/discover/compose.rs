@@ -458,11 +458,11 @@ impl<'a> ComposeFile<'a> {
     /// Adds the image, the files and the command of a Dockerfile.
     fn add_build(&self, container: &mut Container, build: &YamlValue) {
         // Compose merges this `build` with that of an earlier file, key by key.
-        if container.is_custom
-            && !build.entries.is_empty()
-            && !build.entries.contains_key("context")
-        {
-            return self.note_unknown(container, build, "the changes of this `build` are not read");
+        if container.is_custom {
+            self.note_unknown(container, build, "this `build` is not merged with the earlier one");
+            if build.text.is_empty() && !build.entries.contains_key("context") {
+                return;
+            }
         }
         container.is_custom = true;
         let context = self.resolve(&self.short_or(build, "context"));

@@ -5,6 +5,7 @@
 //! ports. The answer is a [`Lead`], which also says how certain it is. Where the files leave it
 //! unclear, the user decides with `--address`.
 
+use core::net::Ipv4Addr;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
@@ -90,9 +91,9 @@ pub(super) fn map(
     brokers.iter().enumerate().map(of_broker).collect()
 }
 
-/// Takes back each guess that would give a broker a second host name. Returns those addresses, each
-/// with the index of that broker.
-pub(super) fn withdraw_second_hosts(
+/// Counts a name that matches only in its first part as a guess, and takes back each guess that would
+/// give a broker a second host. Returns the addresses of those, each with the index of that broker.
+pub(super) fn review_guesses(
     brokers: &[Found],
     leads: &mut [BTreeMap<Address, Lead>],
 ) -> BTreeSet<(Address, usize)> {
@@ -107,13 +108,12 @@ pub(super) fn withdraw_second_hosts(
     }
     let mut withdrawn = BTreeSet::new();
     for (address, lead) in leads.iter_mut().flatten() {
-        let broker = match *lead {
-            Lead::Guessed(broker, _) => broker,
-            Lead::Named(broker, _) if has_only_first_part(&brokers[broker], &address.host) => {
-                broker
-            }
-            _ => continue,
-        };
+        if let Lead::Named(broker, port) = *lead
+            && has_only_first_part(&brokers[broker], &address.host)
+        {
+            *lead = Lead::Guessed(broker, port);
+        }
+        let Lead::Guessed(broker, _) = *lead else { continue };
         if names_a_machine(address) && hosts[&broker].len() > 1 {
             *lead = Lead::Outside;
             withdrawn.insert((address.clone(), broker));
@@ -258,11 +258,17 @@ impl HostMap<'_> {
     }
 
     /// Looks for a broker on another machine that has this port open, and that does not itself
-    /// connect to the address.
+    /// connect to the address. In a chain from an edge over a hub to a cloud, the cloud is not the edge.
     fn guess_by_port(&self, address: &Address, from: usize) -> Option<Lead> {
         let possible = self.with_port(address.port).filter(|target| {
             let broker = &self.brokers[target.broker];
+            let may_lead_back = broker.addresses().any(|other| {
+                self.listener_behind(from, other.port).is_some()
+                    && service::find(&other.host).is_none()
+            });
             reachable(broker).is_open_on(target.port)
+                && (is_private(&address.host) || !may_lead_back)
+                && !is_bound_elsewhere(broker, target.port, &address.host)
                 && broker.addresses().all(|other| other != address)
                 && !broker.shares_compose_project(&self.brokers[from])
         });
@@ -287,6 +293,28 @@ impl HostMap<'_> {
         };
         if conf.listens_on(port) { Some(Target { broker, port }) } else { None }
     }
+}
+
+/// Whether a host can only be in a local network.
+fn is_private(host: &str) -> bool {
+    match host.parse::<Ipv4Addr>() {
+        Ok(ip) => ip.is_private() || ip.is_link_local(),
+        Err(_) => host.rsplit_once('.').is_none_or(|(_, end)| {
+            ["local", "lan", "home", "internal", "arpa", "box"].contains(&end)
+        }),
+    }
+}
+
+/// Whether a broker has this port only at other addresses than the private address `host`.
+fn is_bound_elsewhere(broker: &Found, port: u16, host: &str) -> bool {
+    let mut listeners = broker.conf.listeners.iter().filter(|listener| listener.port == port);
+    let Ok(wanted) = host.parse::<Ipv4Addr>() else { return false };
+    wanted.is_private()
+        && listeners.all(|listener| {
+            let bound =
+                listener.bind_address.as_ref().and_then(|host| host.parse::<Ipv4Addr>().ok());
+            bound.is_some_and(|bound| !bound.is_unspecified() && bound != wanted)
+        })
 }
 
 /// Makes a `lead` of the only target. Several targets are unclear, unless `from` is among them.

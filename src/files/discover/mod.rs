@@ -153,7 +153,7 @@ impl Project {
         project.check_choices(choices)?;
         store::check(&mut project.brokers);
         let mut leads = hosts::map(&project.brokers, &choices.addresses, &other_hosts);
-        project.second_hosts = hosts::withdraw_second_hosts(&project.brokers, &mut leads);
+        project.second_hosts = hosts::review_guesses(&project.brokers, &mut leads);
         let rivals =
             store::rivals(&project.brokers, &trees.iter().flat_map(|(_, only)| only).collect());
         for ((broker, leads), store_rival) in project.brokers.iter_mut().zip(leads).zip(rivals) {
@@ -298,7 +298,7 @@ impl Project {
         lines
     }
 
-    /// A remark for each address whose broker was guessed from its port.
+    /// A remark for each address whose broker was guessed.
     fn guesses(&self) -> BTreeSet<String> {
         let mut guesses = BTreeSet::new();
         for broker in &self.brokers {
@@ -309,8 +309,8 @@ impl Project {
                 {
                     let name = &self.brokers[*at].name;
                     guesses.insert(format!(
-                        "{address} is assumed to be {name}, the only broker in these files that \
-                         fits. If it is another broker: `--address {address}=simulated`."
+                        "{address} is assumed to be {name}. If it is another broker: \
+                         `--address {address}=simulated`."
                     ));
                 }
             }

@@ -422,17 +422,15 @@ mod tests {
 
     #[test]
     fn the_only_broker_on_a_port_is_meant() {
-        let bridge = "connection b\naddress 10.0.0.9:1884\ntopic # out 1\n";
+        let bridge = "connection b\naddress 192.0.2.9:1884\ntopic # out 1\n";
         let two = "listener 1885\nlistener 1884 10.0.0.7\nlistener 1884 10.0.0.8\n";
         let files = [("a.conf", bridge), ("b.conf", two)];
         let (copies, _) = copy(Path::new("/nowhere"), &files, "");
-        assert!(
-            copies[SCENARIO_FILE].contains("10.0.0.9:1884 is assumed to be b, the only broker")
-        );
+        assert!(copies[SCENARIO_FILE].contains("192.0.2.9:1884 is assumed to be b."));
         let b: (&str, &[u16], &[&str]) = ("b", &[1885, 1884, 1886], &[]);
         check(&files, "", &[("a", &[1883], &["1884"]), b]);
-        let outside = ("10_0_0_9", &[1887][..], &[][..]);
-        check(&files, "10.0.0.9:1884=simulated", &[("a", &[1883], &["1887"]), b, outside]);
+        let outside = ("192_0_2_9", &[1887][..], &[][..]);
+        check(&files, "192.0.2.9:1884=simulated", &[("a", &[1883], &["1887"]), b, outside]);
         // Both have a bridge to the same third machine.
         let edge = format!("{OPEN}connection b\naddress cloud.example.org\ntopic # out 1\n");
         let cloud = ("cloud", &[1885][..], &[][..]);
