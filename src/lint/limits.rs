@@ -190,7 +190,9 @@ fn refused_defaults(system: &System, links: &[Link<'_>]) -> String {
         changes.push("`try_private false`");
     }
     if doubtful.iter().any(|bridge| bridge.notifications && !bridge.notifications_local_only) {
-        let is_read = doubtful.iter().any(|bridge| bridge.notification_topic.is_some());
+        let is_read = links.iter().any(|link| {
+            link.settings.notifications && system.reads_state(Some(link.local_node), link)
+        });
         changes.push(if is_read {
             "`notifications_local_only true`"
         } else {
@@ -247,7 +249,7 @@ fn assume_broker(Node { name, conf, .. }: &Node, said: &Said, assumed: &mut Fact
 fn assumed_version(conf: &Config) -> Option<String> {
     let version = match conf.image() {
         None => return Some("the version is mosquitto 2.1".to_owned()),
-        Some(Image::V1) => "1".to_owned(),
+        Some(Image::V1) => return Some("mosquitto 1 behaves like 2.0.21".to_owned()),
         Some(Image::V2_0(patch)) => format!("2.0.{patch}"),
         Some(Image::V2_1) => "2.1".to_owned(),
     };

@@ -266,7 +266,12 @@ impl<'a> Losses<'a> {
         };
         let remedy = advised.instead_of(&fix).unwrap_or_else(|| {
             let proof = prove(&fix);
-            self.previews.examine(fix).words_with("", &proof)
+            let other_way = if fix.lowers_qos() {
+                "; `--explain burst` has the lines that keep QoS 2"
+            } else {
+                ""
+            };
+            self.previews.examine(fix).words_with("", &proof) + other_way
         });
         Advice { cause: format!("{cause}{second_cause}"), remedy: Some(remedy) }
     }
@@ -448,8 +453,12 @@ impl<'a> Losses<'a> {
 /// How much a broker queues for one receiver; none if it has no limit.
 #[cfg(feature = "live")]
 fn queue_limit(conf: &Config) -> Option<String> {
+    const QUEUE_OF_VERSION_1: usize = 100;
     let limits = &conf.settings.limits;
-    let all = [(limits.max_queued_messages, "messages"), (limits.max_queued_bytes, "bytes")];
+    let has_old_default =
+        conf.image() == Some(Image::V1) && !conf.lines.options.contains_key("max_queued_messages");
+    let messages = if has_old_default { QUEUE_OF_VERSION_1 } else { limits.max_queued_messages };
+    let all = [(messages, "messages"), (limits.max_queued_bytes, "bytes")];
     let set = all.into_iter().filter(|(most, _)| *most > 0);
     let amounts = set
         .map(|(most, unit)| format!("{} {unit} (`max_queued_{unit}`)", group_digits(most as u64)));

@@ -1,6 +1,6 @@
 //! The input of the linter: the config files of brokers that belong together, and their programs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::broker::acl::Acl;
 use crate::broker::service::Service;
@@ -206,17 +206,19 @@ impl System {
         with_lines.collect()
     }
 
-    /// Whether a program or a further bridge at this broker reads the state of a bridge.
+    /// Whether a program or a further bridge at this broker reads the state of a bridge. Somebody does
+    /// if the user has asked for notifications.
     pub(super) fn reads_state(&self, node: Option<usize>, link: &Link<'_>) -> bool {
         let node = node.map(|node| &self.nodes[node]);
         let clients = node.iter().flat_map(|node| &node.clients);
         let subscribed = clients.flat_map(|client| &client.subscribes).map(|(filter, _)| filter);
         let bridges = node.iter().flat_map(|node| &node.conf.settings.bridges);
         let rules = bridges.flat_map(|bridge| bridge.rules.subscribing(Direction::Out));
-        inflight::is_state_read(
-            link.settings,
-            subscribed.chain(rules.map(|(_, rule)| rule.local_filter())),
-        )
+        link.lines.options.keys().any(|option| option.starts_with("notification"))
+            || inflight::is_state_read(
+                link.settings,
+                subscribed.chain(rules.map(|(_, rule)| rule.local_filter())),
+            )
     }
 
     /// The limits of the listener to which a bridge connects.
@@ -279,8 +281,22 @@ impl<'a> Link<'a> {
         if direction == Direction::Out { Some(self.local_node) } else { self.remote_node }
     }
 
+    /// Its flows of QoS 2, to the broker at each of its addresses.
     pub(super) fn flows(&self) -> impl Iterator<Item = Flow> + use<'a> {
-        inflight::flows(self.settings, self.local_node, self.remote_node)
+        let Self { conf, settings, local_node, remote_node, .. } = *self;
+        let mut remotes = BTreeSet::from([remote_node]);
+        // A number is the port of `address HOST PORT`.
+        let hosts: Vec<_> = settings
+            .addresses
+            .iter()
+            .filter(|address| address.host.parse::<u16>().is_err())
+            .collect();
+        if hosts.len() > 1 {
+            remotes.extend(
+                hosts.iter().map(|address| Some(conf.site()?.leads.get(address)?.broker()?.0)),
+            );
+        }
+        remotes.into_iter().flat_map(move |remote| inflight::flows(settings, local_node, remote))
     }
 
     /// The file and the line of a rule.

@@ -47,7 +47,7 @@ const MQTT_5: &str = "topic t in 1\nbridge_protocol_version mqttv50";
 const UNKNOWN: &str = "# unknown";
 
 #[rustfmt::skip]
-const CASES: [Case; 33] = [
+const CASES: [Case; 34] = [
     Case { new_edge: "-bridge_insecure", ..edge("misleading", "bridge_insecure true", "remove the bridge's TLS options") },
     Case { hub: TLS, new_edge: CAFILE, ..edge("misleading", "address localhost:TLS\nbridge_insecure true", "bridge_cafile FILE") },
     Case { hub: TLS, new_edge: CAFILE, ..edge("unreachable", "address localhost:TLS", "bridge_cafile FILE") },
@@ -78,6 +78,8 @@ const CASES: [Case; 33] = [
     edge("misleading", MQTT_5, "bridge_protocol_version mqttv311"),
     Case { version: "2.1", ..edge("no-session", MQTT_5, "bridge_session_expiry_interval 86400") },
     Case { hub: UNKNOWN, ..edge("retain-flag", "topic t in 1\ntry_private false", "bridge_protocol_version mqttv50") },
+    Case { hub: UNKNOWN, version: "2.1", new_edge: "bridge_protocol_version mqttv50\nbridge_receive_maximum 20",
+        ..edge("retain-flag", "topic t in 1\ntry_private false\nmax_inflight_messages 0", "bridge_receive_maximum 20") },
     edge("retain-flag", "bridge_outgoing_retain false", "bridge_outgoing_retain true"),
     edge("second-address", "address 127.0.0.1:HUB localhost:HUB", "round_robin true"),
     edge("memory-only", "", "persistence true"),

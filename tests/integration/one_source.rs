@@ -115,6 +115,8 @@ fn the_cure_for_qos_2_harms_no_other_bridge_and_no_reader_of_the_state() {
         ("", String::new(), &*format!("{LIFT} ./hub.conf;")),
         ("topic u in 2", String::new(), &format!("{LIFT} ./edge.conf, and {LIFT} ./hub.conf;")),
         ("", onward("topic u out 2"), NO_STATE),
+        ("", "max_inflight_messages 1".to_owned(), "write `topic t out 1`"),
+        ("notifications true", onward("topic u out 2"), "write `topic t out 1`"),
         ("", onward("topic u out 1\nbridge_protocol_version mqttv50"), NO_STATE),
         ("notification_topic state", onward("topic u out 2"), "write `topic t out 1`"),
         ("", onward("topic broker/# out 2 $SYS/ hub/"), "write `topic t out 1`"),
@@ -142,4 +144,11 @@ fn persistence_is_advised_with_a_folder() {
         let patch = answer(&files, &["check", "--diff"]);
         assert_eq!(patch.matches("\n+persistence").count(), added, "{patch}");
     }
+}
+
+#[test]
+fn a_broker_keeps_its_limit_if_its_bridge_may_fall_back_on_an_unknown_one() {
+    let edge = format!("{LOCAL}connection up\naddress hub spare.invalid\ntopic t both 2\n");
+    let said = answer(&[("edge.conf", &edge), ("hub.conf", OPEN)], &["check"]);
+    assert_says(&said, &["`notifications_local_only true`"], &["max_inflight_messages"]);
 }

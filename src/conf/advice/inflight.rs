@@ -27,12 +27,11 @@ pub(crate) enum Limit {
 
 impl Limit {
     pub(crate) fn of(broker: &Settings, may_change: bool) -> Self {
-        if broker.limits.max_inflight_messages == 0 {
-            Self::Lifted
-        } else if may_change && !broker.bridges.iter().any(announces_limit) {
-            Self::Liftable
-        } else {
-            Self::Fixed
+        match broker.limits.max_inflight_messages {
+            0 => Self::Lifted,
+            // People choose 1 to keep their messages in order.
+            2.. if may_change && !broker.bridges.iter().any(announces_limit) => Self::Liftable,
+            _ => Self::Fixed,
         }
     }
 }

@@ -407,9 +407,8 @@ impl Change {
             {
                 Some(Cost::Qos2WithoutState)
             }
-            Self::Bridge(_, BridgeOption::LocalState | BridgeOption::NoNotifications) => {
-                Some(Cost::NoBridgeState)
-            }
+            Self::Bridge(_, BridgeOption::NoNotifications) => Some(Cost::NoStateAtAll),
+            Self::Bridge(_, BridgeOption::LocalState) => Some(Cost::NoBridgeState),
             Self::Bridge(link, BridgeOption::TryPrivate)
                 if system.may_lead_to_other_broker(&links[*link]) =>
             {

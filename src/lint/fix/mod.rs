@@ -101,6 +101,7 @@ enum Cost {
     Duplicates,
     NotQueued,
     NoBridgeState,
+    NoStateAtAll,
     /// A message no longer reaches a broker under this topic.
     Renames {
         topic: Topic,
@@ -140,6 +141,10 @@ impl fmt::Display for Cost {
             Self::Duplicates => {
                 f.write_str("with QoS 1 instead of 2, a message can be delivered twice")
             }
+            Self::NoStateAtAll => f.write_str(
+                "then no broker gets the state of the bridge; `notifications_local_only true` \
+                 keeps it for local programs",
+            ),
             Self::NoBridgeState => {
                 f.write_str("then the remote broker no longer gets the state of the bridge")
             }
@@ -250,9 +255,14 @@ impl Fix {
                 | Cost::NoInflightLimit,
             ) => 0,
             Some(Cost::Qos2WithoutState | Cost::Duplicates | Cost::NotQueued) => 1,
-            Some(Cost::NoBridgeState) => 2,
+            Some(Cost::NoBridgeState | Cost::NoStateAtAll) => 2,
             Some(Cost::Renames { .. } | Cost::Stops { .. }) => 3,
         }
+    }
+
+    /// Whether it gives a rule QoS 1 in place of QoS 2, and has no worse drawback.
+    pub(super) fn lowers_qos(&self) -> bool {
+        self.cost == Some(Cost::Duplicates)
     }
 
     /// Whether it also avoids the loss of QoS 2 messages after a cut.

@@ -115,13 +115,10 @@ pub(in crate::lint) fn keeping_qos_2(
         link.flows().map(|flow| flow.receiver).collect(),
     ));
     let has_other_bug = link.conf.image().is_some_and(|image| STALLED_BRIDGE.is_in(image));
-    let is_state_wanted =
-        link.lines.options.keys().any(|option| option.starts_with("notification"))
-            || system.reads_state(link.remote_node, link);
     if inflight::has_qos_2(link.settings, Direction::Out)
         && bugs::has_wide_window(link.settings)
         && !has_other_bug
-        && !is_state_wanted
+        && !system.reads_state(link.remote_node, link)
     {
         all.push(vec![Change::Bridge(link.number, BridgeOption::LocalState)]);
     }

@@ -15,8 +15,8 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
          connection notification as a free slot. So after a cut, every 21st message is lost, and with \
          mosquitto 2.0.11 most of them.\n\n\
          `max_inflight_messages 0` at the receiving broker prevents both. That broker then also sends without \
-         a limit, so each broker that gets QoS 2 from it over a bridge needs the line, too. Do not give it to a \
-         broker that has a bridge with MQTT 5.\n\n\
+         a limit, so each broker that gets QoS 2 from it over a bridge needs the line, too. Slow subscribers then cost \
+         more memory, and a bridge of that broker with MQTT 5 needs `bridge_receive_maximum`.\n\n\
          If you cannot change the remote broker, write `notifications_local_only true` in the bridge, and keep \
          the default limit. If a program there reads the bridge's state, or with mosquitto 2.0.11, give the \
          rule QoS 1.\n\n\

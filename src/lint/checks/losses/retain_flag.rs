@@ -2,6 +2,7 @@
 //! brokers drift apart. [`System::ways`] simulates that.
 
 use crate::conf::advice::correction::Correction;
+use crate::conf::advice::inflight;
 use crate::conf::site::Image;
 use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::system::Link;
@@ -34,10 +35,14 @@ fn how_to_keep_flag(system: &System, link: &Link<'_>) -> Correction {
     if !system.may_lead_to_other_broker(link) {
         return Correction::by_hand("remove `try_private false`");
     }
-    if link.conf.image() == Some(Image::V1) {
+    // Such a broker has no limit of messages in flight, or is advised to lift it.
+    let needs_maximum = link.settings.receive_maximum.is_none()
+        && (link.conf.settings.limits.max_inflight_messages == 0
+            || inflight::has_qos_2(link.settings, Direction::In));
+    if link.conf.image() == Some(Image::V1) || needs_maximum && link.conf.is_before_2_1() {
         return Correction::by_hand(
             "if the remote broker is mosquitto, remove `try_private false`; others need a \
-                bridge with MQTT 5, which mosquitto 1 does not have",
+             bridge with MQTT 5, and for that a newer mosquitto here",
         );
     }
     let set = |option, value: &str| {
@@ -47,21 +52,23 @@ fn how_to_keep_flag(system: &System, link: &Link<'_>) -> Correction {
             &format!("{option} {value}"),
         )
     };
-    let mqtt_5 = set("bridge_protocol_version", "mqttv50");
+    let mut fix = set("bridge_protocol_version", "mqttv50");
     let (expiry, seconds) = BridgeOption::SessionExpiry.line();
-    let condition = "; the remote broker must accept MQTT 5";
-    if link.settings.cleansession || link.settings.session_expiry_s > 0 {
-        mqtt_5.followed_by(condition)
-    } else if link.conf.may_know(expiry) {
-        mqtt_5
-            .and(set(expiry, &seconds))
-            .followed_by(condition)
-            .followed_by(", and this one must be mosquitto 2.1")
-    } else {
-        mqtt_5
-            .followed_by(condition)
-            .followed_by(", and then queues nothing for the bridge during a cut")
+    let needs_expiry = !link.settings.cleansession && link.settings.session_expiry_s == 0;
+    if needs_expiry && link.conf.may_know(expiry) {
+        fix = fix.and(set(expiry, &seconds));
     }
+    if needs_maximum {
+        fix = fix.and(set("bridge_receive_maximum", "20"));
+    }
+    let more = if fix.actions.len() > 1 {
+        ", and this one must be mosquitto 2.1"
+    } else if needs_expiry {
+        ", and then queues nothing for the bridge during a cut"
+    } else {
+        ""
+    };
+    fix.followed_by(&format!("; the remote broker must accept MQTT 5{more}"))
 }
 
 fn find(system: &System, found: &mut Findings) {
