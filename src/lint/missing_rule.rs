@@ -76,7 +76,8 @@ impl<'a> Offers<'a> {
         let mut words = fix.words_with("", &Proof::NotTried);
         let adds_direction = matches!(changes[0], Change::Rule { .. });
         if adds_direction && published.is_none() {
-            words += &format!("; do that only if the topic must also come from {from}");
+            let condition = format!("; do that only if the topic must also come from {from}");
+            words.insert_str(fix.steps("").len(), &condition);
         }
         // Twinboard's broker does not overwrite, but its files may be saved for mosquitto.
         if adds_direction || overwrites(&fixed, missing.link) && !overwrites(system, missing.link) {

@@ -46,7 +46,9 @@ fn difference(filter: &Filter, topic: &Topic) -> Option<String> {
     let pairs = levels.iter().zip(&wanted);
     let wrong: Vec<_> =
         pairs.filter(|(level, wanted)| **wanted != "+" && level != wanted).collect();
+    let shares_a_name = levels.iter().zip(&wanted).any(|(level, wanted)| level == wanted);
     match wrong[..] {
+        [] if !shares_a_name => None,
         [] if levels.len() < wanted.len() => Some("has fewer levels".to_owned()),
         [] if !has_depth => Some("has more levels, which only `#` matches".to_owned()),
         [(level, wanted)] if has_depth && is_misspelled(level, wanted) => {

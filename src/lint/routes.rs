@@ -179,7 +179,12 @@ fn offer_missing_rules(system: &System, names: &[String], topic: &Topic, routes:
             route.ends.iter_mut().for_each(|end| end.fix = None);
             continue;
         }
-        let without_rule = route.ends.iter_mut().filter(|end| end.missing.is_some());
+        let without_rule = route.ends.iter_mut().filter(|end| {
+            // Without a known publisher, the route from a later broker has the same offer.
+            end.missing.as_ref().is_some_and(|missing| {
+                knows_publisher || missing.site == site || missing.topic != *topic
+            })
+        });
         ends.extend(without_rule.map(|end| (end, published)));
     }
     // A similar rule shows which direction of its bridge is meant.

@@ -165,10 +165,18 @@ pub(crate) fn err_wrapped(text: &str) {
 }
 
 /// A row of a table continues below its last column, if that begins in the left half of the screen.
+/// Otherwise, it breaks between two cells.
 pub(crate) fn wrapped(text: &str, width: Option<usize>) -> String {
     let Some(width) = width else { return text.to_owned() };
     let lines = text.lines().map(|line| {
         let indent = line.len() - line.trim_start_matches(' ').len();
+        let gaps = line.match_indices("  ").map(|(at, _)| at).filter(|at| *at > indent);
+        if line.len() > width
+            && let Some(gap) = gaps.filter(|at| (width / 2..=width).contains(at)).last()
+        {
+            let (cells, rest) = line.split_at(gap);
+            return format!("{}\n{:indent$}  {}\n", cells.trim_end(), "", rest.trim_start());
+        }
         let column =
             line.rfind("  ").map(|at| at + 2).filter(|at| (indent + 1..=width / 2).contains(at));
         let (start, words) = line.split_at(column.unwrap_or(indent));
@@ -186,6 +194,10 @@ mod tests {
     #[test]
     fn a_long_line_continues_with_its_indent_or_below_its_last_column() {
         let wrapped = |text| super::wrapped(text, Some(26));
+        assert_eq!(
+            wrapped("  hub  1883  yes  yes  no password"),
+            "  hub  1883  yes  yes\n    no password\n"
+        );
         assert_eq!(
             wrapped("    fix: write `topic a out 1` here"),
             "    fix: write\n      `topic a out 1` here\n"

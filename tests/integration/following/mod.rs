@@ -209,11 +209,11 @@ fn a_topic_that_reaches_all_its_subscribers_gets_no_advice() {
     assert_eq!([fixes("sensors/card1"), fixes("sensors/all")].concat(), [""; 0]);
     for wrong in ["# none", "topic sensors/card1 out", "topic sensor/card1 in"] {
         let text = right.replace("\ntopic sensors/card1 in", &format!("\n{wrong}"));
-        let files =
+        let broken =
             Files::from([("./board2.conf".to_owned(), text.lines().map(str::to_owned).collect())]);
-        write(folder.path(), &files);
+        write(folder.path(), &broken);
         let [fix] = &fixes("sensors/card1")[..] else { panic!("not one fix for {wrong}") };
-        write(folder.path(), &follow(fix, ("", None), &files).expect(fix));
+        write(folder.path(), &follow(fix, ("", None), &broken).expect(fix));
         assert_eq!(fixes("sensors/card1"), [""; 0], "{fix}");
     }
 }
@@ -229,10 +229,10 @@ fn a_rule_that_nearly_matches_is_named_before_another_one_is_advised() {
         ("/door/# out 1", "does not begin with a slash"),
         ("door/# out 1 home/ far/", "lacks the prefix `home/`"),
     ] {
-        let conf = edge_with(&format!("address far.invalid\ntopic {rule}"));
+        let conf = edge_with(&format!("address far.invalid\ntopic +/+/other out 1\ntopic {rule}"));
         let said = answer(&[("edge.conf", &conf)], &["check", "--topic", systems::TOPIC]);
         let (before_fix, _) = said.split_once("fix: ").expect(&said);
-        assert_says(before_fix, &[&format!("./edge.conf:5, but the topic {difference}")], &[]);
+        assert_says(before_fix, &[&format!("./edge.conf:6, but the topic {difference}")], &[]);
         outcome.add_texts(rule, &[("edge.conf", conf)]);
     }
     outcome.assert_sound();
