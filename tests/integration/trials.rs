@@ -304,3 +304,17 @@ fn nothing_is_started_if_the_report_cannot_be_written() {
         "{text}"
     );
 }
+
+#[test]
+#[ignore = "needs paho-mqtt"]
+fn a_crash_before_the_first_connection_comes_first_and_blames_the_port_only_if_it_may() {
+    for (call, is_about_port) in [("1 / 0", false), ("mqtt.Client().connect('127.0.0.1', 0)", true)]
+    {
+        let source = format!("import paho.mqtt.client as mqtt\n{call}\n");
+        let folder = crate::common::answer::folder(&[("a.py", &source)]);
+        let script = folder.path().join("a.py");
+        let (_, _, text) = finish(start("", &["python3", &script.to_string_lossy()]));
+        assert!(text.starts_with("It ended with exit status 1: "), "{text}");
+        assert_eq!(text.contains("`--port`"), is_about_port, "{text}");
+    }
+}

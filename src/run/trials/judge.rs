@@ -13,6 +13,7 @@ use super::problem::{Need, Problem, WhyOffline};
 use super::profile::Profile;
 use super::quotation::quoted;
 use super::series::{GREETING, Rhythm, Series, differing_ids};
+use super::targets::can_be_reached;
 use crate::mqtt::packet::{Connect, ProtocolLevel};
 use crate::mqtt::{Message, QoS};
 use crate::text::listed;
@@ -262,7 +263,11 @@ impl Judge<'_> {
         if has_mqtt5 && !connect.keeps_session() {
             needs.push(Need::Expiry);
         }
-        if link.subscriptions.values().any(|qos| *qos == QoS::AtMostOnce) {
+        if link
+            .subscriptions
+            .iter()
+            .any(|(filter, qos)| *qos == QoS::AtMostOnce && can_be_reached(filter))
+        {
             needs.push(Need::Qos1);
         }
         needs

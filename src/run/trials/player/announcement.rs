@@ -34,10 +34,7 @@ impl Player {
         self.announcement.at = self.now;
         self.announcement.series_count = self.log.series.len();
         let Targets { topics, invented, .. } = self.targets();
-        let option = self.plan.option_hint(", and use `--skip payloads`");
-        self.report(Update::Sentence(format!(
-            "It will get unexpected payloads on these topics. If that can do harm, stop now{option}."
-        )));
+        self.report(Update::Sentence("It will get unexpected payloads on:".to_owned()));
         let known = folded(topics.iter().filter(|topic| !invented.contains(topic)).collect());
         if !known.is_empty() {
             self.report(Update::Topics(known.join(", ")));
@@ -45,6 +42,8 @@ impl Player {
         if !invented.is_empty() {
             self.report(Update::Topics(format!("guessed: {}", listed(invented, MAX_TARGETS))));
         }
+        let option = self.plan.option_hint(", and use `--skip payloads`");
+        self.report(Update::Sentence(format!("If that can do harm, stop now{option}.")));
         self.announcement.topics = topics;
     }
 
@@ -101,8 +100,11 @@ impl Player {
     }
 }
 
-/// The client id, and the topic of the will.
+/// The client id, and the levels of the topic of the will that may be ids.
 fn names_in(connect: &Connect) -> impl Iterator<Item = &str> {
-    let will = connect.will.as_ref().map(|will| will.message.topic.as_str());
-    [connect.client_id.as_str()].into_iter().chain(will)
+    let will = connect.will.as_ref().map(|will| &will.message.topic);
+    let levels = will.into_iter().flat_map(Topic::levels);
+    [connect.client_id.as_str()]
+        .into_iter()
+        .chain(levels.filter(|level| level.contains(|letter: char| letter.is_ascii_digit())))
 }

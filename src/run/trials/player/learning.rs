@@ -11,7 +11,7 @@ use super::{Player, Update};
 use crate::run::trials::log::MAX_TOPICS;
 use crate::run::trials::profile::Style;
 use crate::run::trials::series::{GREETING, Rhythm, Series};
-use crate::run::trials::{Step, Trial};
+use crate::run::trials::{Library, Step, Trial};
 use crate::text::listed;
 
 /// A test of chosen trials watches the client for this time, and for twice as long if it has shown
@@ -127,6 +127,17 @@ impl Player {
                     Some(error) => format!("It printed: {error}. {waited}"),
                     None => format!("{waited}. If it is only slow, use `--patience`"),
                 }
+            }
+            // In Python, the traceback of a failed connection leads through the library.
+            (None, _)
+                if crash.is_some()
+                    && self.tracebacks.library.is_none()
+                    && matches!(
+                        self.plan.library,
+                        Some(Library::PahoPython | Library::Aiomqtt)
+                    ) =>
+            {
+                format!("It {}. It did not connect", self.how_it_ended().trim_end_matches('.'))
             }
             (None, _) => format!(
                 "It {}. It did not connect. {hint}",
