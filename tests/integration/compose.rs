@@ -28,11 +28,7 @@ fn included_and_extended_files_get_the_variables_of_the_project() {
                 ("mqtt/mosquitto.conf", OPEN),
             ];
             let said = answer(&files, &["check"]);
-            assert_says(
-                &said,
-                &["/mosquitto/data/` to ./mqtt/mosquitto.conf"],
-                &["error["],
-            );
+            assert_says(&said, &["/mosquitto/data/` to ./mqtt/mosquitto.conf"], &["error["]);
             assert_eq!(said.contains("[open-listener]"), is_open, "{outer}{env}\n{said}");
         }
     }
@@ -108,7 +104,7 @@ fn a_closing_bracket_may_stand_below_its_key() {
     ] {
         let said =
             answer(&[("compose.yaml", &service(lines)), ("mosquitto.conf", OPEN)], &["check"]);
-        assert_says(&said, &["/mosquitto/data/",  "[open-listener]"], &["error["]);
+        assert_says(&said, &["/mosquitto/data/", "[open-listener]"], &["error["]);
     }
 }
 
