@@ -88,6 +88,7 @@ pub mod standby;
 pub mod store;
 pub mod system;
 #[cfg(test)]
+#[path = "../tests/testing/mod.rs"]
 mod testing;
 mod text;
 pub mod trace;

@@ -36,23 +36,13 @@ pub use running::RunningBroker;
 
 pub(crate) use crate::os::child_process::CRASH_STATUS;
 
-use std::hash::{BuildHasher, RandomState};
-use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::sync::LazyLock;
-use std::sync::atomic::{AtomicU64, Ordering};
 
-use socket2::{Domain, Socket, Type};
 use thiserror::Error;
 
 use crate::conf::Engine;
-
-/// Private ports of brokers are chosen from `FIRST_PORT..FIRST_PORT + PORT_COUNT`.
-const FIRST_PORT: u16 = 12_000;
-const PORT_COUNT: u64 = 18_000;
-/// How many random ports are tried before the search for free ports fails.
-const MAX_TRIES: usize = 1_000;
+use crate::os::ports;
 
 /// Why a broker's process did not start, failed, or cannot do what was asked.
 #[derive(Debug, Error)]
@@ -119,26 +109,8 @@ fn io_error(action: impl Into<String>) -> impl FnOnce(std::io::Error) -> EngineE
 /// # Errors
 /// When not enough free ports are found.
 pub fn free_ports(count: usize) -> Result<Vec<u16>, EngineError> {
-    // The ports are taken in turn, because that of a stopped broker is free but still needed.
-    static NEXT: LazyLock<AtomicU64> =
-        LazyLock::new(|| (RandomState::new().hash_one(0) % PORT_COUNT).into());
-    let offset =
-        || u16::try_from(NEXT.fetch_add(1, Ordering::Relaxed) % PORT_COUNT).unwrap_or_default();
-    let tries = (0..MAX_TRIES).map(|_| FIRST_PORT + offset());
-    let ports: Vec<_> = tries.filter(|port| try_port(*port).is_ok()).take(count).collect();
-    if ports.len() == count {
-        return Ok(ports);
-    }
-    Err(EngineError::Io {
+    ports::free(count).ok_or_else(|| EngineError::Io {
         action: format!("cannot find {count} free ports on 127.0.0.1"),
         source: std::io::ErrorKind::AddrInUse.into(),
     })
-}
-
-/// Binds a port without listening on it. A process that another thread starts now has a copy of
-/// this socket for a moment, and a listening copy would keep the port from the broker.
-fn try_port(port: u16) -> std::io::Result<()> {
-    let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
-    socket.set_reuse_address(cfg!(unix))?;
-    socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, port)).into())
 }

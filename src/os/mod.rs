@@ -5,3 +5,5 @@ pub(crate) mod child_process;
 #[cfg(feature = "live")]
 pub(crate) mod freeze;
 pub(crate) mod fsync;
+#[cfg(feature = "live")]
+pub(crate) mod ports;

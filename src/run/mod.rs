@@ -13,6 +13,8 @@ pub mod lesson;
 pub(crate) mod loaded_lesson;
 pub mod matrix;
 pub mod player;
+#[cfg(all(test, feature = "live", target_os = "linux"))]
+mod real_mosquitto;
 pub(crate) mod restore_causes;
 pub(crate) mod restore_losses;
 pub mod script;

@@ -1,7 +1,7 @@
 //! Tests of the executable, and of several modules together. Each file has one subject.
 
 mod common;
-#[path = "../../src/testing/sample.rs"]
+#[path = "../testing/sample.rs"]
 mod sample;
 
 mod account;

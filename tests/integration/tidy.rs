@@ -383,8 +383,7 @@ fn modules_import_only_the_modules_below_them() {
         "Imports go downward only (see the map in assets/manual/architecture.md).",
         |source, report| {
             let Some((_, below)) = MAP.iter().find(|(module, _)| *module == source.module()) else {
-                if !["compat", "files", "lib", "main", "testing", "web"].contains(&source.module())
-                {
+                if !["compat", "files", "lib", "main", "web"].contains(&source.module()) {
                     report(
                         1,
                         format!(

@@ -85,7 +85,7 @@ fn dialled_port(line: &str) -> Option<u16> {
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
-    use crate::testing::free_address;
+    use crate::os::ports::free_address;
 
     #[tokio::test]
     async fn the_client_is_refused_and_its_attempt_is_counted() {

@@ -15,7 +15,7 @@ use crate::mqtt::{Filter, Packet, QoS, Reason};
 use crate::net::bind;
 use crate::net::transport::pipe::ClientInfo;
 use crate::net::{BrokerHandle, StartOptions};
-use crate::testing::free_address;
+use crate::os::ports::free_address;
 
 fn any_port() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 0))

@@ -12,7 +12,7 @@ use crate::cable::{CableCommand, CableState, Direction, PacketSelector};
 use crate::mqtt::packet::Notice;
 use crate::mqtt::{Packet, QoS};
 use crate::net::{BrokerHandle, CableListener, Observer, SharedCable, StartOptions, Target, bind};
-use crate::testing::free_address;
+use crate::os::ports::free_address;
 
 const PING: [u8; 2] = [0xc0, 0x00];
 const PONG: [u8; 2] = [0xd0, 0x00];

@@ -160,7 +160,7 @@ fn port_owner(port: u16) -> Option<PortOwner> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::free_address;
+    use crate::os::ports::free_address;
 
     #[test]
     fn error_names_the_taken_port_and_its_owner() {

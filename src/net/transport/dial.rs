@@ -87,7 +87,7 @@ fn error_text(error: &io::Error, target: SocketAddr) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::free_address;
+    use crate::os::ports::free_address;
 
     fn address(host: &str, port: u16) -> Address {
         Address { host: host.to_owned(), port }

@@ -12,10 +12,10 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::{Command as Order, Handle, spawn};
+use crate::os::ports::free_address;
 use crate::program::client::CLIENT;
 use crate::program::sensors::{CARD1, CARD2, DISPLAY};
 use crate::program::{Input, Kind, Link, ProgramState, SensorName, Setup};
-use crate::testing::free_address;
 
 const LIMIT: Duration = Duration::from_secs(20);
 

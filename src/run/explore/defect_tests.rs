@@ -4,7 +4,6 @@
 //! The scenarios' programs do not use wills, clean sessions and MQTT 5; the tests of `world::sim`
 //! cover these.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use super::{attempt, schedule};
@@ -52,7 +51,7 @@ const FOUND: [(Defect, &str, u64); 31] = [
 ];
 
 fn planted_defects_scenario() -> Arc<System> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/teeth");
+    let path = crate::testing::in_repository("tests/teeth");
     let opened = Folder::read(&path).expect("a folder").open("lab").expect("a valid scenario");
     Arc::new(System::build("teeth", opened).expect("a valid system"))
 }

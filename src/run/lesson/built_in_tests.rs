@@ -28,7 +28,7 @@ fn each_part_holds_for_the_simulated_mosquitto() {
 #[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
 fn each_part_holds_for_the_real_mosquitto() {
     use crate::run::player::COMMAND_TIMEOUT;
-    use crate::testing::real_mosquitto::RealMosquitto;
+    use crate::run::real_mosquitto::RealMosquitto;
 
     // The systems run side by side, because they mostly wait. They start one by one: otherwise the
     // first steps of each would compete with the starts of all others.

@@ -303,7 +303,7 @@ fn the_lab_says_that_mosquittos_bridge_has_replaced_the_state_of_a_stopped_progr
 #[test]
 #[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
 fn random_demos_end_alike_with_the_real_mosquitto() {
-    use crate::testing::real_mosquitto::RealMosquitto;
+    use crate::run::real_mosquitto::RealMosquitto;
 
     /// The sequences wait most of the time.
     const AT_ONCE: usize = 10;

@@ -24,7 +24,7 @@ pub(crate) fn assert_has_table(page: &str, table: &str) {
 }
 
 fn assert_unchanged(page: &str, generate: impl Fn(&str) -> String) {
-    let path = format!("{}/assets/manual/{page}", env!("CARGO_MANIFEST_DIR"));
+    let path = super::in_repository("assets/manual").join(page);
     let old = std::fs::read_to_string(&path).expect("a page of the manual").replace('\r', "");
     if std::env::var_os("TWINBOARD_WRITE_MANUAL").is_some() {
         return std::fs::write(&path, generate(&old)).expect("the page is written");

@@ -1,5 +1,5 @@
 //! Keeps `cargo test` fast: tests that go through very many cases try only a fixed sample, unless
-//! `TWINBOARD_FULL` is set. The library's tests and the integration tests both use this file.
+//! `TWINBOARD_FULL` is set.
 
 /// `cargo test` tries one of so many cases. It is a prime, so that the sample has all values of short inner loops.
 const STEP: usize = 13;

@@ -44,7 +44,7 @@ impl RealMosquitto {
             data: Data::new(Some(data.path()), "test").expect("a root is given"),
             auto_ports: true,
             offset: time::UtcOffset::UTC,
-            program_path: concat!(env!("CARGO_MANIFEST_DIR"), "/tests/as-mosquitto.sh").into(),
+            program_path: crate::testing::in_repository("tests/as-mosquitto.sh"),
             changed: Box::new(|| {}),
             entries: Some(Box::new(on_entry)),
         };
