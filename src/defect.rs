@@ -7,8 +7,11 @@
 //! `run/explore/defect_tests.rs` does it with the random schedules of `twinboard sim --seeds`, and
 //! lists how many schedules each defect needs.
 //!
-//! Outside of the library's own tests [`is_planted`] is the constant `false`, so the compiler
-//! removes these lines. A test plants a defect in its own thread.
+//! Only tests call [`plant`], each for its own thread. `cfg(test)` cannot hide it, because the tests
+//! are in higher crates. In an optimized build, [`is_planted`] is always `false`, so the compiler
+//! removes these lines, and the tests that need them are ignored.
+
+use std::cell::Cell;
 
 /// A defect that can be planted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -97,7 +100,6 @@ pub enum Defect {
     SubscribesOnce,
 }
 
-#[cfg(test)]
 impl Defect {
     /// All defects.
     pub const ALL: [Self; 41] = [
@@ -145,68 +147,44 @@ impl Defect {
     ];
 }
 
-/// Whether this defect is planted: never, outside of the library's own tests.
-#[cfg(not(test))]
+thread_local! {
+    static PLANTED: Cell<Option<Defect>> = const { Cell::new(None) };
+}
+
+/// Whether this defect is planted in the current thread.
 #[inline]
+pub fn is_planted(defect: Defect) -> bool {
+    cfg!(debug_assertions) && PLANTED.get() == Some(defect)
+}
+
+/// The defect stays planted in its thread until this guard is dropped.
 #[must_use]
-pub const fn is_planted(_: Defect) -> bool {
-    false
+pub struct Planted {
+    before: Option<Defect>,
+}
+
+/// Plants a defect in the current thread.
+pub fn plant(defect: Defect) -> Planted {
+    Planted { before: PLANTED.replace(Some(defect)) }
+}
+
+impl Drop for Planted {
+    fn drop(&mut self) {
+        PLANTED.set(self.before);
+    }
 }
 
 #[cfg(test)]
-pub use planted::{Planted, is_planted, plant, planted};
-
-#[cfg(test)]
-mod planted {
-    use std::cell::Cell;
-
-    use super::Defect;
-
-    thread_local! {
-        static PLANTED: Cell<Option<Defect>> = const { Cell::new(None) };
-    }
-
-    /// Whether this defect is planted in the current thread.
-    pub fn is_planted(defect: Defect) -> bool {
-        PLANTED.get() == Some(defect)
-    }
-
-    /// The defect of the current thread. Call `plant(planted())` in a new thread to plant it there
-    /// too.
-    pub fn planted() -> Option<Defect> {
-        PLANTED.get()
-    }
-
-    /// The defect stays planted in its thread until this guard is dropped.
-    #[must_use]
-    pub struct Planted {
-        before: Option<Defect>,
-    }
-
-    /// Plants a defect, or none, in the current thread.
-    pub fn plant(defect: impl Into<Option<Defect>>) -> Planted {
-        Planted { before: PLANTED.replace(defect.into()) }
-    }
-
-    impl Drop for Planted {
-        fn drop(&mut self) {
-            PLANTED.set(self.before);
-        }
-    }
+mod tests {
+    use super::*;
 
     #[test]
     fn a_defect_is_planted_in_one_thread_until_its_guard_is_dropped() {
         let defect = Defect::ReusesIds;
         let guard = plant(defect);
-        assert!(is_planted(defect) && !is_planted(Defect::BridgeEchoes));
-        let carried = planted();
-        std::thread::spawn(move || {
-            assert!(!is_planted(defect));
-            let _guard = plant(carried);
-            assert!(is_planted(defect));
-        })
-        .join()
-        .expect("no panic");
+        assert_eq!(is_planted(defect), cfg!(debug_assertions), "never in an optimized build");
+        assert!(!is_planted(Defect::BridgeEchoes));
+        assert!(!std::thread::spawn(move || is_planted(defect)).join().expect("no panic"));
         drop(guard);
         assert!(!is_planted(defect));
     }

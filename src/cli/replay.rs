@@ -323,6 +323,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(not(debug_assertions), ignore = "an optimized build has no defects")]
     fn false_claims_during_a_schedule_are_replayed() {
         let _planted = crate::defect::plant(crate::defect::Defect::CountsUnacknowledged);
         let claims = Failure::Breach(BreachKind::Claims);

@@ -593,6 +593,20 @@ fn commands_print_through_one_file() {
 }
 
 #[test]
+fn only_tests_plant_defects() {
+    check("No input may plant a defect.", |source, report| {
+        if source.is_tests() || source.module() == "defect" {
+            return;
+        }
+        for (line, code) in source.code() {
+            if code.contains("plant(") || code.contains("::plant") {
+                report(line, "`plant`".to_owned());
+            }
+        }
+    });
+}
+
+#[test]
 fn no_source_file_has_unfinished_code() {
     let words = ["TODO", "FIXME", "unimplemented!", "todo!"];
     check("Finish the code, or remove it.", |source, report| {

@@ -61,6 +61,7 @@ fn fails(system: &Arc<System>, seed: u64) -> bool {
 }
 
 #[test]
+#[cfg_attr(not(debug_assertions), ignore = "an optimized build has no defects")]
 fn each_defect_is_found_within_its_seeds() {
     let systems = builtin::NAMES.iter().map(|name| (*name, builtin_system(name)));
     let systems: Vec<_> = systems.chain([("teeth", planted_defects_scenario())]).collect();

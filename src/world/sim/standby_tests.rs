@@ -455,6 +455,7 @@ fn a_primary_that_has_stored_nothing_since_its_start_gives_way_to_the_newer_stat
 
 /// Checks the tests themselves: with a deliberate bug switched on, their runs must go wrong.
 #[test]
+#[cfg_attr(not(debug_assertions), ignore = "an optimized build has no defects")]
 fn planted_defects_are_found() {
     let _planted = defect::plant(Defect::AcksBeforeStandby);
     assert!(!try_every_step(SERVES_ALONE, Failure::Dies(0)).is_empty(), "a message is lost");
