@@ -162,8 +162,7 @@ fn conclude(ledger: &Ledger, settled: bool) -> Verdict {
     verdict
 }
 
-/// The owed deliveries that a final verdict counts as not done, each with its status.
-#[cfg(test)]
+/// For tests: the owed deliveries that a final verdict counts as not done, each with its status.
 pub(crate) fn counted_deliveries(
     ledger: &Ledger,
     settled: bool,

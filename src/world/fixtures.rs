@@ -1,4 +1,4 @@
-//! Fixtures for the tests of the whole crate: snapshots that are built from plain values, so that a
+//! Fixtures for the tests of worlds and windows: snapshots that are built from plain values, so that a
 //! test can change any field, and [`SimLab`], which drives a simulated world in few words.
 //!
 //! Most are of the dual board. Each of its boards has a monitor with three sensors, and a display

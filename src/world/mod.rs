@@ -14,7 +14,6 @@ mod cable_faults_tests;
 mod commands;
 pub mod condition;
 pub(crate) mod console;
-#[cfg(test)]
 pub(crate) mod fixtures;
 pub(crate) mod history;
 pub(crate) mod lab_view;

@@ -13,10 +13,8 @@ use crate::verdict::ledger::SessionKey;
 /// So many requests may wait for a world.
 pub(crate) const MAX_WAITING_REQUESTS: usize = 256;
 
-/// A request to a world. It can contain a password, so it has no `Debug` outside of tests, and no
-/// log can show it.
-#[derive(Clone, PartialEq)]
-#[cfg_attr(test, derive(Debug))]
+/// A request to a world. Its `Debug` leaves out the passwords of steps and of HTTP calls.
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Request {
     /// A command of the public API, such as "kill this broker".
     Command(Command),

@@ -6,7 +6,6 @@ use bytes::Bytes;
 
 use super::status::{MAX_RETAINED, SessionStatus, Status};
 use crate::broker::Broker;
-#[cfg(test)]
 use crate::broker::sessions::{pending_delivery::PendingDelivery, session::Session};
 use crate::mqtt::{Filter, Topic};
 
@@ -18,8 +17,7 @@ impl Broker {
         messages.map(|message| (message.topic.clone(), message.payload.clone())).collect()
     }
 
-    /// All messages that are queued or in flight, each with its session.
-    #[cfg(test)]
+    /// For tests: all messages that are queued or in flight, each with its session.
     pub(crate) fn queued(&self) -> impl Iterator<Item = (&Session, &PendingDelivery)> {
         let sessions = self.sessions.iter();
         sessions.flat_map(|session| session.outgoing.items().map(move |item| (session, item)))

@@ -12,9 +12,8 @@ use super::read::ScenarioReader;
 use crate::program::console::{self, Line};
 
 /// In a file, the key of a variant is its name in snake case. A console line can contain a
-/// password, so there is no `Debug` outside of tests.
+/// password, which `Display` and `Debug` leave out.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(Debug))]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum PrivateStep {
     /// Run a command in Twinboard's console, such as `mosquitto_pub -t a -m b`.
@@ -36,6 +35,12 @@ impl fmt::Display for PrivateStep {
             Self::KeepCounting(program) => write!(f, "let {program} keep counting"),
             Self::EraseDisk(board) => write!(f, "erase the disk of {board}"),
         }
+    }
+}
+
+impl fmt::Debug for PrivateStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }
 

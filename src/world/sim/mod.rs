@@ -53,7 +53,6 @@ mod tests;
 mod view;
 mod watch;
 mod wiring;
-#[cfg(test)]
 pub(crate) mod witness;
 mod world;
 
@@ -116,10 +115,9 @@ pub struct Sim {
     faults: BTreeMap<u64, PacketFault>,
     /// The trace, if it is recorded.
     record: Option<watch::Recorded>,
-    #[cfg(test)]
+    /// What a test has asked to see: none until it calls `World::take_sightings`.
     sightings: Option<Vec<witness::Sighting>>,
     /// The number of events since the time last advanced. The judge finds endless loops by it.
-    #[cfg(test)]
     events_at_once: u32,
 }
 
@@ -265,7 +263,6 @@ impl Sim {
         match self.event_queue.first_entry() {
             Some(entry) if entry.key().0 <= until => {
                 let ((at, _), event) = entry.remove_entry();
-                #[cfg(test)]
                 self.witness_event(at, &event);
                 self.now = at;
                 self.process(event);

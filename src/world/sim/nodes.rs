@@ -298,7 +298,6 @@ impl Sim {
 
     /// Gives an input to a node, if it runs.
     pub fn input(&mut self, node: NodeNumber, input: Input) {
-        #[cfg(test)]
         self.witness_input(node, &input);
         let now = self.now;
         let state = &mut self.nodes[node.0];
@@ -325,7 +324,6 @@ impl Sim {
         }
         let mut stalled = Vec::new();
         for output in outputs {
-            #[cfg(test)]
             self.witness_output(node, &output);
             match output {
                 Output::Send { conn, packet } => {

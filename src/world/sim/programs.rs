@@ -50,7 +50,6 @@ impl Sim {
 
     /// Starts a program that was stopped, as a new process.
     pub fn restart_program(&mut self, number: ClientNumber, program: Box<dyn Program>) {
-        #[cfg(test)]
         self.witness_program_start(number);
         self.programs.insert(number, program);
         self.clients[number.0].session.is_stopped = false;
@@ -117,7 +116,6 @@ impl Sim {
     /// Gives a program the events of its client.
     pub(super) fn notify_program(&mut self, number: ClientNumber) {
         for event in self.clients[number.0].session.take_events() {
-            #[cfg(test)]
             self.witness_program_input(number, &event);
             self.send_input(number, event);
         }

@@ -2,7 +2,7 @@
 //! a connection was really handed.
 //!
 //! `gui/tests/judge` checks the ledger's inferences against this. So this file must not read the
-//! trace or the ledger.
+//! trace or the ledger. Nothing here has an effect until a test calls `World::take_sightings`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,7 +59,10 @@ pub(crate) enum Sighting {
 impl Sim {
     /// Turns a step that would never end into a panic. `at` is the time of the next event.
     pub(super) fn witness_event(&mut self, at: Duration, event: &SimEvent) {
-        if at > self.now || self.sightings.is_none() {
+        if self.sightings.is_none() {
+            return;
+        }
+        if at > self.now {
             self.events_at_once = 0;
         }
         self.events_at_once += 1;
@@ -68,6 +71,9 @@ impl Sim {
 
     /// Notes that a packet is handed to one end of the connection with this number.
     pub(super) fn witness_packet(&mut self, number: u64, to: ConnectionEnd, bytes: &Bytes) {
+        if self.sightings.is_none() {
+            return;
+        }
         let level = self.level(number);
         let (Some(sightings), Some(connection)) =
             (&mut self.sightings, self.connections.get(number))
@@ -96,9 +102,12 @@ impl Sim {
 
     /// Notes the state of a broker at the moment when it reads a PUBLISH, or ends a session.
     pub(super) fn witness_input(&mut self, node: NodeNumber, input: &Input) {
+        if self.sightings.is_none() {
+            return;
+        }
         let state = &self.nodes[node.0];
         let Some(replica) = &state.broker else { return };
-        if self.sightings.is_none() || state.is_frozen() {
+        if state.is_frozen() {
             return;
         }
         match input {
@@ -132,13 +141,15 @@ impl Sim {
 
     /// Notes the sessions of a broker at the moment when it answers a CONNECT or a SUBSCRIBE.
     pub(super) fn witness_output(&mut self, node: NodeNumber, output: &Output) {
+        if self.sightings.is_none() {
+            return;
+        }
         let conn = match output {
             Output::Send { conn, packet: Packet::ConnAck(ack) } if !ack.reason.is_error() => conn,
             Output::Send { conn, packet: Packet::SubAck(_) } => conn,
             _ => return,
         };
-        if self.sightings.is_some()
-            && let Some((connection, _)) = self.other_end(ConnectionEnd::Node(node, *conn))
+        if let Some((connection, _)) = self.other_end(ConnectionEnd::Node(node, *conn))
             && let Some(broker) = self.broker(node)
         {
             let sessions = broker.status().sessions;
@@ -153,6 +164,9 @@ impl Sim {
 
     /// Notes what a client's library tells its program.
     pub(super) fn witness_program_input(&mut self, number: ClientNumber, input: &program::Input) {
+        if self.sightings.is_none() {
+            return;
+        }
         let session = &mut self.clients[number.0].session;
         match input {
             program::Input::Message { topic, payload, retain } => {

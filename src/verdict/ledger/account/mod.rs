@@ -311,13 +311,12 @@ impl Ledger {
         }
     }
 
-    #[cfg(test)]
+    /// For tests: the number of messages that the account still holds.
     pub(crate) fn messages_in_account(&self) -> usize {
         self.book.items.since(JourneyKey(0)).count()
     }
 
-    /// Each item that counts: its session, its content, and its cause unless it has arrived once.
-    #[cfg(test)]
+    /// For tests: each item that counts: its session, its content, and its cause unless it has arrived once.
     pub(crate) fn items(
         &self,
     ) -> Vec<(SessionKey, super::session::Content, Option<crate::verdict::account::Cause>)> {

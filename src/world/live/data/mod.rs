@@ -165,8 +165,7 @@ impl Data {
         self.folder.join(format!("{DRAFT} {}", exact_time(now)))
     }
 
-    /// What a board's own broker has in its file. It must not run.
-    #[cfg(test)]
+    /// For tests: what a board's own broker has in its file. It must not run.
     pub(crate) fn stored_state(&self, board: &HostName) -> crate::broker::StoredState {
         crate::store::Store::open(&self.store(board)).expect("the store opens").1
     }

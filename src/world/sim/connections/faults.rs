@@ -161,7 +161,6 @@ impl Sim {
         let direction = connection.towards(to);
         let outcome = decision.outcome;
         if !outcome.arrived() {
-            #[cfg(test)]
             self.witness(crate::world::sim::witness::Sighting::Dropped { connection: number });
             self.release_bytes(number, to, bytes.len());
         }

@@ -172,7 +172,6 @@ impl Sim {
             return;
         }
         let direction = connection.towards(to) as usize;
-        #[cfg(test)]
         self.witness_packet(number, to, bytes);
         if let Some(connection) = self.connections.all.get_mut(&number) {
             connection.streams[direction].unread.push_back(bytes.clone());
