@@ -6,7 +6,6 @@
 //! ROOT/<name>/                         the data of all systems with this name; drafts had the name `system`
 //! ROOT/<name>/edited-by                the digest of the edited files to which its state belongs
 //! ROOT/<name>/edited/<digest>/         the state of edited files, put away
-//! ROOT/<name>/state/.last-states.json  the last states of the sensors, with any engine
 //! ROOT/unsaved/system <time>/          the drafts of all systems
 //! ```
 //!
@@ -14,7 +13,6 @@
 //! or a draft with that digest then takes it from there. No step deletes a state, and each ends with
 //! one rename, so the next start goes on after an interruption.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -24,18 +22,17 @@ use time::OffsetDateTime;
 use crate::cli::data::DataRoot;
 use crate::cli::data::owner::{Owner, Record};
 use crate::cli::recent;
+use crate::conf::builtin;
 use crate::conf::paths::name;
 use crate::conf::scenario::SCENARIO_FILE;
-use crate::conf::{Engine, builtin};
 use crate::files::folder::transaction::real;
 use crate::files::folder::{DRAFT, Folder};
 use crate::files::save::draft::{Draft, Status};
 use crate::files::save::in_place::forget;
 use crate::text::hex;
 use crate::world::live::data::{
-    Data, DataError, copy_folder, error, free_name, json, last_change, move_folder, subfolders,
+    Data, DataError, copy_folder, error, free_name, last_change, move_folder, subfolders,
 };
-use crate::world::reading::lost_states::LastStates;
 
 const NAME_OF_DRAFTS: &str = "system";
 
@@ -252,33 +249,6 @@ pub(crate) fn adopt_shared_data(
     move_folder(copy.folder(), data.folder())?;
     shared.drafts().iter().filter(|draft| is_own(draft)).for_each(|draft| forget(draft));
     Ok(())
-}
-
-/// The last states of the sensors, if only one engine can have had them.
-pub(crate) fn last_states(data: &Data) -> Option<LastStates> {
-    let states = json::read(&data.state().join(".last-states.json"))?;
-    let boards = subfolders(&data.state());
-    let mut engines: BTreeSet<_> = boards.iter().flat_map(|board| engines_in(board)).collect();
-    let engine = engines.pop_first().unwrap_or_else(|| Engine::Native.to_string());
-    if engines.is_empty() { Some([(engine, states)].into()) } else { None }
-}
-
-/// The engine of each board on which only one has run.
-pub(crate) fn last_engines(data: &Data) -> BTreeMap<String, String> {
-    let boards = subfolders(&data.state()).into_iter().filter_map(|board| {
-        let [engine] = engines_in(&board).try_into().ok()?;
-        Some((name(&board).to_owned(), engine))
-    });
-    boards.collect()
-}
-
-/// The engines that have left something in the state of a board.
-fn engines_in(board: &Path) -> Vec<String> {
-    let mut engines: Vec<_> = subfolders(board).iter().map(|path| name(path).to_owned()).collect();
-    if board.join("broker.db").exists() {
-        engines.push(Engine::Native.to_string());
-    }
-    engines
 }
 
 fn digest(folder: &Folder) -> String {

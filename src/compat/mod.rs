@@ -12,10 +12,13 @@ pub(crate) mod commands;
 pub(crate) mod data_folders;
 pub(crate) mod digests;
 pub(crate) mod facts;
+#[cfg(feature = "live")]
+pub(crate) mod last_states;
 pub(crate) mod markers;
 mod methods;
 pub(crate) mod paths;
 pub mod preview;
+mod requests;
 mod steps;
 #[cfg(not(target_arch = "wasm32"))]
 pub(crate) mod windows;

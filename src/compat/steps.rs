@@ -6,7 +6,6 @@
 
 use crate::conf::scenario::{PrivateStep, StepAction, StepTarget};
 use crate::system::{Action, Command};
-use crate::world::request::Request;
 
 const PREFIX: &str = "$ ";
 
@@ -37,40 +36,5 @@ impl Command {
     pub(crate) fn private_step(&self) -> Option<PrivateStep> {
         let Self::Node { node, action: Action::Start } = self else { return None };
         decode(node.as_str())
-    }
-}
-
-impl From<Command> for Request {
-    fn from(command: Command) -> Self {
-        command.private_step().map_or(Self::Command(command), Self::Step)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::system::NodeName;
-    use crate::system::command::to_command;
-
-    fn start(name: &str) -> Command {
-        Command::Node { node: NodeName::new(name), action: Action::Start }
-    }
-
-    #[test]
-    fn a_private_step_passes_through_the_released_types() {
-        for line in ["mosquitto_pub -t a -m '{\"b\": \"\\\\ ü\"}'", r#"{"console":"x"}"#, "$ a", ""]
-        {
-            let step = PrivateStep::Console(line.to_owned());
-            let action = StepAction::from(step.clone());
-            assert_eq!(action.private_step(), Some(step.clone()));
-            assert_eq!(Request::from(to_command(&action)), Request::Step(step));
-        }
-    }
-
-    #[test]
-    fn the_released_form_of_a_console_line_is_read() {
-        let step = PrivateStep::Console("mosquitto_sub -t a".to_owned());
-        assert_eq!(Request::from(start("$ mosquitto_sub -t a")), Request::Step(step));
-        assert_eq!(Request::from(start("monitor")), Request::Command(start("monitor")));
     }
 }

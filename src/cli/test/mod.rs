@@ -14,8 +14,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
-use clap::builder::PossibleValue;
-use clap::{ArgGroup, Args, ValueEnum};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::{ArgGroup, Args};
 use crossbeam_channel::bounded;
 
 use time::UtcOffset;
@@ -63,10 +63,10 @@ pub(crate) struct Test {
     #[arg(long, value_name = "HOST:PORT", value_parser = open::socket_address)]
     listen: Option<SocketAddr>,
     /// Play only these trials
-    #[arg(long, value_name = "TRIAL", value_delimiter = ',')]
+    #[arg(long, value_name = "TRIAL", value_parser = trial_parser(), value_delimiter = ',')]
     only: Vec<Trial>,
     /// Leave these trials out
-    #[arg(long, value_name = "TRIAL", value_delimiter = ',', hide_possible_values = true)]
+    #[arg(long, value_name = "TRIAL", value_parser = trial_parser(), value_delimiter = ',', hide_possible_values = true)]
     skip: Vec<Trial>,
     /// A command that the program answers, such as lamp/set=ON. It is sent again after each failure, and its topic
     /// gets the bad payloads
@@ -94,14 +94,11 @@ Examples:
   twinboard test --restart --skip silence -- node index.js
   twinboard test --listen 0.0.0.0:1883";
 
-impl ValueEnum for Trial {
-    fn value_variants<'a>() -> &'a [Self] {
-        &Self::ALL
-    }
-
-    fn to_possible_value(&self) -> Option<PossibleValue> {
-        Some(PossibleValue::new(self.name()).help(self.to_string()))
-    }
+fn trial_parser() -> impl TypedValueParser<Value = Trial> {
+    let names = Trial::ALL.map(|trial| PossibleValue::new(trial.name()).help(trial.to_string()));
+    PossibleValuesParser::new(names).try_map(|name| {
+        Trial::ALL.into_iter().find(|trial| trial.name() == name).ok_or("no such trial")
+    })
 }
 
 fn message(text: &str) -> Result<Message, String> {

@@ -33,7 +33,7 @@ impl LastStatesFile {
     /// Reads the states of the previous start.
     pub(super) fn open(data: &Data, now: Duration) -> Self {
         let path = data.last_states();
-        let states = json::read(&path).or_else(|| compat::data_folders::last_states(data));
+        let states = json::read(&path).or_else(|| compat::last_states::last_states(data));
         let states = states.unwrap_or_default();
         let earlier = Arc::new(states.clone());
         Self { path, earlier, states, is_written: false, has_warned: false, opened_at: now }

@@ -27,7 +27,7 @@ pub(crate) struct LastUse {
 impl LastUse {
     pub(crate) fn read(data: &Data) -> Self {
         json::read(&data.folder.join(FILE)).unwrap_or_else(|| Self {
-            engines: compat::data_folders::last_engines(data),
+            engines: compat::last_states::last_engines(data),
             ..Self::default()
         })
     }
