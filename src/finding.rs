@@ -4,8 +4,7 @@
 use std::fmt;
 
 use serde::Serialize;
-
-use crate::text::{brief, visible};
+use twinboard_messaging::text::{brief, visible};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "lowercase")]

@@ -56,17 +56,12 @@
 #![doc = include_str!("../assets/manual/architecture.md")]
 #![warn(unreachable_pub)]
 
-pub mod balancer;
 #[cfg(feature = "live")]
 pub mod bench;
-pub mod broker;
-pub mod cable;
 #[cfg(feature = "live")]
 pub mod cli;
 mod compat;
 pub mod conf;
-#[doc(hidden)]
-pub mod defect;
 #[cfg(feature = "live")]
 pub mod engine;
 mod experiment;
@@ -74,28 +69,26 @@ mod files;
 mod finding;
 pub mod gui;
 pub mod lint;
-pub mod mqtt;
-#[cfg(feature = "live")]
-pub mod net;
-mod os;
-pub mod program;
-#[doc(hidden)]
-pub mod random;
 pub mod report;
 pub mod run;
-pub mod standby;
-#[cfg(feature = "live")]
-pub mod store;
 pub mod system;
 #[cfg(test)]
 #[path = "../tests/testing/mod.rs"]
 mod testing;
-mod text;
 pub mod trace;
 #[cfg(feature = "live")]
 pub mod tui;
 pub mod verdict;
 pub mod world;
+
+// The released modules of the lower crates. This crate's own code imports them from there.
+#[doc(inline)]
+pub use twinboard_messaging::{balancer, broker, cable, mqtt, program, standby};
+#[doc(hidden)]
+pub use twinboard_messaging::{defect, random};
+#[cfg(feature = "live")]
+#[doc(inline)]
+pub use twinboard_messaging::{net, store};
 
 /// False in the build of `cargo run`, which is too slow for high rates, long searches and comparisons of speed.
 const IS_OPTIMIZED: bool = !cfg!(debug_assertions);

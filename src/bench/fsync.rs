@@ -23,7 +23,7 @@ pub(crate) fn times(folder: &Path) -> io::Result<Vec<u64>> {
     for _ in 0..WRITES {
         let write_started = Instant::now();
         file.write_all(&[b'x'; BYTES])?;
-        crate::os::fsync::sync_data(&file)?;
+        twinboard_messaging::os::fsync::sync_data(&file)?;
         times.push(nanoseconds(write_started.elapsed()));
         if started.elapsed() > MAX_DURATION {
             break;

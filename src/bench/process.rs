@@ -9,11 +9,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use twinboard_messaging::broker::event::BRIDGE_UP;
+use twinboard_messaging::os::child_process::{BrokerProcess, ProcessEvent};
+
 use super::options::Protocol;
 use super::packet::{self, ConnectOptions};
 use crate::bench::error::LoadError;
-use crate::broker::event::BRIDGE_UP;
-use crate::os::child_process::{BrokerProcess, ProcessEvent};
 
 /// How long a broker may take until it answers a CONNECT. A large stored state takes time.
 const START_TIMEOUT: Duration = Duration::from_mins(1);

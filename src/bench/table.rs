@@ -3,10 +3,10 @@
 //! losses.
 
 use indicatif::HumanFloatCount;
+use twinboard_messaging::text::aligned;
 
 use super::load::Unit;
 use super::results::{Cell, Latency, Report, Spread, to_f64};
-use crate::text::aligned;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Style {

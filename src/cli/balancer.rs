@@ -12,17 +12,17 @@ use clap::Args;
 use serde::Deserialize;
 use tokio::sync::watch;
 use tokio::time::timeout;
-
-use super::process::output::outln;
-use super::process::signals::{Request, Requests};
-use crate::broker::transport::{Authorities, BridgeTls, ListenerTls};
-use crate::broker::{Settings, Transport};
-use crate::conf::mosquitto::address;
-use crate::conf::text_file;
-use crate::net::{
+use twinboard_messaging::broker::transport::{Authorities, BridgeTls, ListenerTls};
+use twinboard_messaging::broker::{Settings, Transport};
+use twinboard_messaging::net::{
     self, BalancedBroker, BalancerOptions, CableConnector, Observer, SharedCable, Target,
     Translator,
 };
+
+use super::process::output::outln;
+use super::process::signals::{Request, Requests};
+use crate::conf::mosquitto::address;
+use crate::conf::text_file;
 
 /// Run one balancer until a signal stops it.
 #[derive(Debug, Args)]

@@ -12,6 +12,7 @@ use std::sync::atomic::AtomicBool;
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand, ValueEnum};
 use serde::Serialize;
+use twinboard_messaging::text::visible;
 
 use super::process::output::{self, errln, outln};
 use super::process::signals;
@@ -22,7 +23,6 @@ use crate::bench::results::Report;
 use crate::bench::table::{self, Style, thousands};
 use crate::bench::target::Target;
 use crate::bench::{Bench, Progress};
-use crate::text::visible;
 use crate::{IS_OPTIMIZED, report};
 
 /// The targets without `--engine`.

@@ -13,19 +13,21 @@ use anyhow::{Context, anyhow};
 use clap::Args;
 use parking_lot::Mutex;
 use time::UtcOffset;
+use twinboard_messaging::broker::{Access, StoredState};
+use twinboard_messaging::net::{
+    self, BrokerHandle, Clock, KnownNodes, Membership, StartOptions, Translator,
+};
+use twinboard_messaging::net::{OpenStore, TextHold};
+use twinboard_messaging::store::{NewestTime, Store};
 
 use super::open;
 use super::process::admission::log_admission;
 use super::process::log::Log;
 use super::process::output::{self, errln};
 use super::process::signals::{Request, Requests};
-use crate::broker::{Access, StoredState};
 use crate::conf::environment;
 use crate::conf::mosquitto::log::LogType;
 use crate::conf::mosquitto::{Config, Listener};
-use crate::net::{self, BrokerHandle, Clock, KnownNodes, Membership, StartOptions, Translator};
-use crate::net::{OpenStore, TextHold};
-use crate::store::{NewestTime, Store};
 use crate::system::{all_listen_addresses, listen_address};
 use crate::world::live::seed;
 

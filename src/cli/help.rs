@@ -15,7 +15,8 @@ pub(super) fn lines(forms: &[(&str, &str)], before: &str, after: &str) -> String
 
 #[cfg(test)]
 mod tests {
-    use crate::cable::fault;
+    use twinboard_messaging::cable::fault;
+
     use crate::conf::scenario;
 
     #[test]

@@ -9,6 +9,7 @@ use anyhow::{anyhow, bail};
 use clap::Args;
 use crossbeam_channel::bounded;
 use time::UtcOffset;
+use twinboard_messaging::text::visible;
 
 use super::process::output::{self, outln};
 use super::process::signals;
@@ -21,7 +22,6 @@ use crate::files::folder::Folder;
 use crate::run::lesson;
 use crate::system::System;
 use crate::system::consent::Code;
-use crate::text::visible;
 use crate::world::live::data::Data;
 use crate::world::live::{self, Options};
 

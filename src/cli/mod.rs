@@ -40,6 +40,8 @@ use clap::error::ErrorKind;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use time::UtcOffset;
 use tracing_subscriber::EnvFilter;
+use twinboard_messaging::net;
+use twinboard_messaging::text::visible;
 
 use self::process::output::{self, errln};
 use crate::conf::EngineOverride;
@@ -47,9 +49,7 @@ use crate::conf::nearest::nearest;
 use crate::engine::{die_with_parent, rumqttd};
 use crate::files::folder::Folder;
 use crate::gui;
-use crate::net;
 use crate::system::System;
-use crate::text::visible;
 
 /// A desktop lab for systems with several MQTT brokers.
 ///

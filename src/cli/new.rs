@@ -6,14 +6,14 @@ use std::process::ExitCode;
 use anyhow::{anyhow, bail};
 use clap::Args;
 use time::OffsetDateTime;
+use twinboard_messaging::program::KINDS;
+use twinboard_messaging::text::{path_argument, visible};
 
 use super::data::DataRoot;
 use super::process::output::{errln, outln};
 use crate::conf::builtin;
 use crate::conf::nearest::suggestion;
 use crate::files::folder::Folder;
-use crate::program::KINDS;
-use crate::text::{path_argument, visible};
 
 /// Write a small scenario with comments to a folder, for you to change.
 #[derive(Debug, Args)]

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use time::{OffsetDateTime, UtcOffset};
+use twinboard_messaging::text::visible;
 
 use super::data::owner::Owner;
 use super::data::saved_files::SavedFiles;
@@ -27,7 +28,6 @@ use crate::files::folder::Folder;
 use crate::lint::Severity;
 use crate::lint::losses::Losses;
 use crate::report::findings;
-use crate::text::visible;
 use crate::world::live::data::{Data, FolderLock};
 use crate::world::stored_data::Unassigned;
 use crate::{gui, lint, report, system};

@@ -325,7 +325,9 @@ mod tests {
     #[test]
     #[cfg_attr(not(debug_assertions), ignore = "an optimized build has no defects")]
     fn false_claims_during_a_schedule_are_replayed() {
-        let _planted = crate::defect::plant(crate::defect::Defect::CountsUnacknowledged);
+        let _planted = twinboard_messaging::defect::plant(
+            twinboard_messaging::defect::Defect::CountsUnacknowledged,
+        );
         let claims = Failure::Breach(BreachKind::Claims);
         assert!(check_replay("counting", 0).failures(&[]).contains(&claims));
     }

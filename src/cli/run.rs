@@ -11,6 +11,7 @@ use clap::Args;
 use crossbeam_channel::bounded;
 use indicatif::ProgressBar;
 use time::UtcOffset;
+use twinboard_messaging::text::visible;
 
 use super::data::owner::Owner;
 use super::process::output::{self, errln};
@@ -29,7 +30,6 @@ use crate::engine::{free_ports, mosquitto};
 use crate::files::folder::Folder;
 use crate::report::{Report, Supplement};
 use crate::system::System;
-use crate::text::visible;
 use crate::world::live::data::last_use::LastUse;
 use crate::world::live::{self, LabOptions, Options};
 

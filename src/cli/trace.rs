@@ -12,11 +12,11 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use time::UtcOffset;
+use twinboard_messaging::mqtt::{Filter, Topic};
 
 use super::process::output::{self, Escaping, errln};
 use super::process::terminal;
 use super::script::report_args::exit_code;
-use crate::mqtt::{Filter, Topic};
 use crate::report::format::Format;
 use crate::report::jsonl::{ReadError, Reader};
 use crate::report::ladder::Measures;

@@ -13,14 +13,15 @@ use anyhow::{Context, anyhow};
 use clap::{Args, ValueEnum};
 use crossbeam_channel::{Receiver, bounded, never, select};
 use time::UtcOffset;
+use twinboard_messaging::broker::Address;
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::text::brief;
 
 use super::process::output::{self, Escaping, errln};
 use super::process::{signals, terminal};
 use super::script::report_args::exit_code;
 use super::script::step_input::read_lines;
 use super::script::trace_files::{TraceFiles, TraceSink};
-use crate::broker::Address;
-use crate::cable::CableCommand;
 use crate::cli::watch_input::{HELP, WatchCommand};
 use crate::compat::markers::cause_note;
 use crate::conf::mosquitto::address;
@@ -28,7 +29,6 @@ use crate::report::format::Format as _;
 use crate::report::jsonl::Header;
 use crate::report::ladder::LiveLadder;
 use crate::report::{VerdictReport, entry_text};
-use crate::text::brief;
 use crate::trace::Entry;
 use crate::trace::fact::{Conclusion, Fact};
 use crate::trace::wall_clock::WallClock;
@@ -57,7 +57,7 @@ pub(crate) struct Watch {
     format: Format,
     /// Start with this fault on all cables; may be repeated
     #[arg(long = "fault", value_name = "FAULT", value_parser = crate::cli::watch_input::fault)]
-    faults: Vec<crate::cable::Fault>,
+    faults: Vec<twinboard_messaging::cable::Fault>,
     #[command(flatten)]
     trace_files: TraceFiles,
 }

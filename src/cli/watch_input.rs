@@ -6,10 +6,10 @@
 use std::sync::LazyLock;
 
 use serde::Deserialize;
+use twinboard_messaging::cable::fault::{FORMS, NAMES};
+use twinboard_messaging::cable::{CableCommand, Fault};
 
 use super::help;
-use crate::cable::fault::{FORMS, NAMES};
-use crate::cable::{CableCommand, Fault};
 use crate::conf::{characters, toml_error};
 
 pub(crate) static HELP: LazyLock<String> = LazyLock::new(|| {
@@ -102,10 +102,11 @@ pub(crate) fn fault(text: &str) -> Result<Fault, String> {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::cable::fault::{Delay, Drop, Hold};
+    use twinboard_messaging::cable::{Direction, PacketSelector};
+    use twinboard_messaging::mqtt::PacketKind;
+
     use super::*;
-    use crate::cable::fault::{Delay, Drop, Hold};
-    use crate::cable::{Direction, PacketSelector};
-    use crate::mqtt::PacketKind;
 
     #[test]
     fn commands_are_parsed() {

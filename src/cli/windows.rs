@@ -21,6 +21,7 @@ use anyhow::{Context, anyhow};
 use clap::Args;
 use crossbeam_channel::Sender;
 use time::{OffsetDateTime, UtcOffset};
+use twinboard_messaging::net;
 
 use super::data::keeper::Keeper;
 use super::data::{DataRoot, drafts};
@@ -33,6 +34,7 @@ use crate::files::folder::Folder;
 use crate::files::folder::transaction::real;
 use crate::files::save::draft::Draft;
 use crate::files::save::in_place;
+use crate::gui;
 use crate::gui::DataKeeper;
 use crate::report::jsonl::Header;
 use crate::run::lesson;
@@ -44,7 +46,6 @@ use crate::world::live::data::last_use::LastUse;
 use crate::world::live::{self, LabOptions, Options, PortChoice};
 use crate::world::request::Request;
 use crate::world::stored_data::StartNote;
-use crate::{gui, net};
 
 /// Open the windows of a scenario.
 #[derive(Debug, Args)]

@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 use time::OffsetDateTime;
+use twinboard_messaging::text::hex;
 
 use crate::cli::data::DataRoot;
 use crate::cli::data::owner::{Owner, Record};
@@ -29,7 +30,6 @@ use crate::files::folder::transaction::real;
 use crate::files::folder::{DRAFT, Folder};
 use crate::files::save::draft::{Draft, Status};
 use crate::files::save::in_place::forget;
-use crate::text::hex;
 use crate::world::live::data::{
     Data, DataError, copy_folder, error, free_name, last_change, move_folder, subfolders,
 };

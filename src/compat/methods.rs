@@ -4,7 +4,8 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use crate::program::SensorState;
+use twinboard_messaging::program::SensorState;
+
 use crate::run::timeline::Controller;
 use crate::system::Command;
 use crate::world::Snapshot;

@@ -9,12 +9,13 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use twinboard_messaging::mqtt::{BridgeRule, QoS};
+
 use crate::conf::Engine;
 use crate::conf::mosquitto::{Config, HOST};
 use crate::conf::scenario::StepTarget;
 use crate::experiment::{Failure, InFlight, QUEUED};
 use crate::lint;
-use crate::mqtt::{BridgeRule, QoS};
 use crate::system::{BridgeName, System};
 
 /// How many messages did not arrive, or arrived twice, because of a failure.
@@ -36,7 +37,7 @@ impl fmt::Display for Loss {
             write!(f, ", {} twice", self.doubled)?;
         }
         if !self.qos.is_empty() {
-            write!(f, " ({})", crate::text::listed(&self.qos, 3))?;
+            write!(f, " ({})", twinboard_messaging::text::listed(&self.qos, 3))?;
         }
         Ok(())
     }

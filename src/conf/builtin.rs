@@ -97,9 +97,10 @@ pub(crate) fn texts(name: &str) -> Option<Files> {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::mqtt::QoS;
+
     use crate::conf::builtin;
     use crate::files::folder::Folder;
-    use crate::mqtt::QoS;
 
     #[test]
     fn every_builtin_scenario_opens_without_notes() {

@@ -6,11 +6,12 @@
 
 use std::sync::Arc;
 
-use crate::broker::{Access, BridgeSettings};
+use twinboard_messaging::broker::{Access, BridgeSettings};
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+
 use crate::conf::mosquitto::options::{self, Support};
 use crate::conf::mosquitto::{Config, Line, is_bridge_option, parse_lines};
 use crate::conf::{ConfText, Engine, Mistake, MistakeKind};
-use crate::mqtt::packet::ProtocolLevel;
 
 /// The lines of a conf file that an engine does not support.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -9,8 +9,9 @@
 use std::fmt;
 use std::str::FromStr;
 
+use twinboard_messaging::broker::Address;
+
 use super::mosquitto::parse_address;
-use crate::broker::Address;
 
 /// The broker that a board runs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -17,13 +17,16 @@ mod variables;
 
 use std::collections::BTreeMap;
 
+use twinboard_messaging::broker::password::{PasswordHash, Users};
+use twinboard_messaging::broker::transport::{
+    Authorities, BridgeTls, ListenerTls, Protocol, TlsVersion,
+};
+use twinboard_messaging::broker::{Access, AccessRules, Address, BridgeSettings, Transport, http};
+use twinboard_messaging::mqtt::{BridgeRule, BridgeRules, ClientId, Direction, QoS, Topic};
+
 use self::variables::{NAME, Variables, missing, mistake, neither_true_nor_false, not_a_host};
 use super::error::{ConfError, Mistake};
 use super::mosquitto::{Config, DEFAULT_PORT, Listener};
-use crate::broker::password::{PasswordHash, Users};
-use crate::broker::transport::{Authorities, BridgeTls, ListenerTls, Protocol, TlsVersion};
-use crate::broker::{Access, AccessRules, Address, BridgeSettings, Transport, http};
-use crate::mqtt::{BridgeRule, BridgeRules, ClientId, Direction, QoS, Topic};
 
 const DEFAULT_HTTP_PORT: u16 = 8080;
 

@@ -11,10 +11,10 @@
 use std::fmt;
 
 use thiserror::Error;
+use twinboard_messaging::text::{SCREEN_LINE, brief, shortened, visible};
 
 use super::characters::Odd;
 use crate::compat::markers;
-use crate::text::{SCREEN_LINE, brief, shortened, visible};
 
 /// What a mistake means for mosquitto and for Twinboard's broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -1,7 +1,7 @@
 //! Finds the known name that is most similar to a mistyped one, for the "did you mean …?" in error
 //! messages.
 
-use crate::text::SCREEN_LINE;
+use twinboard_messaging::text::SCREEN_LINE;
 
 /// The name with the smallest edit distance to `typed`; none if more than a third of the letters
 /// differ. Two swapped letters count as one.
@@ -31,7 +31,7 @@ pub(crate) fn suggestion(typed: &str, known: &[&str]) -> String {
     let containing = || known.iter().copied().find(|name| typed.len() > 3 && name.contains(&typed));
     match nearest(&typed, known.iter().copied()).or_else(containing) {
         Some(name) => format!("did you mean `{name}`?"),
-        None => format!("choose {}", crate::text::joined(known, "or")),
+        None => format!("choose {}", twinboard_messaging::text::joined(known, "or")),
     }
 }
 

@@ -2,10 +2,11 @@
 //! that. The answer combines the config file with the ports that the broker's container publishes.
 //! `twinboard check` shows it as a table, with one [`Reach`] in each row.
 
+use twinboard_messaging::broker::is_loopback;
+use twinboard_messaging::broker::transport::{Authorities, Protocol};
+
 use super::mosquitto::{Config, DEFAULT_PORT, Listener};
 use super::site::{Container, Published};
-use crate::broker::is_loopback;
-use crate::broker::transport::{Authorities, Protocol};
 
 /// The titles of the columns of [`Reach::cells`].
 pub(crate) const COLUMNS: [&str; 6] =

@@ -1,13 +1,14 @@
 //! Checks whether a relay can run a bridge of a config file. It supports only a part of the options
 //! of a `connection` section.
 
+use twinboard_messaging::broker::settings::{BridgeSettings, StartType};
+use twinboard_messaging::mqtt::Direction;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+
 use super::compatibility::alternatives;
 use super::mosquitto::line_numbers::BridgeLineNumbers;
 use super::mosquitto::parse_lines;
 use super::{ConfText, Engine, Mistake, MistakeKind, rumqttd};
-use crate::broker::settings::{BridgeSettings, StartType};
-use crate::mqtt::Direction;
-use crate::mqtt::packet::ProtocolLevel;
 
 /// Whether a relay supports this option with the value that it has in `bridge`.
 fn supports(option: &str, bridge: &BridgeSettings) -> bool {

@@ -1,8 +1,9 @@
 //! Finds the remote broker of a bridge: which of several config files is meant by an address such
 //! as `localhost:1884` or `hub.example.org`. It compares only names and listeners, and asks no DNS.
 
+use twinboard_messaging::broker::{Address, is_loopback};
+
 use super::mosquitto::{DEFAULT_PORT, Listener};
-use crate::broker::{Address, is_loopback};
 
 /// A broker, as other machines see it.
 #[derive(Debug, Clone, Copy)]

@@ -4,12 +4,13 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_messaging::broker::access::acl::{Permission, Rule};
+use twinboard_messaging::mqtt::QoS;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::text::{counted, joined, listed};
+
 use super::mosquitto::Config;
 use super::reach::{Login, Reach};
-use crate::broker::access::acl::{Permission, Rule};
-use crate::mqtt::QoS;
-use crate::mqtt::packet::ProtocolLevel;
-use crate::text::{counted, joined, listed};
 
 /// How many users a message names.
 const MAX_USERS: usize = 8;

@@ -7,9 +7,8 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-
-use crate::mqtt::packet::{Connect, ProtocolLevel};
-use crate::mqtt::{QoS, Topic};
+use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel};
+use twinboard_messaging::mqtt::{QoS, Topic};
 
 /// The most bytes of a packet, without its fixed header.
 pub(crate) const MAX_PACKET_BYTES: usize = 1024 * 1024;

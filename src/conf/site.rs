@@ -10,15 +10,16 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
+use twinboard_messaging::broker::Address;
+use twinboard_messaging::text::with_slashes;
+
 use super::advice::allow::AllowedLine;
 use super::error::{Mistake, MistakeKind};
 use super::mosquitto::{Line, options::may_be_in_version_1};
 use super::paths::clean;
-use crate::broker::Address;
 use crate::compat::markers::is_about_unreadable;
 use crate::conf::advice::correction::Correction;
 use crate::conf::mosquitto::LineNumbers;
-use crate::text::with_slashes;
 
 /// The `persistence_location` of Debian's package of mosquitto.
 pub(crate) const PACKAGE_LOCATION: &str = "/var/lib/mosquitto/";

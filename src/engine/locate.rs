@@ -106,7 +106,9 @@ mod tests {
         match (Search { folders, is_windows, is_from_finder })
             .locate(word, &root.path().join("lab"))
         {
-            Ok(file) => crate::text::with_slashes(file.strip_prefix(root.path()).unwrap_or(&file)),
+            Ok(file) => twinboard_messaging::text::with_slashes(
+                file.strip_prefix(root.path()).unwrap_or(&file),
+            ),
             Err(error) => error.to_string(),
         }
     }

@@ -34,15 +34,15 @@ mod running;
 pub use process::{Process, ProcessEvent, ProcessEventHandler};
 pub use running::RunningBroker;
 
-pub(crate) use crate::os::child_process::CRASH_STATUS;
+pub(crate) use twinboard_messaging::os::child_process::CRASH_STATUS;
 
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use thiserror::Error;
+use twinboard_messaging::os::ports;
 
 use crate::conf::Engine;
-use crate::os::ports;
 
 /// Why a broker's process did not start, failed, or cannot do what was asked.
 #[derive(Debug, Error)]

@@ -20,12 +20,12 @@ use std::time::Duration;
 
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
+use twinboard_messaging::mqtt::Packet;
+use twinboard_messaging::mqtt::packet::Notice;
+use twinboard_messaging::net::QueryClient;
 
 use super::process::{Process, ProcessEvent, ProcessEventHandler, ProcessOptions};
 use super::{EngineError, find_program, free_ports, io_error, output_of};
-use crate::mqtt::Packet;
-use crate::mqtt::packet::Notice;
-use crate::net::QueryClient;
 
 /// How long the start of a cluster's last node waits until the cluster accepts clients. The nodes
 /// need up to 5 seconds to agree on a leader.

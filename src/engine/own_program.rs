@@ -14,10 +14,10 @@ use std::time::Duration;
 use crossbeam_channel::{Sender, bounded};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
+use twinboard_messaging::os::child_process::spawn;
 
 use super::locate::Search;
 use super::process::{POLL_INTERVAL, Signal};
-use crate::os::child_process::spawn;
 
 /// How long a program may take to end after the stop signal; then it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -143,7 +143,7 @@ impl OwnProgram {
         let stdin = child.stdin.take();
         let program = Self {
             #[cfg(windows)]
-            job: crate::os::child_process::job_of(&child),
+            job: twinboard_messaging::os::child_process::job_of(&child),
             #[cfg(target_os = "linux")]
             pipe: stdin
                 .as_ref()

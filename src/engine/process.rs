@@ -14,11 +14,11 @@ use std::time::Duration;
 
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
+use twinboard_messaging::os::child_process::BrokerProcess;
 
 use super::{EngineError, io_error};
 use crate::engine::die_with_parent;
-use crate::os::child_process::BrokerProcess;
-pub use crate::os::child_process::{ProcessEvent, ProcessEventHandler};
+pub use twinboard_messaging::os::child_process::{ProcessEvent, ProcessEventHandler};
 
 /// How long a broker may take until it listens. Reading a large state takes some seconds.
 const START_TIMEOUT: Duration = Duration::from_secs(20);

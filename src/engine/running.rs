@@ -3,10 +3,11 @@
 
 use std::net::SocketAddr;
 
+use twinboard_messaging::broker::{Input, Status};
+use twinboard_messaging::net::{BrokerHandle, Target};
+
 use super::{EngineError, Process};
-use crate::broker::{Input, Status};
 use crate::conf::Engine;
-use crate::net::{BrokerHandle, Target};
 
 #[derive(Debug)]
 pub enum RunningBroker {

@@ -6,9 +6,10 @@
 use std::fmt;
 use std::time::Duration;
 
+use twinboard_messaging::broker::Settings;
+use twinboard_messaging::cable::CableCommand;
+
 use super::{Ending, Outcome, of_bridge, of_broker};
-use crate::broker::Settings;
-use crate::cable::CableCommand;
 use crate::conf::Engine;
 use crate::conf::scenario::{StepAction, StepTarget};
 use crate::system::{BridgeName, Broker, NodeName, Role, System};

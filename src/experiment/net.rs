@@ -7,12 +7,13 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::Ending;
-use crate::broker::{
+use twinboard_messaging::broker::{
     BridgeCommand, BridgeNumber, Broker, ConnId, Event, Input, Output, Settings, StoredState,
 };
-use crate::mqtt::packet::{Connect, ProtocolLevel, Publish};
-use crate::mqtt::{Direction, Message, Packet, QoS, codec};
+use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel, Publish};
+use twinboard_messaging::mqtt::{Direction, Message, Packet, QoS, codec};
+
+use super::Ending;
 
 const NOW: Duration = Duration::ZERO;
 /// A bridge that is refused tries again without MQTT 5, the bridge bit or a retained will.

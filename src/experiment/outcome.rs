@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use crate::broker::event::DropReason;
+use twinboard_messaging::broker::event::DropReason;
 
 /// How many messages are queued when a failure ends.
 pub(crate) const QUEUED: usize = 50;

@@ -7,18 +7,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread::LocalKey;
 
-use super::net::{Net, Target};
-use super::{Cause, InFlight, Outcome, QUEUED, Retained};
-use crate::broker::event::DropReason;
-use crate::broker::service::{AsService, Reaction, Service};
-use crate::broker::settings::StartType;
-use crate::broker::{Address, BridgeSettings, Event, Limits, Settings, service};
-use crate::mqtt::heartbeat_topic::is_heartbeat;
-use crate::mqtt::packet::{Connect, ProtocolLevel, Subscribe};
-use crate::mqtt::{
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::broker::service::{AsService, Reaction, Service};
+use twinboard_messaging::broker::settings::StartType;
+use twinboard_messaging::broker::{Address, BridgeSettings, Event, Limits, Settings, service};
+use twinboard_messaging::mqtt::heartbeat_topic::is_heartbeat;
+use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel, Subscribe};
+use twinboard_messaging::mqtt::{
     BridgeRule, BridgeRules, ClientId, Direction, Filter, Message, Packet, PacketId, QoS, Topic,
     TopicSet,
 };
+
+use super::net::{Net, Target};
+use super::{Cause, InFlight, Outcome, QUEUED, Retained};
 
 const TOPIC: &str = "t";
 /// The indexes of a bridge's two brokers in its [`Net`].

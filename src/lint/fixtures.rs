@@ -1,8 +1,9 @@
 //! Helpers for the tests of the checks: systems from the texts of conf files, and findings as text.
 
+use twinboard_messaging::mqtt::{QoS, Topic};
+
 use super::{Check, Client, Node, System};
 use crate::conf::mosquitto::Config;
-use crate::mqtt::{QoS, Topic};
 
 /// A system with a broker for each file. `allow_anonymous true` is added if it is missing.
 pub(crate) fn system(files: &[(&str, &str)]) -> System {

@@ -6,11 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use twinboard_messaging::broker::Address;
+use twinboard_messaging::text::{joined, listed};
+
 use super::system::{Link, Node, System};
 use super::{Finding, Severity};
-use crate::broker::Address;
 use crate::conf::site::Lead;
-use crate::text::{joined, listed};
 
 /// Up to so many guessed addresses are also tried one by one, and a condition names at most so many.
 const MAX_GUESSES: usize = 4;

@@ -6,15 +6,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use twinboard_messaging::broker::settings::StartType;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::text::{counted, listed};
+
 use super::system::{Link, Node, System};
-use crate::broker::settings::StartType;
 use crate::compat::markers::is_about_unreadable;
 use crate::conf::Mistake;
 use crate::conf::advice::bugs::{NO_OFFLINE_QUEUES, STALLED_BRIDGE};
 use crate::conf::mosquitto::Config;
 use crate::conf::site::{Effect, Image, Location, Source, StoreRival};
-use crate::mqtt::packet::ProtocolLevel;
-use crate::text::{counted, listed};
 
 /// A line names at most this many brokers or places, and counts the others.
 const MAX_NAMES: usize = 3;

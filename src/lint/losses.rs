@@ -7,18 +7,19 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::text::counted;
+
 use super::fix::preview::Previews;
 use super::fix::{Advised, Change, Fix, proposals, side_effects};
 use super::system::{Link, Node, System};
 use super::{Proof, guesses};
-use crate::broker::event::DropReason;
 use crate::conf::mosquitto::Config;
 use crate::conf::scenario::StepTarget;
 use crate::conf::site::{Effect, Image, Location, Store, StoreFault};
 use crate::experiment::{Cause, Ending, Failure, Outcome, Retained, Way, of_bridge, of_broker};
-use crate::text::counted;
 #[cfg(feature = "live")]
-use {super::fix::USUAL_QUEUE, crate::program::state::group_digits};
+use {super::fix::USUAL_QUEUE, twinboard_messaging::program::state::group_digits};
 
 /// The outcomes for a whole system: its brokers, then its bridges. Brokers that cannot be simulated
 /// are left out, and so are their bridges. Of a broker whose main config file is unseen, only the
@@ -334,9 +335,9 @@ impl<'a> Losses<'a> {
         }
         let link = &self.previews.links[*link];
         let mut rules = ways.iter().flat_map(|way| &way.rules).copied();
-        let both = rules
-            .clone()
-            .find(|at| link.settings.rules[*at].direction() == crate::mqtt::Direction::Both);
+        let both = rules.clone().find(|at| {
+            link.settings.rules[*at].direction() == twinboard_messaging::mqtt::Direction::Both
+        });
         let (file, number) = link.rule_at(both.or(rules.next()).unwrap_or_default());
         Some(Advice {
             cause: "an old retained message overwrites a newer one".to_owned(),

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_messaging::mqtt::{Direction, QoS, Topic};
+
 use super::fix::baseline::with_confs;
 use super::fix::preview::{NewFindings, Previews};
 use super::fix::{BridgeOption, Change, Fix, Proof, proposals};
@@ -10,7 +12,6 @@ use super::routing::Walker;
 use super::system::{Link, System};
 use crate::conf::advice::new_rule::BridgeEnds;
 use crate::experiment::Retained;
-use crate::mqtt::{Direction, QoS, Topic};
 
 /// A bridge that has no rule for a message.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,8 +1,9 @@
 //! Finds the rule of a bridge that nearly matches a topic, and says how the topic differs. A message
 //! that does not arrive more often has a wrong topic than a missing rule.
 
+use twinboard_messaging::mqtt::{Direction, Filter, Topic};
+
 use super::system::Link;
-use crate::mqtt::{Direction, Filter, Topic};
 
 /// A clause such as "there is a rule for `a/#` in a.conf:5, but the topic begins with a slash".
 pub(super) fn hint(link: &Link<'_>, direction: Direction, topic: &Topic) -> Option<String> {

@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::broker::access::Access;
-use crate::broker::access::acl::Action;
+use twinboard_messaging::broker::access::Access;
+use twinboard_messaging::broker::access::acl::Action;
+use twinboard_messaging::mqtt::{ClientId, Topic};
+use twinboard_messaging::text::{joined, listed};
+
 use crate::conf::mosquitto::Config;
-use crate::mqtt::{ClientId, Topic};
-use crate::text::{joined, listed};
 
 const MAX_USERS: usize = 12;
 

@@ -7,18 +7,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
+use twinboard_messaging::broker::acl::Action;
+use twinboard_messaging::broker::differences::Difference;
+use twinboard_messaging::broker::is_reserved_topic;
+use twinboard_messaging::broker::settings::StartType;
+use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS, Topic};
 
 use super::missing_rule::{self, Missing, Offers};
 use super::routing::{Delivery, Denial, Hop, Walk, Walker};
 use super::scenario::system;
 use super::system::{Client, Link, Node, System};
 use super::{near_rule, rights};
-use crate::broker::acl::Action;
-use crate::broker::differences::Difference;
-use crate::broker::is_reserved_topic;
-use crate::broker::settings::StartType;
 use crate::files::folder::PartialScenario;
-use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
 
 /// Mosquitto does not unsubscribe from the topics of a rule that was removed.
 const OLD_SUBSCRIPTION: &str = ". If you have removed a rule that matched, the remote broker still has its \

@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::broker::acl::Acl;
-use crate::broker::service::Service;
-use crate::broker::{Address, BridgeSettings, Limits, service};
+use twinboard_messaging::broker::acl::Acl;
+use twinboard_messaging::broker::service::Service;
+use twinboard_messaging::broker::{Address, BridgeSettings, Limits, service};
+use twinboard_messaging::mqtt::{BridgeRule, Direction, Filter, QoS, Topic};
+
 use crate::conf::advice::inflight::{self, Flow, Limit};
 use crate::conf::mosquitto::Config;
 use crate::conf::mosquitto::line_numbers::{BridgeLineNumbers, RuleLine};
@@ -13,7 +15,6 @@ use crate::conf::site::Store;
 use crate::conf::{Mistake, remote};
 use crate::experiment::{Way, of_bridge};
 use crate::files::discover::Project;
-use crate::mqtt::{BridgeRule, Direction, Filter, QoS, Topic};
 
 /// The port that marks a link between the nodes of a cluster, because no config file can have
 /// it. The host of such an address is the name of the other node.
@@ -370,7 +371,7 @@ impl<'a> Link<'a> {
     }
 
     /// The rules that subscribe at the broker that sends, with their lines. See
-    /// [`crate::mqtt::BridgeRules`].
+    /// [`twinboard_messaging::mqtt::BridgeRules`].
     pub fn subscribing(
         &self,
         direction: Direction,

@@ -168,8 +168,8 @@ fn a_fix_is_the_changed_lines_and_works_in_the_file() {
 
 #[test]
 fn logins_access_lists_and_groups_decide() {
-    use crate::broker::acl::{Acl, Permission, Rule};
-    use crate::mqtt::{Filter, QoS, Topic};
+    use twinboard_messaging::broker::acl::{Acl, Permission, Rule};
+    use twinboard_messaging::mqtt::{Filter, QoS, Topic};
     let filter = |text| Filter::parse(text).expect("a filter");
     // The id and the line of each warning or error, except those about losses.
     let mistakes = |system: &super::System| {

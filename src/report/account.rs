@@ -1,8 +1,8 @@
 //! The [account](crate::verdict::account) in reports: as lines of text, and as JSON.
 
 use serde::{Serialize, Serializer};
+use twinboard_messaging::text::{counted, visible};
 
-use crate::text::{counted, visible};
 use crate::verdict::account::{Account, Outcome, SubscriberAccount, SubscriberName};
 
 /// A text has at most so many lines for each outcome. JSON has all.

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use time::{OffsetDateTime, UtcOffset};
+use twinboard_messaging::text::visible;
 
-use crate::text::visible;
 use crate::trace::wall_clock::WallClock;
 use crate::trace::{Entry, Event, remark};
 

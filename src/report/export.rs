@@ -145,7 +145,7 @@ pub(crate) async fn messages(snapshot: &Snapshot) -> String {
             Ok(payload) if !payload.contains('\0') => payload.to_owned(),
             _ => {
                 notes.push("payload in hexadecimal".to_owned());
-                crate::text::hex(&publish.payload)
+                twinboard_messaging::text::hex(&publish.payload)
             }
         };
         if snapshot.lab.journeys.is_will(entry) {

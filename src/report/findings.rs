@@ -6,8 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_messaging::text::{brief, counted, joined, listed, visible};
+
 use crate::lint::{Edit, Finding, Severity};
-use crate::text::{brief, counted, joined, listed, visible};
 
 /// More findings of one check are only counted, unless they are mistakes in lines.
 const MAX_OF_A_KIND: usize = 10;

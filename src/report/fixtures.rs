@@ -6,18 +6,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-
-use crate::broker::{Address, BridgeSettings, Settings};
-use crate::cable::fault::{Delay, Drop};
-use crate::cable::{CableCommand, Direction, Fault, PacketSelector};
-use crate::conf::scenario::BreachKind;
-use crate::mqtt::packet::{
+use twinboard_messaging::broker;
+use twinboard_messaging::broker::{Address, BridgeSettings, Settings};
+use twinboard_messaging::cable::fault::{Delay, Drop};
+use twinboard_messaging::cable::{CableCommand, Direction, Fault, PacketSelector};
+use twinboard_messaging::mqtt;
+use twinboard_messaging::mqtt::packet::{
     Ack, ConnAck, Connect, FilterAck, ProtocolLevel, Publish, Subscribe, Unsubscribe,
 };
-use crate::mqtt::{
+use twinboard_messaging::mqtt::{
     BridgeRule, ClientId, Filter, Packet, PacketId, Properties, Property, QoS, Reason, Topic, codec,
 };
-use crate::program::{Event as ProgramEvent, SensorName};
+use twinboard_messaging::program::{Event as ProgramEvent, SensorName};
+
+use crate::conf::scenario::BreachKind;
 use crate::report::verdict::BreachReport;
 use crate::report::{ExpectationReport, Report, StepReport, VerdictReport};
 use crate::system::{Action, CableName, DiskFault, HostName, NodeName};
@@ -28,7 +30,6 @@ use crate::verdict::Verdict;
 use crate::verdict::ladder::Ladder;
 use crate::world::sim::client::Client;
 use crate::world::sim::{ClientNumber, NodeNumber, Sim};
-use crate::{broker, mqtt};
 
 /// When the fixtures' traces begin: 2026-01-01, 12:00:00 UTC.
 pub(crate) const NOON: Duration = Duration::from_hours(490_908);

@@ -12,7 +12,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::text::{fitted, visible};
+use twinboard_messaging::text::{fitted, visible};
+
 use crate::trace::{Endpoint, Entry, Event, PacketOutcome, remark};
 use crate::verdict::ladder::{Columns, Ladder, Row, RowContent};
 

@@ -6,11 +6,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::broker::MosquittoVersion;
+use twinboard_messaging::broker::MosquittoVersion;
+use twinboard_messaging::text::{joined, listed, table, visible};
+
 use crate::experiment::{Failure, Outcome, QUEUED};
 use crate::lint::System;
 use crate::lint::losses::{Advice, Losses, Row};
-use crate::text::{joined, listed, table, visible};
 
 /// In a longer table, rows with the same failure and outcome become one.
 const MAX_ROWS: usize = 16;

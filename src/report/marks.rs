@@ -7,8 +7,9 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_messaging::cable::{CableCommand, Fault};
+
 use super::history::{Mark, MarkEffect};
-use crate::cable::{CableCommand, Fault};
 use crate::system::Action;
 use crate::trace::action_text::ActionText;
 use crate::trace::{CableFaults, Event, PacketOutcome, remark};

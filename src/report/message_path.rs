@@ -28,13 +28,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use time::UtcOffset;
+use twinboard_messaging::broker::{Event as BrokerEvent, MessageId};
+use twinboard_messaging::mqtt::{ClientId, QoS, Topic};
+use twinboard_messaging::program::fence::is_internal;
+use twinboard_messaging::text::visible;
 
-use crate::broker::{Event as BrokerEvent, MessageId};
-use crate::mqtt::{ClientId, QoS, Topic};
-use crate::program::fence::is_internal;
 use crate::report::entry_text::{clock, event_text};
 use crate::system::name::HostName;
-use crate::text::visible;
 use crate::trace::wall_clock::WallClock;
 use crate::trace::{Entry, Event, payload_preview};
 use crate::verdict::journey::{Hop, HopState, Journey, Receiver, Visit, text::label};
@@ -262,9 +262,10 @@ fn changed_flags(message: &Message, hop: &Hop) -> String {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::cable::CableCommand;
+    use twinboard_messaging::mqtt::{BridgeRule, Direction, Message};
+
     use super::*;
-    use crate::cable::CableCommand;
-    use crate::mqtt::{BridgeRule, Direction, Message};
     use crate::report::fixtures;
     use crate::world::sim::Sim;
 

@@ -17,9 +17,9 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, TrySendError, bounded};
 use thiserror::Error;
+use twinboard_messaging::text::visible;
 
 use super::format::Format;
-use crate::text::visible;
 use crate::trace::{Entry, Event};
 
 /// At most this many entries wait to be written.

@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_messaging::text::visible;
+
 use crate::lint::{Arrival, Route};
-use crate::text::visible;
 
 /// More bridges without a rule for the message are only counted.
 const MAX_OTHERS: usize = 3;

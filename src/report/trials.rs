@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, TestCaseStatus};
 use time::UtcOffset;
+use twinboard_messaging::text::{brief, counted, visible};
 
 use super::junit::{case, clean, clean_lines, failure, suite};
 use super::{ExpectationReport, Report, html};
 use crate::compat::markers::cause_note;
 use crate::run::trials::{Grade, Outcome, Results, TestRuling, Trial};
-use crate::text::{brief, counted, visible};
 
 /// What the client does, and the outcomes so far. Later calls only add lines.
 pub(crate) fn lines(results: &Results) -> Vec<String> {

@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::cable::fault::Delay;
+use twinboard_messaging::cable::{CableCommand, Fault};
+use twinboard_messaging::defect::{Defect, plant};
+
 use super::explore::{attempt, schedule};
-use crate::cable::fault::Delay;
-use crate::cable::{CableCommand, Fault};
 use crate::conf::scenario::BreachKind;
-use crate::defect::{Defect, plant};
 use crate::system::{Action, CableName, Command, NodeName};
 use crate::testing::sample;
 use crate::verdict::Breach;

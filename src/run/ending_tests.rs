@@ -7,9 +7,10 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::cable::CableCommand;
+
 use super::explore::repair_and_judge;
 use super::player::ScriptPlayer;
-use crate::cable::CableCommand;
 use crate::conf::scenario::PrivateStep;
 use crate::files::folder::Folder;
 use crate::system::command::to_command;

@@ -4,12 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::program::count::{COUNTER, TALLY};
+
 use super::player::ScriptPlayer;
 use crate::conf::scenario::builder::{NewBoard, NewProgram, ScenarioBuilder};
 use crate::conf::scenario::{Condition, SCENARIO_FILE, StepAction, StepTarget};
 use crate::experiment::{Cause, Failure, QUEUED};
 use crate::files::folder::Folder;
-use crate::program::count::{COUNTER, TALLY};
 use crate::system::System;
 use crate::world::sim::World;
 
@@ -111,7 +112,7 @@ fn a_broker_loses_the_same_in_a_world() {
 
 #[test]
 fn a_bridge_loses_the_same_in_a_world() {
-    use crate::broker::event::DropReason::{InFlight, QueueFull};
+    use twinboard_messaging::broker::event::DropReason::{InFlight, QueueFull};
     let out = (BROKER_A, BROKER_B);
     let into = (BROKER_B, BROKER_A);
     for (lines, like_mosquitto, (from, to), lost_count, cause) in [

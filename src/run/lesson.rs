@@ -9,16 +9,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::text::brief;
+
 use super::loaded_lesson::LoadedLesson;
 use super::player::{ScriptPlayer, ScriptTarget};
 use super::spec::{HOST, RunSpec};
-use crate::cable::CableCommand;
 use crate::conf::scenario::lesson::{Answer, DecisivePacket, LESSON_FILE, Lesson, Solution, Task};
 use crate::conf::scenario::{Step, StepAction};
 use crate::conf::{ConfError, Engine, Mistake, MistakeKind};
 use crate::files::folder::Folder;
 use crate::system::{BridgeName, System};
-use crate::text::brief;
 use crate::trace::{Entry, Event};
 use crate::world::Snapshot;
 use crate::world::condition::holds;

@@ -10,6 +10,8 @@
 
 use std::ops::Range;
 
+use twinboard_messaging::mqtt::PacketKind;
+
 use super::lesson::{self, system};
 use super::slices::finish;
 use super::story::{Focus, HANDSHAKE, Story};
@@ -18,7 +20,6 @@ use crate::conf::scenario::lesson::{
 };
 use crate::conf::scenario::{Condition, Step};
 use crate::files::folder::Folder;
-use crate::mqtt::PacketKind;
 
 /// A lesson with its files.
 #[derive(Debug, Clone)]

@@ -9,11 +9,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::cable::{CableCommand, Fault, FaultKind};
+use twinboard_messaging::mqtt::{BridgeRule, BridgeRules, QoS};
+use twinboard_messaging::program::SensorName;
+
 use super::story::{Focus, Story};
-use crate::cable::{CableCommand, Fault, FaultKind};
 use crate::conf::scenario::{Condition, Step, StepAction};
-use crate::mqtt::{BridgeRule, BridgeRules, QoS};
-use crate::program::SensorName;
 use crate::system::command::to_step_action;
 use crate::system::{Command, NodeName, Role, System};
 use crate::trace::action_text::MarkEffect;

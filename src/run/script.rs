@@ -5,9 +5,10 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::program::ConnectionState;
+use twinboard_messaging::program::console::Work;
+
 use crate::conf::scenario::{Condition, PrivateStep, Step, StepAction};
-use crate::program::ConnectionState;
-use crate::program::console::Work;
 use crate::system::command::{Command, to_command};
 use crate::world::condition::{holds, unmet_in_titles, unmet_reason};
 use crate::world::snapshot::{RunState, Snapshot};
@@ -236,11 +237,12 @@ fn timeout_text(
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::cable;
+    use twinboard_messaging::mqtt::{ClientId, Message, QoS, Topic};
+    use twinboard_messaging::program::SensorName;
+
     use super::*;
-    use crate::cable;
     use crate::conf::scenario::StepTarget;
-    use crate::mqtt::{ClientId, Message, QoS, Topic};
-    use crate::program::SensorName;
     use crate::system::{Action, BridgeName, CableName, DiskFault, HostName, NodeName};
     use crate::world::fixtures::{builtin_system, dual_board, program_mut};
 

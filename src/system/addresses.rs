@@ -4,8 +4,9 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_messaging::broker::Address;
+
 use super::{Host, Node, NodeIndex, Role};
-use crate::broker::Address;
 use crate::conf::Engine;
 
 /// The nodes by their addresses. If several have the same one, the first counts.

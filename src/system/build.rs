@@ -7,19 +7,20 @@
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::time::Duration;
 
+use twinboard_messaging::broker::{Address, Settings, Standby, Transport};
+use twinboard_messaging::program::Link;
+
 use super::addresses::Addresses;
 use super::{
     Balancer, Bridge, BridgeName, Broker, CableName, Host, HostName, Node, NodeIndex, NodeName,
     Program, Role, System, Target,
 };
-use crate::broker::{Address, Settings, Standby, Transport};
 use crate::conf::mosquitto::line_numbers::BridgeLineNumbers;
 use crate::conf::mosquitto::{Config, DEFAULT_PORT, Listener};
 use crate::conf::relay;
 use crate::conf::scenario::{self};
 use crate::conf::{ConfError, ConfText, Engine, Mistake, MistakeKind, compatibility};
 use crate::files::folder::CheckedScenario;
-use crate::program::Link;
 
 impl System {
     /// Builds the system, or says what is wrong with it. Unlike [`System::new`], it leaves out the
@@ -372,8 +373,9 @@ pub fn all_listen_addresses(listener: &Listener) -> Result<Vec<SocketAddr>, Stri
 mod tests {
     use std::collections::BTreeMap;
 
+    use twinboard_messaging::broker::transport::Protocol;
+
     use super::*;
-    use crate::broker::transport::Protocol;
     use crate::files::folder::Folder;
 
     /// Board 1 has a broker; board 2 has a counter with these options.

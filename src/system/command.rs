@@ -10,15 +10,15 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::{ClientId, Message};
+use twinboard_messaging::program::SensorName;
 
 use super::name::{BridgeName, CableName, HostName, NodeName};
 use super::run_control::RunControl;
 use super::{Role, System};
-use crate::cable::CableCommand;
 use crate::conf::scenario::{StepAction, StepTarget};
 use crate::files::folder::Folder;
-use crate::mqtt::{ClientId, Message};
-use crate::program::SensorName;
 
 /// A command to a world. Its effects are in the next snapshots and in the trace.
 #[derive(Debug, Clone, PartialEq)]

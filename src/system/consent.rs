@@ -4,12 +4,13 @@
 
 use std::fmt;
 
+use twinboard_messaging::program::command;
+use twinboard_messaging::text::visible;
+
 #[cfg(feature = "live")]
 use super::{Node, NodeName, Role, System};
 #[cfg(feature = "live")]
 use crate::conf::{Engine, mosquitto::Document, mosquitto::options::ConfOption};
-use crate::program::command;
-use crate::text::visible;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(not(feature = "live"), expect(dead_code, reason = "only a live world executes code"))]

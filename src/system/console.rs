@@ -2,10 +2,11 @@
 //! host or none, the port decides. Any other host must be the name of a board: the console cannot
 //! reach anything outside the system.
 
+use twinboard_messaging::program::console::Line;
+use twinboard_messaging::text::listed;
+
 use super::{NodeIndex, Role, System};
 use crate::conf::mosquitto::DEFAULT_PORT;
-use crate::program::console::Line;
-use crate::text::listed;
 
 const LOCAL_HOSTS: [&str; 4] = ["localhost", "127.0.0.1", "::1", "0.0.0.0"];
 

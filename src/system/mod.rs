@@ -29,18 +29,18 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::broker::acl::Acl;
-use crate::broker::transport::Protocol;
-use crate::broker::{Address, BridgeSettings, Settings, Transport};
 use crate::conf::scenario::{BreachKind, Expectation, ExploreLimits, Step};
 use crate::conf::{ConfText, Engine};
 use crate::finding::Finding;
-use crate::program::{self, Link, SensorName, Setup};
 
 use addresses::Addresses;
 pub use build::{all_listen_addresses, listen_address};
 pub use command::{Action, Command, DiskFault};
 pub use name::{BridgeName, CableName, HostName, NodeName};
+use twinboard_messaging::broker::acl::Acl;
+use twinboard_messaging::broker::transport::Protocol;
+use twinboard_messaging::broker::{Address, BridgeSettings, Settings, Transport};
+use twinboard_messaging::program::{self, Link, SensorName, Setup};
 
 /// A system to run: hosts, the nodes on them, and a script.
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -4,12 +4,13 @@
 
 use std::net::Ipv4Addr;
 
+use twinboard_messaging::broker::Address;
+use twinboard_messaging::text::{listed, visible};
+
 use super::{Broker, Host, Node, NodeName, Role, System, Target};
-use crate::broker::Address;
 use crate::conf::Engine;
 use crate::conf::nearest::nearest;
 use crate::files::folder::CheckedScenario;
-use crate::text::{listed, visible};
 
 impl System {
     /// The system with only this program. It connects to `address`, if that is given. Otherwise, a

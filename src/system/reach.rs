@@ -4,9 +4,10 @@
 
 use std::net::SocketAddr;
 
+use twinboard_messaging::broker::{Address, BridgeSettings, Transport};
+
 use super::consent::Code;
 use super::{Broker, NodeName, Program, Role, System, Target};
-use crate::broker::{Address, BridgeSettings, Transport};
 use crate::conf::Engine;
 
 /// One way out of the lab or into it, with the settings that decide what passes.
@@ -17,7 +18,7 @@ enum Reach<'a> {
     Address(&'a Address),
     Listener(SocketAddr, Option<&'a Transport>),
     /// Who may connect to a broker that listens beyond the loopback.
-    Access(&'a crate::broker::AccessRules),
+    Access(&'a twinboard_messaging::broker::AccessRules),
     Code(Code),
 }
 

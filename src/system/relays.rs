@@ -2,8 +2,9 @@
 //! if its own broker is rumqttd, which cannot run it, or if its remote broker is a rumqttd that
 //! would refuse it.
 
+use twinboard_messaging::broker::BridgeSettings;
+
 use super::{Broker, System, Target};
-use crate::broker::BridgeSettings;
 use crate::conf::{Engine, compatibility};
 
 impl System {

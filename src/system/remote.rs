@@ -1,8 +1,9 @@
 //! Answers which parts of a system involve external brokers (`engine = "remote"`). The lab sees the
 //! packets of its own clients there, but cannot watch or cut the bridges of such a broker.
 
+use twinboard_messaging::broker::Address;
+
 use super::{BridgeName, Broker, Node, NodeName, Program, System, Target};
-use crate::broker::Address;
 use crate::conf::Engine;
 
 impl Broker {

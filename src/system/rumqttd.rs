@@ -3,13 +3,14 @@
 //! program, balancer or script step, and not a client that reconnects for ever. Brokers of other
 //! engines pass these checks. Bridges are checked in `conf/relay.rs`.
 
+use twinboard_messaging::mqtt::{Message, QoS};
+use twinboard_messaging::program::kind::Facts;
+
 use super::{Broker, Node, Program, Role, System};
 use crate::conf::Engine;
 use crate::conf::compatibility::alternatives;
 use crate::conf::rumqttd::{self, Refusal};
 use crate::conf::scenario::StepAction;
-use crate::mqtt::{Message, QoS};
-use crate::program::kind::Facts;
 
 impl System {
     /// # Errors

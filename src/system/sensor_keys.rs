@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use twinboard_messaging::text::visible;
 
 use super::System;
-use crate::text::visible;
 
 /// The own sensors of each built-in program, by the program's name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

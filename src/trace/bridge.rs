@@ -2,10 +2,10 @@
 //! bridge must forward, also when it reads a saved trace without the config files.
 
 use serde::{Deserialize, Serialize};
+use twinboard_messaging::broker::BridgeSettings;
+use twinboard_messaging::mqtt::{BridgeRules, ClientId};
 
 use super::connection::Endpoint;
-use crate::broker::BridgeSettings;
-use crate::mqtt::{BridgeRules, ClientId};
 use crate::system::System;
 use crate::system::name::{CableName, HostName};
 

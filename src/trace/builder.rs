@@ -15,16 +15,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_messaging::broker::inventory::PayloadDigest;
+use twinboard_messaging::cable::connection::DecodedPacket;
+use twinboard_messaging::cable::{ConnectionTracker, Direction, PacketOutcome, frame};
+use twinboard_messaging::mqtt::Packet;
+use twinboard_messaging::text::visible;
 
 use super::event::Event;
 use super::fact::Fact;
 use super::secrets;
-use crate::broker::inventory::PayloadDigest;
-use crate::cable::connection::DecodedPacket;
-use crate::cable::{ConnectionTracker, Direction, PacketOutcome, frame};
-use crate::mqtt::Packet;
 use crate::system::name::CableName;
-use crate::text::visible;
 use crate::trace::connection::{Connection, Endpoint};
 use crate::trace::packet::PacketEvent;
 
@@ -284,7 +284,8 @@ impl TrackedConnection {
         }
         let mut connection = Connection::clone(&self.connection);
         if matches!(connection.dialer, Endpoint::Outside(_)) {
-            connection.dialer = Endpoint::Client(crate::mqtt::ClientId::new(&visible(client)));
+            connection.dialer =
+                Endpoint::Client(twinboard_messaging::mqtt::ClientId::new(&visible(client)));
         }
         connection.client = Some(client.clone());
         self.connection = Arc::new(connection);
@@ -294,10 +295,10 @@ impl TrackedConnection {
 #[cfg(test)]
 mod tests {
     use bytes::BytesMut;
+    use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel};
+    use twinboard_messaging::mqtt::{ClientId, codec};
 
     use super::*;
-    use crate::mqtt::packet::{Connect, ProtocolLevel};
-    use crate::mqtt::{ClientId, codec};
     use crate::system::name::{HostName, NodeName};
 
     fn encode(packet: &Packet) -> Bytes {

@@ -5,9 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_messaging::cable::{Cable, CableState, Fault, FaultKind};
+use twinboard_messaging::mqtt::ClientId;
+
 use super::{Event, PacketEvent};
-use crate::cable::{Cable, CableState, Fault, FaultKind};
-use crate::mqtt::ClientId;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CableFaults {
@@ -98,8 +99,9 @@ impl CableFaults {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::cable::CableCommand;
+
     use super::*;
-    use crate::cable::CableCommand;
     use crate::system::CableName;
 
     fn set(fault: &str) -> CableCommand {

@@ -4,8 +4,8 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use twinboard_messaging::mqtt::ClientId;
 
-use crate::mqtt::ClientId;
 use crate::system::name::{CableName, HostName, NodeName};
 use crate::system::{Node, Role, System, Target};
 

@@ -4,19 +4,20 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use twinboard_messaging::broker;
+use twinboard_messaging::broker::acl::Acl;
+use twinboard_messaging::broker::http;
+use twinboard_messaging::cable::{self, CableCommand};
+use twinboard_messaging::mqtt::{ClientId, Packet};
+use twinboard_messaging::program;
+use twinboard_messaging::program::fence::INTERNAL_TOPICS;
+use twinboard_messaging::text::visible;
 
-use crate::broker::acl::Acl;
-use crate::broker::http;
-use crate::cable::{self, CableCommand};
-use crate::mqtt::{ClientId, Packet};
-use crate::program::fence::INTERNAL_TOPICS;
 use crate::system::command::{Action, DiskFault};
 use crate::system::name::{BridgeName, CableName, HostName, NodeName};
-use crate::text::visible;
 use crate::trace::bridge::BridgeFacts;
 use crate::trace::connection::Connection;
 use crate::trace::packet::PacketEvent;
-use crate::{broker, program};
 
 /// What can happen in a world.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -143,7 +144,10 @@ impl Event {
                 format!("{board} drops messages for {client}: its queue is full")
             }
             Self::Bridges(bridges) => {
-                format!("the system has {}", crate::text::counted(bridges.len(), "bridge"))
+                format!(
+                    "the system has {}",
+                    twinboard_messaging::text::counted(bridges.len(), "bridge")
+                )
             }
             Self::SameBrokers(same) => {
                 format!("{} boards share the broker of another one", same.len())

@@ -10,15 +10,15 @@ use std::fmt;
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
+use twinboard_messaging::broker::StateChange;
+use twinboard_messaging::broker::acl::Acl;
+use twinboard_messaging::broker::inventory::PayloadDigest;
+use twinboard_messaging::mqtt::{ClientId, Filter};
 
 use super::Endpoint;
-use crate::broker::StateChange;
-use crate::broker::acl::Acl;
-use crate::broker::inventory::PayloadDigest;
 use crate::conf::Engine;
 use crate::conf::rumqttd::{MAX_RETAINED, Refusal};
 use crate::conf::scenario::BreachKind;
-use crate::mqtt::{ClientId, Filter};
 use crate::system::{Broker, CableName, HostName, NodeName, System};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -1,9 +1,10 @@
 //! Says what the faults of a cable do, for a reader who does not know their names in a scenario.
 
+use twinboard_messaging::cable::fault::{CutAfter, CutBefore, Drop, Repeat};
+use twinboard_messaging::cable::{Direction, Fault, FaultKind, PacketOutcome};
+use twinboard_messaging::text::counted;
+
 use super::PacketEvent;
-use crate::cable::fault::{CutAfter, CutBefore, Drop, Repeat};
-use crate::cable::{Direction, Fault, FaultKind, PacketOutcome};
-use crate::text::counted;
 
 /// What a cable with this fault does: "drops the next PUBREC".
 pub(crate) fn predicate(fault: &Fault) -> String {
@@ -42,7 +43,7 @@ pub(crate) fn predicate(fault: &Fault) -> String {
     }
 }
 
-/// What holds for a cable once the faults with this [name](crate::cable::fault::NAMES) are cleared.
+/// What holds for a cable once the faults with this [name](twinboard_messaging::cable::fault::NAMES) are cleared.
 pub(super) fn predicate_after_clearing(name: &str) -> &'static str {
     match name {
         "cut" => "is no longer cut",
@@ -77,8 +78,9 @@ pub(crate) fn effect_on(packet: &PacketEvent) -> &'static str {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::cable::fault::NAMES;
+
     use super::*;
-    use crate::cable::fault::NAMES;
 
     #[test]
     fn each_fault_is_described_by_its_effect() {

@@ -20,7 +20,6 @@ mod packet;
 mod secrets;
 pub(crate) mod wall_clock;
 
-pub use crate::cable::PacketOutcome;
 pub use bridge::BridgeFacts;
 pub use builder::{CableEnds, ObservedPacket, TraceBuilder};
 pub(crate) use cable_faults::CableFaults;
@@ -30,6 +29,7 @@ pub use entry_log::EntryLog;
 pub use event::Event;
 pub(crate) use packet::answers_text;
 pub use packet::{PacketEvent, payload_preview, remark};
+pub use twinboard_messaging::cable::PacketOutcome;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -79,9 +79,9 @@ impl Trace {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use twinboard_messaging::cable::Direction;
 
     use super::*;
-    use crate::cable::Direction;
     use crate::system::CableName;
 
     fn packet() -> Event {

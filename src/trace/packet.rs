@@ -9,15 +9,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use twinboard_messaging::cable::connection::DecodedPacket;
+use twinboard_messaging::cable::{Direction, PacketOutcome, frame};
+use twinboard_messaging::mqtt::codec::DecodeError;
+use twinboard_messaging::mqtt::packet::{Ack, Connect, FilterAck, ProtocolLevel, Publish};
+use twinboard_messaging::mqtt::{Packet, PacketKind, QoS, Reason, Topic, codec};
+use twinboard_messaging::program::fence::is_internal;
+use twinboard_messaging::text::{counted, hex, shortened, visible};
 
 use super::secrets;
-use crate::cable::connection::DecodedPacket;
-use crate::cable::{Direction, PacketOutcome, frame};
-use crate::mqtt::codec::DecodeError;
-use crate::mqtt::packet::{Ack, Connect, FilterAck, ProtocolLevel, Publish};
-use crate::mqtt::{Packet, PacketKind, QoS, Reason, Topic, codec};
-use crate::program::fence::is_internal;
-use crate::text::{counted, hex, shortened, visible};
 use crate::trace::connection::{Connection, Endpoint};
 
 /// The number of characters of a payload that are shown.

@@ -6,11 +6,10 @@
 //! because the rest of a CONNECT with a wrong length looks like other packets.
 
 use bytes::{Bytes, BytesMut};
-
-use crate::cable::frame;
-use crate::mqtt::codec::{self, DecodeError};
-use crate::mqtt::packet::{ConnAck, Notice, ProtocolLevel};
-use crate::mqtt::{Packet, PacketKind, Properties, Property};
+use twinboard_messaging::cable::frame;
+use twinboard_messaging::mqtt::codec::{self, DecodeError};
+use twinboard_messaging::mqtt::packet::{ConnAck, Notice, ProtocolLevel};
+use twinboard_messaging::mqtt::{Packet, PacketKind, Properties, Property};
 
 const HIDDEN: &[u8] = b"***";
 /// This byte is invalid in text, flags and reason codes, so an overwritten packet cannot be decoded
@@ -107,9 +106,10 @@ fn overwritten(bytes: &[u8], from: usize) -> Bytes {
 mod tests {
     use std::time::Duration;
 
-    use crate::cable::Direction;
+    use twinboard_messaging::cable::Direction;
+    use twinboard_messaging::text::hex;
+
     use crate::system::{CableName, HostName};
-    use crate::text::hex;
     use crate::trace::{CableEnds, Endpoint, Event, PacketEvent, TraceBuilder};
 
     const SECRET: &[u8] = b"Tr0ub4dor";

@@ -9,13 +9,13 @@ use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::{Block, Clear, Gauge, Paragraph, Wrap};
+use twinboard_messaging::program::{ConnectionState, Level};
+use twinboard_messaging::text::is_control;
 
 use super::app::{App, Mode, SPEEDS};
 use super::menu::Menu;
-use crate::program::{ConnectionState, Level};
 use crate::report::ladder::text_evenly;
 use crate::run::timeline::TimelineEntry;
-use crate::text::is_control;
 use crate::trace::{Endpoint, Event};
 use crate::verdict::Verdict;
 use crate::verdict::ladder::{Ladder, Row, RowContent};

@@ -7,11 +7,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::broker::reasons::Refusal;
+use twinboard_messaging::mqtt::{Filter, Reason, Topic};
+
 use super::ledger::Message;
 use super::tracker::SessionKey;
-use crate::broker::event::DropReason;
-use crate::broker::reasons::Refusal;
-use crate::mqtt::{Filter, Reason, Topic};
 use crate::system::NodeName;
 use crate::trace::Endpoint;
 

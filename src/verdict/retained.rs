@@ -13,13 +13,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_messaging::mqtt::{
+    BridgeRule, ClientId, Direction, QoS, Topic, TopicIndex, TopicSet,
+};
 
 use super::breach::Breach;
 use super::ledger::{BrokerState, DeliveryProgress, Ledger, Message, Transit};
 use super::quirks::Quirk;
 use crate::conf::rumqttd;
 use crate::conf::scenario::BreachKind;
-use crate::mqtt::{BridgeRule, ClientId, Direction, QoS, Topic, TopicIndex, TopicSet};
 use crate::trace::{BridgeFacts, Endpoint, Event, payload_preview};
 
 /// Messages that were acknowledged within this time may be missing in the brokers' answers.

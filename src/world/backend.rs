@@ -4,14 +4,15 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use twinboard_messaging::broker;
+use twinboard_messaging::cable::{CableCommand, CableState};
+use twinboard_messaging::mqtt::Message;
+use twinboard_messaging::program::state::TO_PROCESS;
+use twinboard_messaging::program::{ConnectionState, Input, ProgramState};
+
 use super::record::WorldRecord;
 use super::request::LiveRequest;
 use super::snapshot::RunState;
-use crate::broker;
-use crate::cable::{CableCommand, CableState};
-use crate::mqtt::Message;
-use crate::program::state::TO_PROCESS;
-use crate::program::{ConnectionState, Input, ProgramState};
 use crate::system::DiskFault;
 use crate::system::name::CableName;
 use crate::system::{NodeIndex, System};
@@ -67,7 +68,7 @@ pub(super) trait WorldBackend {
     fn public_port(&self, _node: NodeIndex) -> Option<u16> {
         None
     }
-    /// See [`Program::is_finished`](crate::program::Program::is_finished).
+    /// See [`Program::is_finished`](twinboard_messaging::program::Program::is_finished).
     fn is_finished(&self, program: NodeIndex) -> bool;
 
     /// Gives an input to a broker, which must run.

@@ -5,7 +5,8 @@
 //! trace needs single MQTT packets with their senders and receivers, so one cable event can give
 //! several trace events, or none.
 
-use crate::net::{CableEvent, CableEventKind};
+use twinboard_messaging::net::{CableEvent, CableEventKind};
+
 use crate::trace::{CableEnds, Event, ObservedPacket, TraceBuilder};
 
 /// The trace events that follow from one cable event, in order.

@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::cable::{CableCommand, Direction, Fault};
+use twinboard_messaging::random::Random;
+
 use super::fixtures::SimLab;
-use crate::cable::{CableCommand, Direction, Fault};
-use crate::random::Random;
 use crate::system::{CableName, Command, NodeName};
 use crate::trace::CableFaults;
 

@@ -6,11 +6,12 @@
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
+use twinboard_messaging::broker::status::Role;
+use twinboard_messaging::program::{SensorName, SensorState};
+
 use super::reading::truth::disagreement;
 use super::snapshot::{BridgeState, HostView, ProgramView, RunState, Snapshot};
-use crate::broker::status::Role;
 use crate::conf::scenario::{Condition, Counts};
-use crate::program::{SensorName, SensorState};
 use crate::trace::names;
 
 /// Whether the condition holds.
@@ -286,8 +287,9 @@ pub(super) fn unsettled_reason(snapshot: &Snapshot) -> Option<String> {
 mod tests {
     use std::time::Duration;
 
+    use twinboard_messaging::program::ConnectionState;
+
     use super::*;
-    use crate::program::ConnectionState;
     use crate::world::fixtures::{
         bridge_mut, broker_mut, counting, dual_board, program_mut, set_count,
     };

@@ -10,6 +10,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use time::OffsetDateTime;
+use twinboard_messaging::cable::{CableCommand, Fault};
+use twinboard_messaging::mqtt::Message;
+use twinboard_messaging::program::count::{COUNTER, TALLY};
+use twinboard_messaging::program::sensors::{CARD1, CARD2, DISPLAY};
+use twinboard_messaging::program::state::Count;
+use twinboard_messaging::program::{
+    ConnectionState, Event as ProgramEvent, Input, Kind, Origin, Output, ProgramState, SensorName,
+    SensorState, Setup,
+};
 
 use super::Snapshot;
 use super::sim::World;
@@ -17,17 +26,8 @@ use super::snapshot::{
     BridgeState, BridgeView, BrokerCounts, BrokerView, CableState, CableView, HostView, NodeView,
     ProgramView, RunState, SessionView,
 };
-use crate::cable::{CableCommand, Fault};
 use crate::conf::scenario::PrivateStep;
 use crate::files::folder::Folder;
-use crate::mqtt::Message;
-use crate::program::count::{COUNTER, TALLY};
-use crate::program::sensors::{CARD1, CARD2, DISPLAY};
-use crate::program::state::Count;
-use crate::program::{
-    ConnectionState, Event as ProgramEvent, Input, Kind, Origin, Output, ProgramState, SensorName,
-    SensorState, Setup,
-};
 use crate::system::command::to_command;
 use crate::system::{Action, BridgeName, CableName, Command, HostName, NodeName, System};
 use crate::trace::{Endpoint, Entry, EntryLog, Event};
@@ -312,7 +312,8 @@ impl SimLab {
     /// Lets a cable drop the next PUBLISH.
     pub(crate) fn drop_next(&mut self, cable: &str) -> &mut Self {
         let selector = toml::from_str("packet = 'PUBLISH'").expect("a selector");
-        let command = CableCommand::Set(Fault::both(crate::cable::fault::Drop(selector)));
+        let command =
+            CableCommand::Set(Fault::both(twinboard_messaging::cable::fault::Drop(selector)));
         self.execute(Command::Cable { cable: CableName::new(cable), command })
     }
 

@@ -8,16 +8,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use twinboard_messaging::broker::status::TopicTable;
+use twinboard_messaging::mqtt::ClientId;
+use twinboard_messaging::text::{shortened, visible};
+
 use super::console::Run;
 use super::history::History;
 use super::reading::conduct::{Attempts, Conduct};
 use super::reading::lost_states::LastStates;
 use super::request::Launch;
 use super::stored_data::{StartNote, Unassigned};
-use crate::broker::status::TopicTable;
-use crate::mqtt::ClientId;
 use crate::system::{CableName, HostName, NodeName};
-use crate::text::{shortened, visible};
 use crate::trace::wall_clock::WallClock;
 use crate::trace::{Connection, PacketEvent};
 use crate::verdict::account::Account;

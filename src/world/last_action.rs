@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::program::fence::is_internal;
+use twinboard_messaging::program::{self, Origin};
+
 use super::snapshot::Snapshot;
-use crate::cable::Direction;
-use crate::program::fence::is_internal;
-use crate::program::{self, Origin};
 use crate::trace::{Entry, Event};
 
 /// So many of the newest entries are searched for a message.

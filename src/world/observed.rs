@@ -6,8 +6,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::cable::Direction;
-use crate::mqtt::Packet;
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::Packet;
+
 use crate::system::{BridgeName, CableName, HostName};
 use crate::trace::{Connection, PacketEvent};
 
@@ -73,15 +74,15 @@ impl ObservedConnections {
 /// or a retained message that it sends on a topic that is not in the table yet.
 #[cfg(feature = "live")]
 pub(super) fn add_topic(
-    table: &mut crate::broker::status::TopicTable,
+    table: &mut twinboard_messaging::broker::status::TopicTable,
     board: &HostName,
     broker: &crate::system::Broker,
     at: Duration,
     packet: &PacketEvent,
 ) {
-    use crate::broker::topics::TopicMessage;
-    use crate::mqtt::Direction;
-    use crate::mqtt::Message;
+    use twinboard_messaging::broker::topics::TopicMessage;
+    use twinboard_messaging::mqtt::Direction;
+    use twinboard_messaging::mqtt::Message;
 
     let (Some(publish), Some(topic)) = (packet.message(), packet.topic()) else { return };
     let connection = &packet.connection;

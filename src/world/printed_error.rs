@@ -6,7 +6,7 @@
 
 use std::fmt;
 
-use crate::text::{brief, shortened};
+use twinboard_messaging::text::{brief, shortened};
 
 /// The message of an error is shortened to this many characters.
 const MAX_CHARS: usize = 300;

@@ -10,13 +10,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use time::OffsetDateTime;
+use twinboard_messaging::broker::status::Role;
+use twinboard_messaging::cable::CableCommand;
 
 use super::commands::membership::Membership;
 use super::console::Transcript;
 use super::snapshot::{LabView, NodeView, Snapshot};
 use super::view::{self, HostInfo};
-use crate::broker::status::Role;
-use crate::cable::CableCommand;
 use crate::compat::markers::cause_note;
 use crate::system::System;
 use crate::system::name::{CableName, HostName};

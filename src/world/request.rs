@@ -4,8 +4,9 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use twinboard_messaging::mqtt::Message;
+
 use crate::conf::scenario::PrivateStep;
-use crate::mqtt::Message;
 use crate::system::consent::Code;
 use crate::system::{CableName, Command, HostName, NodeName, System};
 use crate::verdict::ledger::SessionKey;

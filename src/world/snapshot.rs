@@ -7,14 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use time::OffsetDateTime;
+use twinboard_messaging::broker::io::DISK_FULL;
+pub use twinboard_messaging::broker::status::BridgeState;
+use twinboard_messaging::broker::status::{Role, WaitingMessage};
+pub use twinboard_messaging::cable::CableState;
+use twinboard_messaging::cable::{Direction, Fault, FaultKind};
+use twinboard_messaging::mqtt::{Filter, Message, QoS};
+use twinboard_messaging::program::{ProgramState, Setup};
 
-use crate::broker::io::DISK_FULL;
-pub use crate::broker::status::BridgeState;
-use crate::broker::status::{Role, WaitingMessage};
-pub use crate::cable::CableState;
-use crate::cable::{Direction, Fault, FaultKind};
-use crate::mqtt::{Filter, Message, QoS};
-use crate::program::{ProgramState, Setup};
 use crate::system::System;
 use crate::system::command::DiskFault;
 use crate::system::name::{BridgeName, CableName, HostName, NodeName};

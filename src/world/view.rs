@@ -8,18 +8,18 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use twinboard_messaging::balancer::CHECK_CLIENT;
+use twinboard_messaging::broker::status::BridgeStatus;
+use twinboard_messaging::broker::status::{SessionStatus, Status, TopicTable};
+use twinboard_messaging::cable::{Cable, Direction};
+use twinboard_messaging::mqtt::ClientId;
+use twinboard_messaging::program::ProgramState;
 
 use super::snapshot::{
     BalancerTargetView, BalancerView, BridgeState, BridgeView, BrokerCounts, BrokerView,
     CableState, CableView, HeldView, HostView, NodeView, ProgramView, RunState, SessionView,
 };
-use crate::balancer::CHECK_CLIENT;
-use crate::broker::status::BridgeStatus;
-use crate::broker::status::{SessionStatus, Status, TopicTable};
-use crate::cable::{Cable, Direction};
 use crate::conf::Engine;
-use crate::mqtt::ClientId;
-use crate::program::ProgramState;
 use crate::system::DiskFault;
 use crate::system::{Broker, Host, Node, NodeIndex, Role, System, Target};
 use crate::system::{CableName, HostName, NodeName};

@@ -16,13 +16,13 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, unbounded};
 use tokio::runtime::Runtime;
-
-use crate::broker::Address;
-use crate::cable::{Cable, CableCommand, Direction, frame};
-use crate::net::{
+use twinboard_messaging::broker::Address;
+use twinboard_messaging::cable::{Cable, CableCommand, Direction, frame};
+use twinboard_messaging::net::{
     CableEvent, CableEventKind, CableListener, Clock, ConnectionCounter, JumpDetector, Observer,
     SharedCable, Target,
 };
+
 use crate::system::name::CableName;
 use crate::trace::fact::Fact;
 use crate::trace::{CableEnds, Endpoint, Entry, Event, TraceBuilder};
@@ -102,7 +102,8 @@ impl WatchedBrokers {
                 connection_counter: Arc::clone(&connection_counter),
                 on_event: Arc::new(event_sender(index, sender.clone(), Arc::clone(&waiting))),
             };
-            let listener = crate::net::bind(*local_address).map_err(io::Error::other)?;
+            let listener =
+                twinboard_messaging::net::bind(*local_address).map_err(io::Error::other)?;
             let cable = SharedCable::default();
             let target = Target::Host(address.clone());
             let listener = CableListener::listen(listener, None, cable.clone(), target, observer)?;
@@ -146,7 +147,7 @@ impl WatchedBrokers {
         match &event.kind {
             CableEventKind::Closed { reason }
                 if !self.brokers[index].has_answered
-                    && reason != crate::cable::CLOSED_BY_BOTH
+                    && reason != twinboard_messaging::cable::CLOSED_BY_BOTH
                     && self.brokers[index].cable.now().is_clear() =>
             {
                 self.unreachable.insert(

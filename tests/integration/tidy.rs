@@ -5,6 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
+/// The folders of `src` that are crates.
+const CRATES: [&str; 4] = ["twinboard", "execution", "configuration", "messaging"];
+
 /// The modules, and the other modules that each may import. The order is that of the map
 /// in `assets/manual/architecture.md`: a module imports only modules below it.
 const MAP: &[(&str, &[&str])] = &[
@@ -193,7 +196,7 @@ const MAP: &[(&str, &[&str])] = &[
 const FOR_ALL: [&str; 2] = ["text", "compat"];
 
 /// The file that keeps the public paths of the modules above `conf`.
-const RELEASED_PATHS: &str = "compat/paths.rs";
+const RELEASED_PATHS: &str = "src/compat/paths.rs";
 
 /// The parts of some modules. A part imports only parts that come after it.
 const PARTS: &[(&str, &[&str])] = &[
@@ -263,11 +266,18 @@ fn may_use(source: &Source, word: &str) -> bool {
 
 struct Source {
     /// Relative to `src`.
+    file: PathBuf,
+    /// Relative to the folder of its crate.
     path: PathBuf,
     text: String,
 }
 
 impl Source {
+    fn new(file: &Path, text: String) -> Self {
+        let path = CRATES.iter().find_map(|folder| file.strip_prefix(folder).ok()).unwrap_or(file);
+        Self { file: file.to_owned(), path: path.to_owned(), text }
+    }
+
     /// Its entry of [`MAP`], or else its top-level module.
     fn module(&self) -> &str {
         if let Some((module, _)) = MAP.iter().find(|(module, _)| self.path.starts_with(module)) {
@@ -284,7 +294,7 @@ impl Source {
         names.filter(|name| name != "mod").collect()
     }
 
-    /// The paths in its `use` items, from the root of the crate.
+    /// The paths in its `use` items, each from the root of its crate.
     fn used_paths(&self) -> Vec<Vec<String>> {
         let code: String = self.code().map(|(_, line)| format!(" {line}")).collect();
         let trees = code.split(" use ").skip(1).filter_map(|rest| rest.split(';').next());
@@ -295,6 +305,7 @@ impl Source {
                     "crate" => whole.clear(),
                     "super" => drop(whole.pop()),
                     "self" => {}
+                    _ if name.starts_with("twinboard_") => whole.clear(),
                     _ => whole.push(name.to_owned()),
                 }
             }
@@ -346,13 +357,13 @@ fn sources() -> Vec<Source> {
                 folders.push(path);
             } else if path.extension().is_some_and(|end| end == "rs") {
                 let text = std::fs::read_to_string(&path).expect("a source is text");
-                let path = path.strip_prefix(root().join("src")).expect("below src").to_owned();
-                found.push(Source { path, text });
+                let file = path.strip_prefix(root().join("src")).expect("below src");
+                found.push(Source::new(file, text));
             }
         }
     }
     assert!(found.len() > 10, "the sources were not found");
-    found.sort_by(|one, other| one.path.cmp(&other.path));
+    found.sort_by(|one, other| one.file.cmp(&other.file));
     found
 }
 
@@ -361,7 +372,7 @@ fn check(rule: &str, find: impl Fn(&Source, &mut dyn FnMut(usize, String))) {
     let mut failures = String::new();
     for source in sources() {
         find(&source, &mut |line, message| {
-            writeln!(failures, "  src/{}:{line}: {message}", source.path.display())
+            writeln!(failures, "  src/{}:{line}: {message}", source.file.display())
                 .expect("writing to a string succeeds");
         });
     }
@@ -436,8 +447,7 @@ fn leaves(tree: &str) -> Vec<String> {
 
 #[test]
 fn no_module_goes_up_through_the_released_paths() {
-    let released =
-        std::fs::read_to_string(root().join("src").join(RELEASED_PATHS)).expect("a file");
+    let released = std::fs::read_to_string(root().join(RELEASED_PATHS)).expect("a file");
     let modules =
         released.lines().filter_map(|line| line.strip_prefix("pub mod ")?.split(' ').next());
     let names: Vec<_> = modules.chain(["Folder", "CheckedScenario", "PartialScenario"]).collect();
@@ -497,7 +507,7 @@ fn the_imports_of_the_broker_form_no_circle() {
 
 #[test]
 fn the_files_that_comments_name_exist() {
-    let all: Vec<_> = sources().into_iter().map(|source| source.path).collect();
+    let all: Vec<_> = sources().into_iter().map(|source| source.file).collect();
     let missing_in = |text: &str| -> Vec<String> {
         let names = text
             .split('`')
@@ -524,7 +534,7 @@ fn the_files_that_comments_name_exist() {
 fn no_folder_has_too_many_files() {
     let mut counts: BTreeMap<PathBuf, usize> = BTreeMap::new();
     for source in sources().iter().filter(|source| !source.is_tests()) {
-        *counts.entry(source.path.with_file_name("")).or_default() += 1;
+        *counts.entry(source.file.with_file_name("")).or_default() += 1;
     }
     counts.retain(|_, count| *count > MAX_FILES);
     assert!(counts.is_empty(), "Give these files folders by subject: {counts:?}");
@@ -638,7 +648,7 @@ fn the_repository_root_has_only_known_entries() {
 
 #[test]
 fn the_checks_read_imports_and_tests_correctly() {
-    let source = |path: &str, text: &str| Source { path: path.into(), text: text.to_owned() };
+    let source = |path: &str, text: &str| Source::new(path.as_ref(), text.to_owned());
     assert_eq!(imports("use crate::mqtt::Topic;"), ["mqtt"]);
     assert_eq!(imports("use crate::files::edit::Template;"), ["files/edit"]);
     assert_eq!(imports("use crate::{broker, mqtt::QoS};"), ["broker", "mqtt"]);
@@ -651,7 +661,7 @@ fn the_checks_read_imports_and_tests_correctly() {
     assert_eq!(tested.lines().count(), 2);
     let outside = source("a.rs", "code\n#[cfg(test)]\nmod tests;\ncode\n");
     assert_eq!(outside.lines().count(), 4);
-    assert_eq!(source("program/driver/mod.rs", "").module(), "program/driver");
+    assert_eq!(source("messaging/program/driver/mod.rs", "").module(), "program/driver");
     assert!(!may_use(&source("program/card1.rs", ""), "tokio"));
     assert!(!may_use(&source("conf/folder.rs", ""), "tokio"));
 }

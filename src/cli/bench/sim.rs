@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 use anyhow::anyhow;
 use clap::Args;
 use indicatif::HumanCount;
+use twinboard_messaging::program::SensorName;
 
 use crate::bench::process_usage;
 use crate::bench::results::to_f64;
 use crate::cli::open;
 use crate::cli::process::output::outln;
 use crate::files::discover::Choices;
-use crate::program::SensorName;
 use crate::run::explore::search::{Options, Search};
 use crate::system::{Command, NodeName, System};
 use crate::world::sim::World;

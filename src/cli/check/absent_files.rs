@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_messaging::text::{counted, visible};
+
 use super::read::Checked;
 use crate::compat::markers::is_about_unreadable;
 use crate::lint::{Finding, Fix, Severity};
 use crate::report::findings::Entry;
-use crate::text::{counted, visible};
 
 pub(super) struct AbsentFiles {
     /// It stands for all of them, at the first of their lines.

@@ -14,6 +14,7 @@
 use std::collections::BTreeSet;
 
 use annotate_snippets::{AnnotationKind, Level, Origin, Renderer, Snippet};
+use twinboard_messaging::text::{SCREEN_LINE, brief, counted, listed, shortened, visible, wrapped};
 
 use super::absent_files::AbsentFiles;
 use super::read::Checked;
@@ -26,7 +27,6 @@ use crate::lint::losses::Losses;
 use crate::lint::{self, Advised, Finding, Fix, Harm, Node, Said, Severity};
 use crate::report::findings::{self, Entry, Family, Likeness};
 use crate::report::{losses, ports};
-use crate::text::{SCREEN_LINE, brief, counted, listed, shortened, visible, wrapped};
 
 // The findings of a `Family` are printed as one entry, with one fix for all of them.
 const OPEN_LISTENERS: Family = Family {

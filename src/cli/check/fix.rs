@@ -7,6 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use twinboard_messaging::text::{brief, counted, listed, visible};
+
 use super::read::{Checked, Place, Text};
 use super::{Check, patch};
 use crate::cli::process::output::{self, errln, outln};
@@ -15,7 +17,6 @@ use crate::files::folder::transaction::{self, Contents, Protection, Transaction,
 use crate::lint::losses::Losses;
 use crate::lint::safety::{self, Decision, Risk};
 use crate::lint::{Edit, Fix, System};
-use crate::text::{brief, counted, listed, visible};
 
 /// How often the files are checked and changed at most.
 const MAX_ROUNDS: usize = 30;

@@ -13,6 +13,8 @@ mod review;
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
+use twinboard_messaging::mqtt::Topic;
+use twinboard_messaging::text::visible;
 
 use self::read::Checked;
 use self::review::Review;
@@ -22,9 +24,7 @@ use crate::files::folder::transaction::Contents;
 use crate::lint::{
     self, Advised, AllowComments, CHECKS, Depth, Finding, Fix, Said, Severity, System,
 };
-use crate::mqtt::Topic;
 use crate::report;
-use crate::text::visible;
 
 /// Find problems in config files and scenarios before you run them.
 #[derive(Debug, Args)]

@@ -9,7 +9,10 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::broker::transport::Certificate;
+use twinboard_messaging::broker::transport::Certificate;
+use twinboard_messaging::net::tls;
+use twinboard_messaging::program::command;
+
 use crate::cli::open;
 use crate::conf::advice::allow::{AllowedLine, allowed_lines};
 use crate::conf::builtin;
@@ -24,8 +27,6 @@ use crate::files::folder::home::has_secrets;
 use crate::files::folder::transaction::{Contents, real};
 use crate::files::folder::{Folder, is_scenario};
 use crate::lint::{self, Finding, Said, System};
-use crate::net::tls;
-use crate::program::command;
 
 /// Everything that `check` has read.
 #[derive(Default)]

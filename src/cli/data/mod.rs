@@ -22,6 +22,7 @@ use std::path::{Path, PathBuf};
 use anyhow::anyhow;
 use sha2::{Digest, Sha256};
 use time::OffsetDateTime;
+use twinboard_messaging::text::hex;
 
 use self::owner::{Owner, Record};
 use crate::compat;
@@ -30,7 +31,6 @@ use crate::conf::paths::name;
 use crate::files::folder::Folder;
 use crate::files::folder::transaction::real;
 use crate::files::save::draft::Draft;
-use crate::text::hex;
 use crate::world::live::data::{
     Data, DataError, error, exact_time, free_name, last_change, move_folder, subfolders,
 };

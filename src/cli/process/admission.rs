@@ -5,8 +5,9 @@
 //! port 1883 (MQTT without TLS, for the network) accepts only clients with a password
 //! ```
 
+use twinboard_messaging::broker::transport::Protocol;
+
 use super::log::Log;
-use crate::broker::transport::Protocol;
 use crate::conf::mosquitto::Config;
 use crate::conf::mosquitto::log::LogType;
 use crate::conf::reach::{Login, Reach};

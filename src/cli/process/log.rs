@@ -11,14 +11,14 @@ use std::net::SocketAddr;
 use anyhow::Context;
 use time::format_description::parse_strftime_owned;
 use time::{OffsetDateTime, UtcOffset};
+use twinboard_messaging::broker::Event;
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::mqtt::ClientId;
+use twinboard_messaging::text::{visible, visible_lines};
 
 use super::output::{self, errln};
-use crate::broker::Event;
-use crate::broker::event::DropReason;
 use crate::conf::mosquitto::LogOptions;
 use crate::conf::mosquitto::log::{Destination, LogType};
-use crate::mqtt::ClientId;
-use crate::text::{visible, visible_lines};
 
 /// Writes the log lines of the enabled types to all destinations.
 pub(crate) struct Log {
@@ -190,8 +190,9 @@ fn log_type(event: &Event) -> LogType {
 mod tests {
     use std::path::PathBuf;
 
+    use twinboard_messaging::mqtt::{Filter, QoS, Topic};
+
     use super::*;
-    use crate::mqtt::{Filter, QoS, Topic};
 
     /// Options for a file in this folder, and the file.
     fn log_to(folder: &tempfile::TempDir, types: &[LogType]) -> (LogOptions, PathBuf) {

@@ -14,16 +14,16 @@ use std::io::{self, ErrorKind, Stderr, Stdout, Write};
 use clap::error::ContextValue;
 use tracing_subscriber::field::MakeExt;
 use tracing_subscriber::fmt::format::{FormatFields, debug_fn};
+use twinboard_messaging::text::{brief, visible, visible_lines};
 
 use crate::conf::{ConfError, Mistake};
 use crate::run::spec::RunSpecError;
-use crate::text::{brief, visible, visible_lines};
 
 /// Prints exactly one line to standard output. The arguments are those of `println!`.
 macro_rules! outln {
     () => { outln!("") };
     ($($format:tt)+) => {
-        $crate::cli::process::output::out_lines($crate::text::visible(format_args!($($format)+)) + "\n")
+        $crate::cli::process::output::out_lines(twinboard_messaging::text::visible(format_args!($($format)+)) + "\n")
     };
 }
 
@@ -31,7 +31,7 @@ macro_rules! outln {
 macro_rules! errln {
     () => { errln!("") };
     ($($format:tt)+) => {
-        $crate::cli::process::output::err_lines($crate::text::visible(format_args!($($format)+)) + "\n")
+        $crate::cli::process::output::err_lines(twinboard_messaging::text::visible(format_args!($($format)+)) + "\n")
     };
 }
 
@@ -181,7 +181,7 @@ pub(crate) fn wrapped(text: &str, width: Option<usize>) -> String {
             line.rfind("  ").map(|at| at + 2).filter(|at| (indent + 1..=width / 2).contains(at));
         let (start, words) = line.split_at(column.unwrap_or(indent));
         let hanging = column.unwrap_or(indent + 2);
-        let parts = crate::text::wrapped(words, width.saturating_sub(hanging));
+        let parts = twinboard_messaging::text::wrapped(words, width.saturating_sub(hanging));
         format!("{start}{}\n", parts.join(&format!("\n{:hanging$}", "")))
     });
     lines.collect()

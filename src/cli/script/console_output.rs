@@ -6,7 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::text::{counted, visible};
+use twinboard_messaging::text::{counted, visible};
+
 use crate::verdict::journey::HopState;
 use crate::world::Snapshot;
 use crate::world::console::Printed;

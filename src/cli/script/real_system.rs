@@ -7,13 +7,14 @@
 
 use std::fmt::Display;
 
+use twinboard_messaging::text::{brief, counted, joined, listed};
+
 use crate::conf::Engine;
 use crate::files::folder::Folder;
 use crate::files::localize::cause;
 use crate::lint::{self, losses::Losses};
 use crate::report::{ExpectationReport, Report};
 use crate::system::System;
-use crate::text::{brief, counted, joined, listed};
 
 /// The last line names so many brokers, and counts the others.
 const MAX_NAMES: usize = 3;

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use indicatif::ProgressBar;
+use twinboard_messaging::text::brief;
 
 use super::console_output::ConsoleOutput;
 use crate::cli::process::output::errln;
@@ -15,7 +16,6 @@ use crate::report::{ExpectationReport, Report, StepReport, Supplement, VerdictRe
 use crate::run::explore::Attempt;
 use crate::run::player::{Progress, ScriptPlayer, ScriptTarget};
 use crate::system::{HostName, System};
-use crate::text::brief;
 use crate::world::reading::conduct::Standing;
 use crate::world::snapshot::{NodeView, RunState, Snapshot};
 

@@ -8,16 +8,16 @@ use std::{io, thread};
 
 use anyhow::Context;
 use crossbeam_channel::{Receiver, bounded};
+use twinboard_messaging::cable::fault;
+use twinboard_messaging::text::{brief, visible};
 
 use super::live_target::LiveTarget;
 use super::script_run::ScriptRun;
-use crate::cable::fault;
 use crate::cli::help;
 use crate::cli::process::output::errln;
 use crate::conf::scenario;
 use crate::files::folder::CheckedScenario;
 use crate::run::player::Progress;
-use crate::text::{brief, visible};
 use crate::world::Snapshot;
 use crate::world::snapshot::{CableState, CableView, NodeView, RunState};
 
@@ -205,9 +205,10 @@ fn cable_lines(cable: &CableView) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::cable::fault::Hold;
+    use twinboard_messaging::cable::{Direction, Fault};
+
     use super::*;
-    use crate::cable::fault::Hold;
-    use crate::cable::{Direction, Fault};
     use crate::files::folder::Folder;
     use crate::system::{CableName, DiskFault, HostName};
     use crate::trace::Endpoint;
@@ -228,7 +229,10 @@ mod tests {
         }
         assert!(count > 12, "{count}");
         let page = include_str!("../../../assets/manual/scenario.md");
-        for word in crate::conf::scenario::STEP_ACTIONS.iter().chain(crate::cable::fault::NAMES) {
+        for word in crate::conf::scenario::STEP_ACTIONS
+            .iter()
+            .chain(twinboard_messaging::cable::fault::NAMES)
+        {
             assert!(HELP.contains(word) && page.contains(word), "{word}");
         }
     }

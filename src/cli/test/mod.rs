@@ -17,6 +17,8 @@ use anyhow::{Context, anyhow, bail};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{ArgGroup, Args};
 use crossbeam_channel::bounded;
+use twinboard_messaging::mqtt::{Message, QoS, Topic};
+use twinboard_messaging::net::{self, BindError};
 
 use time::UtcOffset;
 
@@ -30,8 +32,6 @@ use super::script::report_args::{Format, ReportArgs};
 use super::script::script_run::{ScriptRun, print_output};
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::files::folder::Folder;
-use crate::mqtt::{Message, QoS, Topic};
-use crate::net::{self, BindError};
 use crate::report::{self, Report, trials};
 use crate::run::player::{ScriptTarget, WaitFor};
 use crate::run::trials::{Next, PROGRAM, Plan, Subject, TestRuling, Tester, Trial, Who};

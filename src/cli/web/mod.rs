@@ -36,6 +36,8 @@ use flate2::{Compression, Crc};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use qrcode::QrCode;
 use qrcode::render::unicode;
+use twinboard_messaging::net;
+use twinboard_messaging::text::visible;
 
 use super::open;
 use super::process::output::{self, outln};
@@ -43,11 +45,9 @@ use crate::conf::builtin;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::files::discover::Choices;
 use crate::files::folder::Folder;
-use crate::net;
 use crate::report::html::{escape, handout};
 use crate::run::lesson;
 use crate::run::spec::RunSpec;
-use crate::text::visible;
 
 const INDEX: &str = "index.html";
 

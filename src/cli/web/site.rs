@@ -11,13 +11,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
+use twinboard_messaging::text::visible;
 
 use super::{FILES, gzip, handout_in, read, url_fragment, with_data};
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::files::folder::Folder;
 use crate::report::html::escape;
-use crate::text::visible;
 
 /// The compressed WebAssembly program, which the page unpacks itself, because a plain server
 /// compresses nothing. Some servers would unpack a file that ends with `.gz`.

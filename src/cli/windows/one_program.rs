@@ -78,7 +78,7 @@ fn with_window(args: &Windows, name: &NodeName, offset: UtcOffset) -> anyhow::Re
 fn without_window(args: &Windows, name: &NodeName, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     let (system, data) = open_system(args, name)?;
     let (.., program) = system.programs().next().context("the program is missing")?;
-    let address = crate::text::joined(system.remote_targets(program), "or");
+    let address = twinboard_messaging::text::joined(system.remote_targets(program), "or");
     let changed = Box::new(|| {});
     let reads_input = !is_in_background();
     let start = Start { args, system, data, offset, changed, reads_input, memory: Memory::Present };

@@ -13,14 +13,14 @@ use std::time::Duration;
 
 use anyhow::Context;
 use crossbeam_channel::{Receiver, Sender, after, never, select, unbounded};
+use twinboard_messaging::program::sensors::Sensor;
+use twinboard_messaging::program::sensors::lines::SensorLines;
+use twinboard_messaging::program::{self, SensorName};
+use twinboard_messaging::text::joined;
 
 use crate::cli::process::output::{self, errln};
 use crate::cli::script::step_input::read_lines;
-use crate::program::sensors::Sensor;
-use crate::program::sensors::lines::SensorLines;
-use crate::program::{self, SensorName};
 use crate::system::{Action, Command, NodeName};
-use crate::text::joined;
 use crate::trace::{Entry, EntryHandler, Event};
 use crate::world::request::Request;
 

@@ -1,9 +1,10 @@
 //! The log of a program without a window: the state of its connection, and which of its states can
 //! be trusted. Each has a line when it changes.
 
-use crate::program::sensor::Liveness;
-use crate::program::{ConnectionState, ProgramState, SensorState};
-use crate::text::visible;
+use twinboard_messaging::program::sensor::Liveness;
+use twinboard_messaging::program::{ConnectionState, ProgramState, SensorState};
+use twinboard_messaging::text::visible;
+
 use crate::world::snapshot::{ProgramView, Snapshot};
 
 pub(super) struct StatusLog {

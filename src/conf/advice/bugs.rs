@@ -4,8 +4,9 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 
+use twinboard_messaging::broker::BridgeSettings;
+
 use super::inflight::NO_LIMIT;
-use crate::broker::BridgeSettings;
 use crate::conf::site::Image;
 
 pub(crate) struct Bug<C = ()> {

@@ -6,10 +6,11 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_messaging::broker::{BridgeSettings, Settings};
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{Direction, Filter, QoS};
+
 use super::bugs::Cure;
-use crate::broker::{BridgeSettings, Settings};
-use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{Direction, Filter, QoS};
 
 pub(crate) const NO_LIMIT: Cure = Cure {
     option: "max_inflight_messages",

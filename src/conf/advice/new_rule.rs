@@ -1,11 +1,12 @@
 //! Proposes the `topic` line that a bridge lacks, for `check --topic` and for the Lab. The caller
 //! knows the other bridges, and makes sure that the rule closes no loop.
 
+use twinboard_messaging::broker::service::Service;
+use twinboard_messaging::broker::{BridgeSettings, Settings};
+use twinboard_messaging::mqtt::{BridgeRule, BridgeRules, Direction, QoS, Topic};
+
 use super::bugs::Cure;
 use super::inflight::{Limit, NO_LIMIT};
-use crate::broker::service::Service;
-use crate::broker::{BridgeSettings, Settings};
-use crate::mqtt::{BridgeRule, BridgeRules, Direction, QoS, Topic};
 
 /// A bridge with what is known of its two brokers.
 pub(crate) struct BridgeEnds<'a> {

@@ -13,20 +13,21 @@ pub(crate) mod files;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use twinboard_messaging::broker::acl::Acl;
+use twinboard_messaging::broker::password::Users;
+use twinboard_messaging::broker::{Access, AccessRules};
+use twinboard_messaging::text::listed;
+
 use self::files::{parse_acl, parse_users};
 use super::DEFAULT_PORT;
 use super::line::Line;
 use super::listener::TcpListenerRef;
 use super::reader::ConfReader;
-use crate::broker::acl::Acl;
-use crate::broker::password::Users;
-use crate::broker::{Access, AccessRules};
 use crate::compat::markers::unreadable;
 use crate::conf::advice::allow::allowed_lines;
 use crate::conf::characters::first_odd;
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::site::Image;
-use crate::text::listed;
 
 /// How many users a message names.
 const MAX_NAMES: usize = 8;
@@ -430,12 +431,13 @@ impl AccessSection<'_> {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::broker::acl::Action;
+    use twinboard_messaging::mqtt::{ClientId, Topic};
+
     use super::*;
-    use crate::broker::acl::Action;
     use crate::conf::engine::Engine;
     use crate::conf::mosquitto::OtherFiles;
     use crate::conf::mosquitto::{Config, read_with};
-    use crate::mqtt::{ClientId, Topic};
 
     const HASH: &str = "$7$101$M8a+R6Ba63xhHPcY$4OeBtmMf/Dh9hS7SIGFKaJERsgIDM+PGw+tXdHhWdOlnpTDPNgF0\
                         XM0j2+plKD2RZ37ovHpR3+VHR0Vny4uBMg==";

@@ -4,8 +4,9 @@
 //! - [`parse`] is strict, and serves the options that only Twinboard has.
 //! - [`of_bridge`] reads an `address` line as mosquitto does, and warns of surprises.
 
+use twinboard_messaging::broker::Address;
+
 use super::value::{Remarks, loose_number, parse_in_range};
-use crate::broker::Address;
 use crate::conf::characters::first_odd;
 use crate::conf::error::Mistake;
 

@@ -9,18 +9,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use twinboard_messaging::broker::BridgeSettings;
+use twinboard_messaging::broker::settings::{Restart, StartType};
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{BridgeRule, BridgeRules, ClientId, Direction, QoS, Topic};
+
 use super::line::Line;
 use super::reader::{ConfReader, not_for_mosquitto};
 use super::transport::TransportOptions;
 use super::value::{Remarks, extra_word_remark, loose_number};
 use super::{address, is_bridge_option, topic};
-use crate::broker::BridgeSettings;
-use crate::broker::settings::{Restart, StartType};
 use crate::conf::advice::correction::Correction;
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::mosquitto::line_numbers::{BridgeLineNumbers, RuleLine};
-use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{BridgeRule, BridgeRules, ClientId, Direction, QoS, Topic};
 
 /// A CONNACK of MQTT 3.1 has no session present flag. [MQTT 3.1, section 3.2]
 const V31_NOTE: &str = "MQTT 3.1 does not say whether the remote broker kept the bridge's session: \

@@ -1,4 +1,4 @@
-//! Parses the config options of a broker that is a node of a [cluster](crate::broker::cluster).
+//! Parses the config options of a broker that is a node of a [cluster](twinboard_messaging::broker::cluster).
 //! Mosquitto does not know these options.
 //!
 //! ```text
@@ -10,11 +10,12 @@
 //!
 //! The other nodes connect to the first `listener` of the file.
 
+use twinboard_messaging::broker::{Address, Cluster};
+
 use super::line::Line;
 use super::listener::port_and_address;
 use super::reader::{ConfReader, not_for_mosquitto};
 use super::{Listener, address};
-use crate::broker::{Address, Cluster};
 use crate::conf::error::Mistake;
 
 /// The port on which nodes find each other.

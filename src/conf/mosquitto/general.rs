@@ -5,11 +5,12 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use twinboard_messaging::broker::Limits;
+
 use super::line::Line;
 use super::log;
 use super::reader::ConfReader;
 use super::value::{Remarks, extra_word_remark, first_digits, loose_number};
-use crate::broker::Limits;
 use crate::conf::error::{Mistake, MistakeKind};
 
 /// With a `memory_limit` below this number of bytes, mosquitto does not start.
@@ -75,10 +76,10 @@ impl super::Config {
     pub(crate) fn set_mosquitto_2_0(&mut self) {
         let limits = &mut self.settings.limits;
         let given = &self.lines.options;
-        limits.mosquitto_version = crate::broker::MosquittoVersion::V2_0;
+        limits.mosquitto_version = twinboard_messaging::broker::MosquittoVersion::V2_0;
         limits.allow_duplicate_messages &= given.contains_key("allow_duplicate_messages");
         if !given.contains_key("max_packet_size") {
-            limits.max_packet_size = crate::mqtt::codec::MAX_PACKET_SIZE;
+            limits.max_packet_size = twinboard_messaging::mqtt::codec::MAX_PACKET_SIZE;
         }
     }
 }

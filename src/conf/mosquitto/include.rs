@@ -290,7 +290,7 @@ mod tests {
 
     /// The result with the path of the folder removed.
     fn load(folder: &tempfile::TempDir) -> Result<Config, String> {
-        let path = crate::text::with_slashes(folder.path());
+        let path = twinboard_messaging::text::with_slashes(folder.path());
         let main = folder.path().join("main.conf");
         let text = std::fs::read_to_string(&main).expect("a file").replace("DIR", &path);
         std::fs::write(&main, text).expect("a file");

@@ -9,18 +9,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU16;
 use std::sync::Arc;
 
+use twinboard_messaging::broker::transport::Protocol;
+use twinboard_messaging::broker::{Limits, Settings};
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{QoS, Topic};
+
 use super::Listener;
 use super::address::{DEFAULT_PORT, TLS_PORT, is_host};
 use super::line::Line;
 use super::reader::ConfReader;
 use super::transport::{self, TransportOptions};
 use super::value::{Remarks, extra_word_remark, parse_in_range};
-use crate::broker::transport::Protocol;
-use crate::broker::{Limits, Settings};
 use crate::conf::engine::Engine;
 use crate::conf::error::{Mistake, MistakeKind};
-use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{QoS, Topic};
 
 /// With one of these options, other brokers connect to this one.
 const PARTNER_OPTIONS: [&str; 6] = [

@@ -67,15 +67,16 @@ pub(crate) use service::{BECAUSE, HOST};
 pub(crate) use topic::{comment, with_qos};
 pub(crate) use transport::ADD_TLS;
 
+use twinboard_messaging::broker::transport::{BridgeTls, ListenerTls};
+use twinboard_messaging::broker::{Address, Settings, Transport};
+use twinboard_messaging::mqtt::BridgeRule;
+use twinboard_messaging::text::with_slashes;
+
 use super::engine::Engine;
 use super::error::{ConfError, Mistake};
 use super::site::{Image, Site, Source};
 use super::{cluster_toml, text_file};
-use crate::broker::transport::{BridgeTls, ListenerTls};
-use crate::broker::{Address, Settings, Transport};
 use crate::compat::markers::unreadable;
-use crate::mqtt::BridgeRule;
-use crate::text::with_slashes;
 
 const SYS_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -88,7 +89,7 @@ pub struct Listener {
     pub bind_address: Option<String>,
     /// Counted from 1.
     pub line: usize,
-    /// With `protocol text`, it has [`Protocol::Mqtt`](crate::broker::transport::Protocol::Mqtt):
+    /// With `protocol text`, it has [`Protocol::Mqtt`](twinboard_messaging::broker::transport::Protocol::Mqtt):
     /// the lines become MQTT.
     pub transport: Transport,
 }

@@ -72,7 +72,7 @@ impl Config {
             return;
         };
         self.settings.persistence = true;
-        self.settings.autosave = crate::broker::settings::Autosave::default();
+        self.settings.autosave = twinboard_messaging::broker::settings::Autosave::default();
         self.persistence_location = self.persistence_location.take().or(folder);
     }
 
@@ -100,7 +100,11 @@ impl Config {
         let why = self.unenforced_security()?;
         let mut is_moved = false;
         for listener in &mut self.listeners {
-            if listener.bind_address.as_deref().is_some_and(crate::broker::is_loopback) {
+            if listener
+                .bind_address
+                .as_deref()
+                .is_some_and(twinboard_messaging::broker::is_loopback)
+            {
                 continue;
             }
             let is_ipv6 = listener.bind_address.as_ref().is_some_and(|host| host.contains(':'));

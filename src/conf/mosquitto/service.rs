@@ -13,12 +13,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use twinboard_messaging::broker::service::{self, AsService};
+use twinboard_messaging::mqtt::ClientId;
+
 use super::line::Line;
 use super::reader::{ConfReader, not_for_mosquitto};
-use crate::broker::service::{self, AsService};
 use crate::conf::error::Mistake;
 use crate::conf::nearest::nearest;
-use crate::mqtt::ClientId;
 
 /// Stands for the name of this machine.
 pub(crate) const HOST: &str = "%h";

@@ -1,4 +1,4 @@
-//! Parses the config options of a [broker on two machines](crate::standby). Mosquitto does not know
+//! Parses the config options of a [broker on two machines](twinboard_messaging::standby). Mosquitto does not know
 //! these options.
 //!
 //! ```text
@@ -9,10 +9,11 @@
 //! hold_text_clients true|false  whether text clients can connect to a standby, and wait for its takeover
 //! ```
 
+use twinboard_messaging::broker::Standby;
+
 use super::address;
 use super::line::Line;
 use super::reader::{ConfReader, not_for_mosquitto};
-use crate::broker::Standby;
 use crate::conf::advice::correction::Correction;
 use crate::conf::error::Mistake;
 

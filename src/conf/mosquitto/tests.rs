@@ -6,18 +6,18 @@
 use std::time::Duration;
 
 use proptest::prelude::*;
-
-use super::log::{Destination, LogType};
-use super::*;
-use crate::broker::settings::{Restart, StartType};
-use crate::broker::transport::{
+use twinboard_messaging::broker::settings::{Restart, StartType};
+use twinboard_messaging::broker::transport::{
     Authorities, BridgeTls, Certificate, ClientCertificates, ListenerTls, Protocol, TlsVersion,
     UserInCertificate,
 };
-use crate::broker::{Address, BridgeSettings, Limits};
+use twinboard_messaging::broker::{Address, BridgeSettings, Limits};
+use twinboard_messaging::mqtt::QoS;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+
+use super::log::{Destination, LogType};
+use super::*;
 use crate::conf::MistakeKind;
-use crate::mqtt::QoS;
-use crate::mqtt::packet::ProtocolLevel;
 
 /// Reads a text for an engine, the broker that is to run it. `Native` is Twinboard's own.
 fn read_for(engine: &Engine, file: &str, text: &str, host: &str) -> (Config, Vec<Mistake>) {

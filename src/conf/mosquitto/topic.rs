@@ -2,11 +2,12 @@
 //! `topic pattern [[[out|in|both] qos] local-prefix remote-prefix]`. As in mosquitto, the defaults
 //! are `out` and QoS 0, and `""` stands for an empty pattern or prefix.
 
+use twinboard_messaging::mqtt::rule::RuleError;
+use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS};
+
 use super::line::Line;
 use super::value::{Remarks, extra_word_remark, loose_number, quotes_or_comment_remark};
 use crate::conf::error::{Mistake, MistakeKind};
-use crate::mqtt::rule::RuleError;
-use crate::mqtt::{BridgeRule, Direction, QoS};
 
 /// The rule of a `topic` line, and whether the line has a QoS; none if mosquitto skips it.
 /// `earlier` are the rules above it.

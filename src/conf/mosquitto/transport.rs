@@ -7,14 +7,15 @@
 
 use std::path::PathBuf;
 
-use super::line::Line;
-use super::options::{self, Section};
-use super::reader::ConfReader;
-use crate::broker::Transport;
-use crate::broker::transport::{
+use twinboard_messaging::broker::Transport;
+use twinboard_messaging::broker::transport::{
     Authorities, BridgeTls, Certificate, ClientCertificates, ListenerTls, Protocol, TlsVersion,
     UserInCertificate,
 };
+
+use super::line::Line;
+use super::options::{self, Section};
+use super::reader::ConfReader;
 use crate::conf::error::{Mistake, MistakeKind};
 
 /// How a bridge gets TLS, in every version of mosquitto.

@@ -173,7 +173,7 @@ impl fmt::Display for Kind {
             Self::LooseNumber => write!(f, "a number"),
             Self::Word => write!(f, "one word"),
             Self::Choice(words) | Self::WholeChoice(words) => {
-                f.write_str(&crate::text::joined(words, "or"))
+                f.write_str(&twinboard_messaging::text::joined(words, "or"))
             }
             Self::Text | Self::Anything => write!(f, "a text"),
             Self::ShortText => write!(f, "a text of up to {SHORT_TEXT} bytes"),

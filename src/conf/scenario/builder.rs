@@ -54,7 +54,7 @@ impl NewBoard {
 }
 
 impl NewProgram {
-    pub(crate) fn new(name: &str, kind: &'static crate::program::Kind) -> Self {
+    pub(crate) fn new(name: &str, kind: &'static twinboard_messaging::program::Kind) -> Self {
         Self { name: name.to_owned(), kind: kind.name, ..Self::default() }
     }
 }

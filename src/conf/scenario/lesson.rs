@@ -14,12 +14,12 @@ use std::ops::Range;
 use std::time::Duration;
 
 use serde::Deserialize;
+use twinboard_messaging::mqtt::{Filter, PacketKind};
 
 use super::read::ScenarioReader;
 use super::{Expectation, PrivateStep, Scenario, Step, StepAction};
 use crate::conf::engine::Engine;
 use crate::conf::error::ConfError;
-use crate::mqtt::{Filter, PacketKind};
 
 /// The name of the file.
 pub const LESSON_FILE: &str = "lesson.md";

@@ -25,11 +25,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use twinboard_messaging::broker::Address;
+use twinboard_messaging::program::{Link, SensorName, Setup};
 
 use super::engine::Engine;
 use super::error::ConfError;
-use crate::broker::Address;
-use crate::program::{Link, SensorName, Setup};
 
 pub(crate) use self::private_step::PrivateStep;
 #[cfg(feature = "live")]

@@ -7,9 +7,9 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use twinboard_messaging::program::console::{self, Line};
 
 use super::read::ScenarioReader;
-use crate::program::console::{self, Line};
 
 /// In a file, the key of a variant is its name in snake case. A console line can contain a
 /// password, which `Display` and `Debug` leave out.

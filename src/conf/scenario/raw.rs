@@ -7,16 +7,16 @@ use serde::de::Error as _;
 use serde::ser::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use toml::{Spanned, Value};
+use twinboard_messaging::cable::fault::Hold;
+use twinboard_messaging::cable::{CableCommand, Direction, Fault};
+use twinboard_messaging::mqtt::{Message, QoS, Topic};
+use twinboard_messaging::program::keys::{parse_qos, parse_seconds};
 
 use super::step::StepAction;
 use super::{Balancer, ExploreLimits};
-use crate::cable::fault::Hold;
-use crate::cable::{CableCommand, Direction, Fault};
-use crate::mqtt::{Message, QoS, Topic};
-use crate::program::keys::{parse_qos, parse_seconds};
 
 /// The keys and values of a program, a step or an expectation.
-pub(super) use crate::program::keys::Entries;
+pub(super) use twinboard_messaging::program::keys::Entries;
 
 /// Splits a spanned value into the byte offset at which it begins, and the value itself.
 pub(super) fn located<T>(spanned: Spanned<T>) -> (usize, T) {
@@ -224,7 +224,7 @@ pub(super) fn seconds(time: Duration) -> Value {
 /// Reads what a sensor shows: `ok`, `ko`, `unknown`, or a value.
 pub(super) fn read_shown<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
     let value = serde_json::Value::deserialize(deserializer)?;
-    let text = crate::program::sensor::plain_text(&value);
+    let text = twinboard_messaging::program::sensor::plain_text(&value);
     let word = text.to_lowercase();
     Ok(if ["ok", "ko", "unknown"].contains(&word.as_str()) { word } else { text })
 }

@@ -10,20 +10,20 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use toml::{Spanned, Value};
+use twinboard_messaging::broker::Address;
+use twinboard_messaging::mqtt::Topic;
+use twinboard_messaging::program::keys::parse_seconds;
+use twinboard_messaging::program::sensors::describe_shown_on;
+use twinboard_messaging::program::{KINDS, SensorName, Setup};
 
 use super::raw::{Entries, RawBoard, RawInlineStep, RawScenario, located};
 use super::source::SourceFile;
 use super::{Balancer, Board, Scenario, Step};
-use crate::broker::Address;
 use crate::conf::engine::Engine;
 use crate::conf::error::{ConfError, Mistake};
 use crate::conf::mosquitto::parse_address;
 use crate::conf::nearest::nearest;
 use crate::conf::toml_error;
-use crate::mqtt::Topic;
-use crate::program::keys::parse_seconds;
-use crate::program::sensors::describe_shown_on;
-use crate::program::{KINDS, SensorName, Setup};
 
 /// The most boards of a scenario: a simulation of so many still ends.
 const MAX_BOARDS: usize = 5_000;
@@ -431,7 +431,7 @@ impl ScenarioReader<'_> {
         if let Some(setup) = self.programs.get(name) {
             return setup.clone();
         }
-        if crate::program::console::is_client(name) {
+        if twinboard_messaging::program::console::is_client(name) {
             return None;
         }
         let help = self.suggestion(name, self.programs.keys());

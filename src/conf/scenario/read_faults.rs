@@ -3,10 +3,10 @@
 //! because bridges are defined in the config files.
 
 use toml::Value;
+use twinboard_messaging::cable::fault::NAMES;
+use twinboard_messaging::cable::{CableCommand, FaultKind};
 
 use super::read::{ScenarioReader, suggestion};
-use crate::cable::fault::NAMES;
-use crate::cable::{CableCommand, FaultKind};
 
 impl ScenarioReader<'_> {
     /// Checks the keys of a `fault` before serde reads them, to give better messages. Returns

@@ -1,19 +1,19 @@
 //! Reads the `[[board.program]]` tables of `scenario.toml`. This file reads the keys that all
 //! programs have, and finds conflicts between programs. Each kind of program reads its own keys:
-//! see [`crate::program::kind`].
+//! see [`twinboard_messaging::program::kind`].
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use toml::Spanned;
+use twinboard_messaging::mqtt::ClientId;
+use twinboard_messaging::program::{self, KINDS, Link, Setup};
 
 use super::Program;
 use super::raw::{Entries, located};
 use super::read::{ScenarioReader, suggestion};
 use crate::conf::nearest::nearest;
-use crate::mqtt::ClientId;
-use crate::program::{self, KINDS, Link, Setup};
 
 /// How many numbers a step can publish at once.
 pub(super) const PUBLISH_COUNT: RangeInclusive<u64> = 1..=10_000;

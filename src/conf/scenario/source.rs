@@ -1,8 +1,9 @@
 //! Turns byte offsets in a scenario or a lesson into line numbers and quoted lines, for error
 //! messages. The TOML parser gives only offsets.
 
+use twinboard_messaging::text::{SCREEN_LINE, shortened};
+
 use crate::conf::error::Mistake;
-use crate::text::{SCREEN_LINE, shortened};
 
 /// A file in which the line of any position is found without reading the text again.
 pub(crate) struct SourceFile<'a> {

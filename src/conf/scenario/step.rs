@@ -6,16 +6,16 @@ use std::fmt;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use twinboard_messaging::cable;
+use twinboard_messaging::mqtt::Message;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::program::SensorName;
+use twinboard_messaging::program::console;
+use twinboard_messaging::program::sensor::plain_text;
 
 use super::read::ScenarioReader;
 use super::read_programs::PUBLISH_COUNT;
 use super::{Condition, PrivateStep, raw};
-use crate::cable;
-use crate::mqtt::Message;
-use crate::mqtt::packet::ProtocolLevel;
-use crate::program::SensorName;
-use crate::program::console;
-use crate::program::sensor::plain_text;
 
 macro_rules! actions {
     ($($key:literal = $example:literal $meaning:literal)*) => {

@@ -4,12 +4,12 @@
 
 use bytes::Bytes;
 use proptest::prelude::*;
+use twinboard_messaging::cable::fault::{Bandwidth, Delay, Fault};
+use twinboard_messaging::cable::{CableCommand, fault};
+use twinboard_messaging::mqtt::{Message, QoS, Topic};
+use twinboard_messaging::random::Random;
 
 use super::*;
-use crate::cable::fault::{Bandwidth, Delay, Fault};
-use crate::cable::{CableCommand, fault};
-use crate::mqtt::{Message, QoS, Topic};
-use crate::random::Random;
 
 /// `c1` has the sensors 1 to 3, `c2` has 4 to 6, and `all` displays them. `n` is a counter, and `t`
 /// is its tally. The text has 11 lines, so an added `[[step]]` is line 12.

@@ -13,11 +13,11 @@ use rumqttd::protocol::v4::V4;
 use rumqttd::protocol::{
     Error, LastWillProperties, Packet, Protocol, PubAck, PubAckReason, PublishProperties,
 };
+use twinboard_messaging::mqtt::packet::{self, ProtocolLevel};
+use twinboard_messaging::mqtt::{QoS, codec};
 
 use super::AckOrder;
 use super::bridge_qos::BridgeQos;
-use crate::mqtt::packet::{self, ProtocolLevel};
-use crate::mqtt::{QoS, codec};
 
 const RETAIN: &str = "retain";
 const FROM_BRIDGE: &str = "bridge";

@@ -9,8 +9,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rumqttd::protocol::{self, SubAck, Subscribe, SubscribeReasonCode};
-
-use crate::mqtt::{Filter, QoS, Topic};
+use twinboard_messaging::mqtt::{Filter, QoS, Topic};
 
 /// Each connection has a copy of this, and all copies share their `sessions`.
 #[derive(Debug, Clone, Default)]

@@ -25,9 +25,9 @@ use bytes::{Bytes, BytesMut};
 use rumqttd::protocol::{
     ConnectReturnCode, Error, Packet, PingReq, Protocol, PubComp, PubCompReason, QoS,
 };
+use twinboard_messaging::mqtt::codec;
 
 use crate::conf::rumqttd::{Refusal, check_client_id, check_subscription, check_topic};
-use crate::mqtt::codec;
 
 /// A protocol with these checks. rumqttd makes a copy for each connection.
 #[derive(Debug, Clone, Default)]

@@ -9,13 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use twinboard_messaging::broker::is_loopback;
+
 use super::container::{note_commands, set_command, set_image, startup};
 use super::dockerfile::Build;
 use super::tree::Tree;
 use super::understood::{self, Knowledge};
 use super::variables::Variables;
 use super::yaml::{self, YamlValue};
-use crate::broker::is_loopback;
 use crate::compat::markers::unreadable;
 use crate::conf::advice::allow::{AllowedLine, allowed_lines};
 use crate::conf::error::{Mistake, MistakeKind};

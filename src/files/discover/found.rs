@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use twinboard_messaging::broker::Address;
+
 use super::candidates;
 use super::paths::Paths;
-use crate::broker::Address;
 use crate::conf::advice::correction::Correction;
 use crate::conf::advice::version_2_0::{self, IMAGE_OF_2_1};
 use crate::conf::error::{Mistake, MistakeKind};

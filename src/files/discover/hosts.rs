@@ -10,8 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
+use twinboard_messaging::broker::{Address, service};
+
 use super::Found;
-use crate::broker::{Address, service};
 use crate::conf::mosquitto;
 use crate::conf::paths::{name, parent};
 use crate::conf::remote::{self, Reachable};

@@ -39,16 +39,17 @@ use std::sync::Arc;
 
 pub(crate) use self::found::Found;
 pub use self::hosts::{KnownAddress, UnclearAddress};
+use twinboard_messaging::broker::Address;
+use twinboard_messaging::text::with_slashes;
+
 use self::names::{plain, unique};
 use self::search::Search;
 use self::tree::{Objection, Tree};
-use crate::broker::Address;
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::paths::{name as file_name, parent};
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::scenario::read::suggestion;
 use crate::conf::site::{Lead, Source};
-use crate::text::with_slashes;
 
 /// A list in a message has at most so many parts.
 const MAX_LISTED: usize = 6;
@@ -270,7 +271,7 @@ impl Project {
                 "{} is used instead of {}: choose with `--variant {}`.",
                 files[0],
                 listed(files[1..].iter().cloned()),
-                crate::text::shell_word(&files[1])
+                twinboard_messaging::text::shell_word(&files[1])
             ));
         }
         lines.extend(self.guesses());
@@ -332,7 +333,7 @@ fn no_broker_in(folder: &str, left_out: Vec<String>) -> Mistake {
 
 /// Joins parts as `a, b, c`. Of a long list, it gives the beginning and the number of the others.
 pub(crate) fn listed(parts: impl IntoIterator<Item = String>) -> String {
-    crate::text::listed(parts, MAX_LISTED)
+    twinboard_messaging::text::listed(parts, MAX_LISTED)
 }
 
 /// The index of the broker with this name, or old name, in any letter case.

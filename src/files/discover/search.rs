@@ -8,6 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use twinboard_messaging::text::with_slashes;
+
 use super::candidates;
 use super::compose::CONF;
 use super::dockerfile;
@@ -21,7 +23,6 @@ use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::paths::{name, parent};
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::site::{Container, Effect, Image, Mount, Published, Source, Unfollowed};
-use crate::text::with_slashes;
 
 /// In so many folders above the opened one, compose files are looked for.
 const LEVELS_UP: usize = 3;

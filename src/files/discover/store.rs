@@ -7,6 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use twinboard_messaging::text::with_slashes;
+
 use super::Found;
 use super::compose::DATA;
 use super::names::unique;
@@ -19,7 +21,6 @@ use crate::conf::paths::{clean, name, parent};
 use crate::conf::site::{
     Image, Location, Mount, PACKAGE_LOCATION, Source, Store, StoreFault, StoreRival,
 };
-use crate::text::with_slashes;
 
 /// In mosquitto's image, the user `mosquitto` may write only below these folders, and to volumes.
 const WRITABLE: [&str; 2] = ["/mosquitto", "/tmp"];

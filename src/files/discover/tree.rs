@@ -7,9 +7,10 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use twinboard_messaging::text::with_slashes;
+
 use crate::conf::mosquitto::{Disk, OtherFiles};
 use crate::conf::paths::{clean, name, parent};
-use crate::text::with_slashes;
 
 /// The most files and folders that a search looks at.
 const MAX_ENTRIES: usize = 100_000;

@@ -6,9 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_messaging::broker::Address;
+
 use super::Found;
 use super::candidates::{family, names_a_variant};
-use crate::broker::Address;
 use crate::conf::paths::{name, parent};
 use crate::conf::site::Lead;
 

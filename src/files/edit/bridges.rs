@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::broker::{BridgeSettings, Transport};
+use twinboard_messaging::broker::{BridgeSettings, Transport};
+use twinboard_messaging::mqtt::{BridgeRule, Direction, Filter, TopicSet};
+
 use crate::conf::mosquitto::{self, Config, Document, Entry, HOST, rule_line, topic_value};
 use crate::conf::scenario::{SCENARIO_FILE, Scenario};
 use crate::files::folder::Folder;
-use crate::mqtt::{BridgeRule, Direction, Filter, TopicSet};
 
 /// The config file that defines a bridge.
 struct BridgeFile {

@@ -10,10 +10,10 @@ use std::collections::{BTreeSet, VecDeque};
 use toml_edit::{
     Array, ArrayOfTables, DocumentMut, InlineTable, Item, Table, TableLike, Value, value,
 };
+use twinboard_messaging::mqtt::{BridgeRules, Direction, Topic};
 
 use super::tables::{find_board, plain, programs, text};
 use crate::files::folder::Folder;
-use crate::mqtt::{BridgeRules, Direction, Topic};
 
 /// This comment stands above a generated display.
 const MARK: &str = "# Twinboard writes this program anew, as long as this line is above it.";

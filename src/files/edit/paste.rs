@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use toml_edit::{DocumentMut, Item, Value, visit_mut::VisitMut};
+use twinboard_messaging::broker::Address;
 
 use super::tables::{section_of, set, text};
-use crate::broker::Address;
 use crate::conf::mosquitto::{Config, DEFAULT_PORT, Document, Edit, Entry, HOST, bridge_address};
 use crate::conf::paths::is_conf;
 use crate::conf::scenario::SCENARIO_FILE;

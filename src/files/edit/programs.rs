@@ -1,11 +1,11 @@
 //! Changes single keys of a program in `scenario.toml`, for the editor in the window.
 
 use toml_edit::{DocumentMut, Item, Value};
+use twinboard_messaging::program::command::COMMAND;
+use twinboard_messaging::program::{self, sensors};
 
 use super::tables::{find_program, set};
 use crate::files::folder::Folder;
-use crate::program::command::COMMAND;
-use crate::program::{self, sensors};
 
 impl Folder {
     /// The keys of all programs, as they are written. Empty if the file has a mistake.

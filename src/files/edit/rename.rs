@@ -6,12 +6,12 @@
 
 use toml_edit::visit_mut::{VisitMut, visit_table_like_mut};
 use toml_edit::{Item, TableLike};
+use twinboard_messaging::mqtt::{BridgeRule, Topic};
 
 use super::sensors::SensorText;
 use super::tables::{plain, set, text};
 use crate::conf::scenario::Board;
 use crate::files::folder::Folder;
-use crate::mqtt::{BridgeRule, Topic};
 
 impl Folder {
     /// Changes a sensor as [`Folder::change_sensor`] does, and updates all references to its name.

@@ -4,10 +4,11 @@
 //!
 //! Each test starts from a built-in system.
 
+use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS};
+use twinboard_messaging::program::Setup;
+
 use super::*;
 use crate::conf::builtin;
-use crate::mqtt::{BridgeRule, Direction, QoS};
-use crate::program::Setup;
 
 fn rule(pattern: &str, direction: Direction, qos: QoS) -> BridgeRule {
     BridgeRule::new(pattern, direction, qos, "", "").expect("a rule")

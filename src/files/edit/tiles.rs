@@ -4,14 +4,14 @@
 //! `AM2301.Temperature` on `tele/plug/SENSOR` becomes a tile called `Temperature`.
 
 use toml_edit::{Array, DocumentMut, InlineTable, Item, Table};
+use twinboard_messaging::mqtt::Topic;
+use twinboard_messaging::program::Setup;
+use twinboard_messaging::program::sensors::{self, DISPLAY, SENSORS};
+use twinboard_messaging::text::{shortened, visible};
 
 use super::displays::is_generated;
 use super::tables::{add_program, find_program, push, set, text};
 use crate::files::folder::Folder;
-use crate::mqtt::Topic;
-use crate::program::Setup;
-use crate::program::sensors::{self, DISPLAY, SENSORS};
-use crate::text::{shortened, visible};
 
 /// The most characters of a tile's name.
 const MAX_NAME: usize = 40;

@@ -17,12 +17,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use twinboard_messaging::text::with_slashes;
+
 use self::home::Home;
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::{LESSON_FILE, language_of};
 use crate::files::discover::{Project, UnclearAddress};
 use crate::files::localize;
-use crate::text::with_slashes;
 
 pub use self::open::{CheckedScenario, PartialScenario};
 pub(crate) use self::read::draft_time;

@@ -5,8 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use twinboard_messaging::broker::Address;
+
 use super::Folder;
-use crate::broker::Address;
 use crate::conf::ConfText;
 use crate::conf::engine::{Engine, EngineOverride};
 use crate::conf::error::{ConfError, Mistake};

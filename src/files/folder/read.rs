@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use twinboard_messaging::text::with_slashes;
+
 use super::home::{HOME_FILE, Home};
 use super::{Folder, staged, transaction};
 use crate::compat::markers::unreadable;
@@ -22,7 +24,6 @@ use crate::conf::text_file;
 use crate::files::discover::tree::Tree;
 use crate::files::discover::{Choices, KnownAddress, Project};
 use crate::files::localize::{Localized, with_scenario};
-use crate::text::with_slashes;
 
 /// The path of a draft's folder ends with this text, followed by the date and the time.
 pub const DRAFT: &str = "unsaved/system";

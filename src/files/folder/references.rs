@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_messaging::broker::Address;
+
 use super::Folder;
 use super::open::CheckedScenario;
-use crate::broker::Address;
 use crate::conf::error::{ConfError, Mistake};
 use crate::conf::mosquitto::Config;
 use crate::conf::scenario::read::{MAX_SUGGESTIONS, suggestion};

@@ -10,8 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha512};
-
-use crate::broker::password::PasswordHash;
+use twinboard_messaging::broker::password::PasswordHash;
 
 /// In a path, this placeholder stands for the name of the board whose machine gets the file.
 pub(crate) const BOARD: &str = "{board}";

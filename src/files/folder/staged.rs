@@ -51,7 +51,7 @@ pub(super) fn write(file: &Path, bytes: &[u8], mode: Mode) -> io::Result<()> {
         tracing::debug!(%error, "the file is new, or is going to be overwritten in place");
     }
     new.write_all(bytes)?;
-    crate::os::fsync::sync_all(&new)
+    twinboard_messaging::os::fsync::sync_all(&new)
 }
 
 /// Gives a file its staged text. A rename does that in one step, but it cannot keep all that
@@ -74,7 +74,7 @@ pub(super) fn overwrite(file: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut open = File::options().write(true).open(file)?;
     open.write_all(bytes)?;
     open.set_len(bytes.len() as u64)?;
-    crate::os::fsync::sync_all(&open)
+    twinboard_messaging::os::fsync::sync_all(&open)
 }
 
 /// Removes the staged text of a file, if there is one.

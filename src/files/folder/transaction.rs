@@ -16,13 +16,13 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use sha2::{Digest, Sha256};
+use twinboard_messaging::text::hex;
 
 use super::draft_time;
 use super::home::{MACHINES, has_secrets};
 use super::staged::{self, Mode};
 use crate::conf::paths::{name, parent};
 use crate::conf::text_file;
-use crate::text::hex;
 
 /// A JSON object: the paths of the files, each with the digest of its old bytes, or null if the
 /// file is new.

@@ -7,10 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use similar::{Algorithm, capture_diff_slices};
+use twinboard_messaging::broker::Address;
 
 use super::conf_copy::LEFT_OUT;
 use super::originals::{Original, Place};
-use crate::broker::Address;
 use crate::conf::mosquitto::{Document, Line, bridge_address, is_bridge_option, is_own_option};
 
 /// What a file for mosquitto has in place of `protocol text`.
@@ -370,7 +370,8 @@ mod tests {
         "connection two\naddress two.invalid:8883\ntopic b out 1\n\nbridge_capath /usr\n";
 
     fn folder() -> Folder {
-        let users = format!("ann:{}\n", crate::broker::password::PasswordHash::quick(b"x"));
+        let users =
+            format!("ann:{}\n", twinboard_messaging::broker::password::PasswordHash::quick(b"x"));
         let files = [("m.conf".to_owned(), [START, ONE, TWO].concat()), ("pw".to_owned(), users)];
         Folder::from_files("site", &files.into(), &[]).expect("a broker")
     }

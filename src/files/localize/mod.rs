@@ -22,10 +22,12 @@ use toml_edit::{DocumentMut, Item};
 
 use self::conf_copy::ConfCopy;
 pub(crate) use self::conf_copy::free_port;
+use twinboard_messaging::broker::settings::StartType;
+use twinboard_messaging::broker::{Address, service};
+use twinboard_messaging::text::counted;
+
 use self::originals::Originals;
 use self::probes::Probes;
-use crate::broker::settings::StartType;
-use crate::broker::{Address, service};
 use crate::conf::Mistake;
 use crate::conf::error::MistakeKind;
 use crate::conf::mosquitto::Config;
@@ -36,7 +38,6 @@ use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::scenario::builder::{NewBoard, ScenarioBuilder};
 use crate::files::discover::names::{plain, unique};
 use crate::files::discover::{Project, listed};
-use crate::text::counted;
 
 /// The last sentence of the description.
 const ABOUT: &str = "Twinboard runs copies of your config files. No bridge connects to another \
@@ -339,13 +340,14 @@ fn description(
         lines.push("No test message can be sent: the ACL lets no user publish.".to_owned());
     }
     lines.push(ABOUT.to_owned());
-    lines.iter().map(crate::text::brief).collect::<Vec<_>>().join("\n")
+    lines.iter().map(twinboard_messaging::text::brief).collect::<Vec<_>>().join("\n")
 }
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::broker::password::PasswordHash;
+
     use super::*;
-    use crate::broker::password::PasswordHash;
     use crate::files::discover::UnclearAddress;
     use crate::files::folder::{CheckedScenario, Folder};
     use std::path::Path;

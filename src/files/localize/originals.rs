@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use twinboard_messaging::broker::Address;
+use twinboard_messaging::text::with_slashes;
 
 use super::conf_copy::ConfCopy;
-use crate::broker::Address;
 use crate::conf::mosquitto::{Document, OtherFiles};
 use crate::conf::paths::{name, parent};
 use crate::conf::site::Source;
 use crate::files::discover::{Found, Project};
-use crate::text::with_slashes;
 
 /// The index of one of [`Original::files`], and the number of a line in it. Line 0 is its top.
 pub(super) type Place = (usize, usize);

@@ -10,16 +10,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use twinboard_messaging::broker::acl::{Acl, Action, Permission, Rule};
+use twinboard_messaging::broker::password::PasswordHash;
+use twinboard_messaging::mqtt::{ClientId, Direction, Filter, QoS, Topic, TopicSet};
+use twinboard_messaging::program::count::{COUNTER, TALLY};
+
 use super::conf_copy::ConfCopy;
-use crate::broker::acl::{Acl, Action, Permission, Rule};
-use crate::broker::password::PasswordHash;
 use crate::conf::mosquitto::Config;
 use crate::conf::mosquitto::access::files::acl_text;
 use crate::conf::scenario::builder::NewProgram;
 use crate::conf::scenario::{Condition, Counts, StepAction};
 use crate::files::discover::names::plain_letters;
-use crate::mqtt::{ClientId, Direction, Filter, QoS, Topic, TopicSet};
-use crate::program::count::{COUNTER, TALLY};
 
 const MAX_PROBES: usize = 12;
 /// So many rules of an access list are looked at for a topic.

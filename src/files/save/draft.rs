@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use twinboard_messaging::text::{joined, visible};
 
 use super::origin::{Origin, Texts};
 use super::summary;
@@ -17,7 +18,6 @@ use crate::conf::text_file;
 use crate::files::folder::home::{HOME_FILE, ORIGIN_FILE};
 use crate::files::folder::transaction::real;
 use crate::files::folder::{Folder, transaction};
-use crate::text::{joined, visible};
 
 #[derive(Debug, Clone)]
 pub(crate) struct Draft {

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use similar::{Algorithm, DiffTag, capture_diff_slices};
 use toml::{Table, Value};
+use twinboard_messaging::program::command::COMMAND;
+use twinboard_messaging::text::{counted, joined, shortened, visible};
 
 use super::origin::Texts;
 use crate::conf::mosquitto::replace_secrets;
 use crate::conf::paths::is_conf;
 use crate::conf::scenario::SCENARIO_FILE;
-use crate::program::command::COMMAND;
-use crate::text::{counted, joined, shortened, visible};
 
 /// So many edits are named, and so many characters of a line.
 const MAX_EDITS: usize = 2;

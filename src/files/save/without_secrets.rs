@@ -12,8 +12,9 @@
 use std::collections::BTreeMap;
 
 use toml::{Table, Value};
+use twinboard_messaging::broker::password::PasswordHash;
+use twinboard_messaging::program::{console, passwords};
 
-use crate::broker::password::PasswordHash;
 use crate::conf::mosquitto::include::{self, ScenarioFiles};
 use crate::conf::mosquitto::{Line, OtherFiles, replace_secrets};
 use crate::conf::paths::is_conf;
@@ -21,7 +22,6 @@ use crate::conf::scenario::SCENARIO_FILE;
 use crate::files::folder::Folder;
 use crate::files::folder::home::has_secrets;
 use crate::files::localize::conf_copy::LEFT_OUT;
-use crate::program::{console, passwords};
 
 impl Folder {
     /// The scenario without secrets, and without the path of its folder.
@@ -180,9 +180,11 @@ fn rehash_passwords(text: &str, secrets: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::broker::password::tests::RIGHT;
 
-    /// `RIGHT` is the hash of `right`.
+    /// The password `right`, by `mosquitto_passwd` 2.0.
+    const RIGHT: &str = "$7$101$M8a+R6Ba63xhHPcY$4OeBtmMf/Dh9hS7SIGFKaJERsgIDM+PGw+tXdH\
+                         hWdOlnpTDPNgF0XM0j2+plKD2RZ37ovHpR3+VHR0Vny4uBMg==";
+
     #[test]
     fn the_same_passwords_are_right() {
         let bridge = |name: &str, password: &str| {

@@ -10,6 +10,7 @@ use std::time::Duration;
 use crossbeam_channel::{Receiver, Sender};
 use eframe::{AppCreator, CreationContext, Frame, Storage};
 use egui::{Context, ThemePreference, Ui, ViewportBuilder, ViewportId, Visuals};
+use twinboard_messaging::program::kind::Window;
 
 use super::App;
 use super::feed::Feed;
@@ -19,7 +20,6 @@ use crate::conf::scenario::lesson::Lesson;
 use crate::gui::editor::DataKeeper;
 use crate::gui::style::theme;
 use crate::gui::{Choice, Scenarios, Source, THEME, icon};
-use crate::program::kind::Window;
 use crate::system::NodeName;
 use crate::world::Snapshot;
 use crate::world::request::Request;

@@ -2,8 +2,8 @@
 //! bridge, and R restarts a part.
 
 use egui::{Event, Key, Ui};
+use twinboard_messaging::cable::CableCommand;
 
-use crate::cable::CableCommand;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::widgets::dialog;
 use crate::system::{Action, BridgeName, CableName, Command, NodeName};

@@ -5,10 +5,10 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use egui::{RichText, Role, Sense, Stroke, Ui, WidgetInfo, pos2, vec2};
+use twinboard_messaging::program::count::longest_gap;
 
 use crate::gui::context::clock::Clock;
 use crate::gui::style::theme;
-use crate::program::count::longest_gap;
 
 const HEIGHT: f32 = 54.0;
 

@@ -2,12 +2,12 @@
 //! tells whether the count is normal, pending or bad.
 
 use egui::{Align2, FontId, Stroke, StrokeKind, Ui, Vec2, vec2};
+use twinboard_messaging::program::Level;
+use twinboard_messaging::program::state::{Count, group_digits};
 
 use crate::gui::style::tokens::{bold_family, radius, space};
 use crate::gui::style::{text, theme};
 use crate::gui::widgets::controls::name_painted;
-use crate::program::Level;
-use crate::program::state::{Count, group_digits};
 
 /// Shows a number above its caption, `size` points large.
 pub(super) fn show(ui: &mut Ui, count: &Count, size: Vec2) {

@@ -3,6 +3,9 @@
 
 use egui::{Grid, Label, RichText, ScrollArea, Ui, vec2};
 use lucide_icons::Icon;
+use twinboard_messaging::program::Level;
+use twinboard_messaging::program::fence::is_fence;
+use twinboard_messaging::program::state::{self, Count, Shown};
 
 use super::program_window::{self, ProgramWindow};
 use super::{number_chart, number_tile};
@@ -12,9 +15,6 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::program::Level;
-use crate::program::fence::is_fence;
-use crate::program::state::{self, Count, Shown};
 use crate::system::Command;
 
 /// The least width of a number with its caption, in points.

@@ -9,6 +9,8 @@ use std::time::Duration;
 use egui::text::LayoutJob;
 use egui::{Align2, Label, Rect, Ui, pos2, vec2};
 use lucide_icons::Icon;
+use twinboard_messaging::program::{ConnectionState, SensorState};
+use twinboard_messaging::text::counted;
 
 use super::sensor;
 use crate::gui::context::outbox::Outbox;
@@ -21,9 +23,7 @@ use crate::gui::texts::event_text::{self, Level};
 use crate::gui::texts::names;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::controls;
-use crate::program::{ConnectionState, SensorState};
 use crate::system::{Action, Command, HostName, NodeName};
-use crate::text::counted;
 use crate::world::snapshot::{HostView, ProgramView, RunState};
 
 /// All that a program's window may know.
@@ -256,7 +256,7 @@ pub(super) fn notes(window: &ProgramWindow<'_>) -> Vec<(String, Level)> {
     let state = &window.program.state;
     let mut notes = Vec::new();
     if let Some(cause) = window.cx.takeovers(window.program) {
-        let id = crate::text::visible(cause.session.client.as_str());
+        let id = twinboard_messaging::text::visible(cause.session.client.as_str());
         notes.push((format!("The client id {id} may be in use elsewhere"), Level::Warn));
     }
     if let ConnectionState::Offline { reason, .. } = &state.connection {

@@ -14,6 +14,8 @@ use egui::{
     Align2, Color32, CursorIcon, FontId, Id, Painter, Pos2, Rect, Response, Role, Sense, Ui,
     WidgetInfo, pos2, vec2,
 };
+use twinboard_messaging::program::sensor::{Kept, Liveness, StateMessage};
+use twinboard_messaging::program::{Origin, SensorState};
 
 use lucide_icons::Icon;
 
@@ -24,8 +26,6 @@ use crate::gui::style::tokens::{ON_STATE, Sizes, bold_family, radius, space};
 use crate::gui::style::{text, theme};
 use crate::gui::texts::names;
 use crate::gui::widgets::symbol;
-use crate::program::sensor::{Kept, Liveness, StateMessage};
-use crate::program::{Origin, SensorState};
 
 /// How far a button stands out, in points.
 const LIFT: f32 = 3.0;

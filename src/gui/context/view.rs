@@ -8,9 +8,10 @@ use std::ops::Deref;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
+use twinboard_messaging::program::{SensorName, SensorState};
+
 use super::clock::Clock;
 use super::truth::Accuracies;
-use crate::program::{SensorName, SensorState};
 use crate::system::NodeName;
 use crate::trace::Entry;
 use crate::trace::names;

@@ -88,7 +88,11 @@ fn label(folder: &Folder, time: &str) -> String {
 /// The label of a draft that knows its origin, so that the drafts of one system differ.
 pub(crate) fn label_with_edits(draft: &crate::files::save::draft::Draft, time: &str) -> String {
     let system = draft.origin.path().map_or(draft.origin.name.as_str(), crate::conf::paths::name);
-    format!("Unsaved, from {time}: {} ({})", crate::text::visible(system), draft.summary())
+    format!(
+        "Unsaved, from {time}: {} ({})",
+        twinboard_messaging::text::visible(system),
+        draft.summary()
+    )
 }
 
 fn now() -> String {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use crossbeam_channel::Receiver;
 use egui::{Align2, ColorImage, Rect, Ui, vec2};
 use lucide_icons::Icon;
+use twinboard_messaging::text::joined;
 
 use super::download;
 use crate::gui::context::outbox::Outbox;
@@ -18,7 +19,6 @@ use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::job::{self, Job};
 use crate::gui::widgets::{IN_BROWSER, controls, dialog};
 use crate::report::export;
-use crate::text::joined;
 use crate::world::Snapshot;
 
 /// The dialog has faded after this time, so that it is not in the picture; in seconds.

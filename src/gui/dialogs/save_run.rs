@@ -80,7 +80,7 @@ impl SaveRun {
             Some(Ok(path)) => {
                 let text = format!(
                     "Saved. To replay it: twinboard replay {}",
-                    crate::text::path_argument(path)
+                    twinboard_messaging::text::path_argument(path)
                 );
                 ui.add(Label::new(RichText::new(text).color(palette.good)).wrap());
             }

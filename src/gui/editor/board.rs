@@ -3,6 +3,7 @@
 
 use egui::{CollapsingHeader, Key, Role, Ui, WidgetInfo};
 use lucide_icons::Icon;
+use twinboard_messaging::program::command;
 
 use super::{Files, program};
 use crate::files::edit::{SensorId, SensorText};
@@ -13,7 +14,6 @@ use crate::gui::style::tokens::space;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::controls;
-use crate::program::command;
 use crate::system::{BridgeName, HostName};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;

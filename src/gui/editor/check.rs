@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use egui::Ui;
+use twinboard_messaging::mqtt::Topic;
 
 use super::{Editor, effects};
 use crate::gui::context::outbox::Outbox;
 use crate::gui::widgets::dialog;
 use crate::gui::widgets::findings::{self, show_findings};
 use crate::gui::widgets::job::{self, Job};
-use crate::mqtt::Topic;
 use crate::system::System;
 
 /// How long after the last keystroke the system is built and simulated, in seconds. Building it may

@@ -2,6 +2,7 @@
 //! forward each topic, and which messages a failure would lose. `reading` computes both.
 
 use egui::{Grid, Label, RichText, TextStyle, Ui};
+use twinboard_messaging::mqtt::Topic;
 
 use super::reading::Loss;
 use crate::gui::style::theme;
@@ -10,7 +11,6 @@ use crate::gui::texts::names;
 use crate::gui::texts::part_text;
 use crate::gui::widgets::{controls, dialog};
 use crate::lint::Route;
-use crate::mqtt::Topic;
 use crate::system::System;
 
 /// Shows a row for each board that a message reaches, and a field for a topic of the user's choice.

@@ -6,6 +6,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use twinboard_messaging::text::joined;
+
 use super::Suggestion;
 use super::draft_writer::DraftWriter;
 use super::keeper::DataKeeper;
@@ -20,7 +22,6 @@ use crate::lint;
 use crate::run::spec::RunSpec;
 use crate::system::sensor_keys::SensorKeys;
 use crate::system::{Command, System};
-use crate::text::joined;
 use crate::world::request::{LiveRequest, NextState, StateSwap};
 
 /// How many changes can be undone.

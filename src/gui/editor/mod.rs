@@ -49,6 +49,9 @@ use self::reading::{BridgeIndex, Reading};
 pub(crate) use self::saving::SaveAction;
 use self::saving::Saving;
 pub(crate) use self::suggestion::Suggestion;
+use twinboard_messaging::mqtt::BridgeRule;
+use twinboard_messaging::text::counted;
+
 use super::context::outbox::Outbox;
 use super::map::Selection;
 use super::widgets::job::Job;
@@ -57,9 +60,7 @@ use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::files::edit::NewTile;
 use crate::files::folder::Folder;
 use crate::files::save::draft::{Draft, Status};
-use crate::mqtt::BridgeRule;
 use crate::system::{BridgeName, HostName, System};
-use crate::text::counted;
 use crate::world::Snapshot;
 
 /// How many frames scroll to a bridge: in the first one, the text may not have its final width.

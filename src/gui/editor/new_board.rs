@@ -2,10 +2,10 @@
 
 use egui::{Key, Ui, ViewportCommand};
 use lucide_icons::Icon;
+use twinboard_messaging::broker::service;
 
 use super::Files;
 use super::Suggestion;
-use crate::broker::service;
 use crate::files::edit::Template;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::widgets::button::{self, Button};

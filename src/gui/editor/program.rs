@@ -4,14 +4,14 @@
 
 use egui::Ui;
 use toml::{Table, Value};
+use twinboard_messaging::mqtt::Filter;
+use twinboard_messaging::mqtt::topic::TopicError;
+use twinboard_messaging::program::{self, command};
 
 use super::bridge::typed;
 use crate::gui::style::theme;
 use crate::gui::texts::names;
 use crate::gui::widgets::button;
-use crate::mqtt::Filter;
-use crate::mqtt::topic::TopicError;
-use crate::program::{self, command};
 
 /// The kind of control that edits a key.
 #[derive(Clone, Copy)]

@@ -3,6 +3,8 @@
 //! in the background after a pause: it adds the linter's findings, where each topic is forwarded,
 //! and what each failure would lose.
 
+use twinboard_messaging::mqtt::Topic;
+
 use crate::conf::ConfError;
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::experiment::{Failure, Outcome};
@@ -10,7 +12,6 @@ use crate::files::folder::Folder;
 use crate::gui::editor::Source;
 use crate::lint::losses::{Losses, Row};
 use crate::lint::{self, Finding, Route};
-use crate::mqtt::Topic;
 use crate::run::slices::end_slice;
 use crate::system::BridgeName;
 

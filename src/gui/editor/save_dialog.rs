@@ -4,6 +4,7 @@
 
 use egui::{Key, Label, Ui};
 use lucide_icons::Icon;
+use twinboard_messaging::text::counted;
 
 use super::save_check::{self, Checked};
 use crate::files::discover::listed;
@@ -16,7 +17,6 @@ use crate::gui::widgets::findings::{fix_button, show_findings};
 use crate::gui::widgets::job::{self, Job};
 use crate::gui::widgets::{IN_BROWSER, controls, dialog};
 use crate::lint::Severity;
-use crate::text::counted;
 
 /// The user's answers so far.
 #[derive(Debug)]

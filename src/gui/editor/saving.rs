@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use egui::{Label, Ui};
 use lucide_icons::Icon;
+use twinboard_messaging::text::{path_argument, shell_word};
 
 use super::files::{Files, Message};
 use super::save_dialog::Dialog;
@@ -21,7 +22,6 @@ use crate::gui::context::outbox::Outbox;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::typed_path;
 use crate::gui::widgets::{IN_BROWSER, dialog};
-use crate::text::{path_argument, shell_word};
 use crate::world::request::LiveRequest;
 
 /// What was last saved and where, and the dialog or question that is open.

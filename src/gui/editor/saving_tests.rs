@@ -7,6 +7,8 @@
 
 use std::path::{Path, PathBuf};
 
+use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS};
+
 use super::*;
 use crate::conf::builtin;
 use crate::files::edit::{SensorText, Template};
@@ -14,7 +16,6 @@ use crate::files::folder::security::Tls;
 use crate::files::folder::{DRAFT, Folder};
 use crate::files::save::in_place;
 use crate::gui::context::outbox::Outbox;
-use crate::mqtt::{BridgeRule, Direction, QoS};
 
 /// The user's `mosquitto.conf`. Its comment, line ends, TLS and passwords must survive a save.
 const MAIN: &str = "# Mine\r\nlistener 8883 10.0.0.7\r\ncertfile /etc/a.crt\r\n\
@@ -532,7 +533,7 @@ fn a_sensor_with_other_values_does_not_show_its_old_one() {
         let snapshot =
             lab.execute(crate::system::Command::ChangeSystem(system, files.into())).snapshot();
         let shown = snapshot.programs().flat_map(|(_, program)| program.state.sensors());
-        let shown: Vec<_> = shown.map(crate::program::SensorState::words).collect();
+        let shown: Vec<_> = shown.map(twinboard_messaging::program::SensorState::words).collect();
         assert!(
             shown.len() == 2 && shown.iter().all(|value| possible.contains(value)),
             "{values}: {shown:?}"

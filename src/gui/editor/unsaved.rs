@@ -4,12 +4,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use twinboard_messaging::text::joined;
+
 use super::files::{Files, Message};
 use super::keeper::DataKeeper;
 use crate::files::folder::transaction::real;
 use crate::files::save::draft::{Draft, Status};
 use crate::gui::context::outbox::Outbox;
-use crate::text::joined;
 use crate::world::request::{NextState, StateSwap};
 
 const CONTINUED: &str = "Continued the unsaved work";

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use egui::Ui;
 use lucide_icons::Icon;
+use twinboard_messaging::text::counted;
 
 use super::FrameContext;
 use super::account;
@@ -23,7 +24,6 @@ use crate::run::script::{Script, ScriptAction, timeout_in_titles};
 use crate::system::Command;
 use crate::system::command::to_command;
 use crate::system::run_control::{RunControl, Speed};
-use crate::text::counted;
 use crate::verdict::account::Outcome;
 use crate::world::Snapshot;
 use crate::world::condition::holds;

@@ -4,6 +4,8 @@
 
 use std::path::Path;
 
+use twinboard_messaging::text::{joined, visible};
+
 use super::notice::Notice;
 use super::notice_line::Action;
 use super::tabs::Tab;
@@ -15,7 +17,6 @@ use crate::gui::editor::keeper::{DataKeeper, FoundDraft, NotStarted};
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::Button;
 use crate::system::Command;
-use crate::text::{joined, visible};
 use crate::world::Snapshot;
 use crate::world::stored_data::{StartNote, Unassigned};
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use egui::Ui;
 use lucide_icons::Icon;
+use twinboard_messaging::program::Origin;
 
 use super::notice::Notice;
 use super::notice_line::Action;
@@ -17,7 +18,6 @@ use crate::gui::style::text;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::scene_text;
 use crate::gui::widgets::button::Button;
-use crate::program::Origin;
 use crate::run::story::{Fate, Subject, Tone};
 use crate::system::{CableName, NodeName};
 use crate::trace::names;
@@ -236,7 +236,7 @@ fn loop_callout(snapshot: &Snapshot) -> Option<Callout> {
     let also = if others.is_empty() {
         String::new()
     } else {
-        format!(" Also cut for a loop: {}.", crate::text::listed(others, 3))
+        format!(" Also cut for a loop: {}.", twinboard_messaging::text::listed(others, 3))
     };
     let text = format!(
         "The rules lead the message back to a broker that has already had it, and that broker treats it as a \

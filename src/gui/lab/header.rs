@@ -3,6 +3,7 @@
 
 use egui::{Align2, Id, Rect, ThemePreference, Ui, vec2};
 use lucide_icons::Icon;
+use twinboard_messaging::text::{shortened, visible};
 
 use super::notice_line::Action;
 use super::regions::paint_bar;
@@ -14,7 +15,6 @@ use crate::gui::style::tokens::{NARROW, space};
 use crate::gui::style::{text, theme};
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::{IN_BROWSER, controls};
-use crate::text::{shortened, visible};
 use crate::world::Snapshot;
 
 /// The room that the verdict needs at most, in points. The buttons lose their words before they come nearer.

@@ -3,17 +3,17 @@
 //! followed: to cause a message, and to cut and mend a bridge, or to switch off a primary.
 
 use lucide_icons::Icon;
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::program::Origin;
 
 use super::demo::can_play;
 use super::notice::Notice;
 use super::notice_line::Action;
-use crate::cable::CableCommand;
 use crate::gui::style::text::capitalized;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
 use crate::gui::{map, parts};
-use crate::program::Origin;
 use crate::trace::Event;
 use crate::world::Snapshot;
 use crate::world::snapshot::{CableState, ProgramView};

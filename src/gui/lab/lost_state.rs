@@ -4,15 +4,16 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use twinboard_messaging::program::SensorName;
+use twinboard_messaging::program::sensor::list;
+use twinboard_messaging::text::{capitalized, counted, visible};
+
 use super::notice::Notice;
 use super::notice_line::Action;
 use crate::gui::context::view::ViewContext;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::program::SensorName;
-use crate::program::sensor::list;
 use crate::system::{NodeName, System, Target};
-use crate::text::{capitalized, counted, visible};
 use crate::world::reading::lost_states::{LossReason, LostState};
 
 /// More sensors than these are counted, not named.

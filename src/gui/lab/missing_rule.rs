@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_messaging::text::{joined, shortened, visible};
+
 use super::notice::Notice;
 use super::notice_line::Action;
 use crate::conf::mosquitto::rule_line;
@@ -10,7 +12,6 @@ use crate::gui::context::view::ViewContext;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
-use crate::text::{joined, shortened, visible};
 
 /// The most characters of a topic or a rule in the notice.
 const MAX_CHARS: usize = 80;

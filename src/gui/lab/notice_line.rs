@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use egui::{Event, Ui};
 use lucide_icons::Icon;
+use twinboard_messaging::mqtt::BridgeRule;
 
 use super::account::{self, Dismissed};
 use super::demo::DemoAction;
@@ -29,7 +30,6 @@ use crate::gui::texts::names;
 use crate::gui::texts::restore_text::Restore;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::findings::mistake_text;
-use crate::mqtt::BridgeRule;
 use crate::run::story::Tone;
 use crate::system::{self, Command, NodeName};
 use crate::trace::Entry;

@@ -4,6 +4,7 @@
 
 use egui::Ui;
 use lucide_icons::Icon;
+use twinboard_messaging::text::capitalized;
 
 use super::FrameContext;
 use crate::gui::context::outbox::Outbox;
@@ -15,7 +16,6 @@ use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{controls, findings};
 use crate::run::trials::{Grade, Next, Plan, Subject, Tester, Trial, Who};
 
-use crate::text::capitalized;
 use crate::trace::names;
 
 /// The last test. Only one is played at a time.

@@ -2,6 +2,7 @@
 //! lesson's own solution of a goal decides which fields are offered.
 
 use egui::{Key, Ui};
+use twinboard_messaging::program::console::Line;
 
 use super::text::plain;
 use crate::conf::scenario::SCENARIO_FILE;
@@ -11,7 +12,6 @@ use crate::gui::editor::program;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::program::console::Line;
 use crate::run::lesson;
 use crate::world::Snapshot;
 

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use egui::{Align2, Rect, Response, Sense, vec2};
 use lucide_icons::Icon;
+use twinboard_messaging::text::counted;
 
 use super::canvas::{Canvas, take_top};
 use super::grid::Kind;
@@ -24,7 +25,6 @@ use crate::gui::texts::event_text::{self, Level};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 use crate::system::{Command, HostName};
-use crate::text::counted;
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 

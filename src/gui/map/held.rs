@@ -1,13 +1,14 @@
 //! Paints the packets that cables with the fault `Hold` keep back: a dot on the cable's line for
 //! the first packet of each direction. [Slow motion](crate::gui::panels::slow_motion) releases them.
 
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::Packet;
+
 use super::Request;
 use super::canvas::Canvas;
 use super::routes::Routes;
 use super::scene::DOT;
-use crate::cable::Direction;
 use crate::gui::style::theme::packet_colour;
-use crate::mqtt::Packet;
 
 /// The part of its line after which a packet waits. The card of a bridge covers the middle.
 const WAITING_PLACE: f32 = 0.25;

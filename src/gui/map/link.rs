@@ -3,6 +3,8 @@
 
 use egui::Stroke;
 use lucide_icons::Icon;
+use twinboard_messaging::mqtt::BridgeRule;
+use twinboard_messaging::text::counted;
 
 use super::board::Sources;
 use super::label::Label;
@@ -11,9 +13,7 @@ use crate::gui::parts::{self, balancer};
 use crate::gui::style::tokens::Palette;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::part_text;
-use crate::mqtt::BridgeRule;
 use crate::system::NodeName;
-use crate::text::counted;
 use crate::trace::Endpoint;
 use crate::world::Snapshot;
 use crate::world::reading::pending::Pending;

@@ -3,6 +3,7 @@
 
 use egui::{Id, Rect, Vec2};
 use lucide_icons::Icon;
+use twinboard_messaging::mqtt::{BridgeRule, Direction};
 
 use super::canvas::{Canvas, take_top};
 use super::look::{Detail, Look};
@@ -11,7 +12,6 @@ use crate::gui::style::tokens::space;
 use crate::gui::texts::part_text;
 use crate::gui::widgets::controls;
 use crate::gui::widgets::rule_switch::{self, Switch};
-use crate::mqtt::{BridgeRule, Direction};
 
 /// On a large card, the switches stand beside the topic if all of it fits there, or so many letters.
 const LETTERS_IF_LARGE: usize = 28;

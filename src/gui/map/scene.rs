@@ -2,13 +2,13 @@
 //! [`Callout`]. All other packets are painted with the same dot.
 
 use egui::{Color32, Pos2, Stroke};
+use twinboard_messaging::cable::Direction;
 
 use super::callout::Callout;
 use super::canvas::Canvas;
 use super::cards::Cards;
 use super::layout::Places;
 use super::routes::Routes;
-use crate::cable::Direction;
 use crate::gui::texts::scene_text;
 use crate::gui::widgets::symbol;
 use crate::run::story::{Place, Scene, Tone};

@@ -9,9 +9,11 @@ use std::time::Duration;
 
 use egui::{Frame, Margin, Panel, ScrollArea, Ui};
 use lucide_icons::Icon;
+use twinboard_messaging::cable::fault::CutBefore;
+use twinboard_messaging::cable::{CableCommand, Fault, FaultKind, PacketSelector};
+use twinboard_messaging::mqtt::PacketKind;
+use twinboard_messaging::text::shortened;
 
-use crate::cable::fault::CutBefore;
-use crate::cable::{CableCommand, Fault, FaultKind, PacketSelector};
 use crate::gui::context::outbox::Outbox;
 use crate::gui::style::text::times;
 use crate::gui::style::theme;
@@ -20,9 +22,7 @@ use crate::gui::texts::handshake_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 use crate::gui::widgets::handshake::HandshakeDiagram;
-use crate::mqtt::PacketKind;
 use crate::system::{CableName, Command};
-use crate::text::shortened;
 use crate::trace::{EntryLog, Event, PacketEvent};
 use crate::world::Snapshot;
 use crate::world::reading::handshake::{Handshake, HandshakeKey, Passage, Reader};

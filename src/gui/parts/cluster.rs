@@ -1,12 +1,13 @@
-//! Reads from a snapshot what each node of a [`cluster`](crate::broker::cluster) knows of the
+//! Reads from a snapshot what each node of a [`cluster`](twinboard_messaging::broker::cluster) knows of the
 //! others, and why a message has gone to one node and not to another.
 
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::{Filter, Topic};
+use twinboard_messaging::program::fence::is_fence;
+
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::mqtt::{Filter, Topic};
-use crate::program::fence::is_fence;
 use crate::system::CableName;
 use crate::system::{HostName, System};
 use crate::trace::Event;

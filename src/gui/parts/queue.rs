@@ -1,8 +1,9 @@
 //! Finds out what the brokers have queued for a program that is not running, so that the user sees
 //! what it will get at its next start.
 
+use twinboard_messaging::text::counted;
+
 use super::is_http_client;
-use crate::text::counted;
 use crate::world::Snapshot;
 use crate::world::snapshot::{BrokerView, ProgramView};
 

@@ -4,9 +4,10 @@
 //! The lab sees only whether its own programs are connected there, and the notifications about the
 //! broker's bridges. Everything else is shown as "Not known".
 
+use twinboard_messaging::mqtt::Topic;
+use twinboard_messaging::program::sensor::Liveness;
+
 use crate::gui::texts::event_text::Level;
-use crate::mqtt::Topic;
-use crate::program::sensor::Liveness;
 use crate::world::Snapshot;
 use crate::world::snapshot::{BridgeState, BridgeView, BrokerView, ProgramView, RunState};
 

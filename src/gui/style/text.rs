@@ -8,7 +8,7 @@ use egui::text::{LayoutJob, TextWrapping};
 use egui::{Align2, Color32, FontId, Galley, Painter, Pos2, Rect};
 use lucide_icons::Icon;
 
-pub(crate) use crate::text::capitalized;
+pub(crate) use twinboard_messaging::text::capitalized;
 
 /// A line of text that is cut off after `width` points. It gets its colour when it is painted.
 pub(crate) fn line(painter: &Painter, text: &str, font: FontId, width: f32) -> Arc<Galley> {

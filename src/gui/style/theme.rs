@@ -11,11 +11,11 @@ use egui::{
     Margin, Plugin, RichText, Shadow, Stroke, StrokeKind, Style, TextStyle, TextureId,
     TextureOptions, Theme, Ui, Visuals, vec2,
 };
+use twinboard_messaging::mqtt::PacketKind;
 
 use super::tokens::{
     DARK, KO, LIGHT, NARROW, OK, Palette, Sizes, UNKNOWN, bold_family, icon_family, radius, space,
 };
-use crate::mqtt::PacketKind;
 
 /// The zoom for a projector.
 const LARGE_ZOOM: f32 = 1.5;

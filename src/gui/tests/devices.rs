@@ -4,11 +4,12 @@
 //! In the system `greenhouse`, the bridge `to_greenhouse` brings the values to the display `panel`
 //! in the house.
 
+use twinboard_messaging::mqtt::Topic;
+
 use super::*;
 use crate::files::edit::NewTile;
 use crate::gui::context::truth::Accuracy;
 use crate::gui::context::view::ViewContext;
-use crate::mqtt::Topic;
 use crate::verdict::ledger::Ledger;
 use crate::world::check_programs;
 use crate::world::reading::truth::Owner;

@@ -1,9 +1,10 @@
 //! Tests the line at the bottom of the Lab: when errors, hints and confirmations come and go. Also
 //! tests the demo, which plays a system's script, and the replay of packets.
 
+use twinboard_messaging::program::SensorName;
+
 use super::*;
 use crate::conf::scenario::{Step, StepAction};
-use crate::program::SensorName;
 use crate::system::run_control::RunStatus;
 use crate::trace::{Entry, Event};
 use crate::world::snapshot::RunState;

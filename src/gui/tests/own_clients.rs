@@ -8,9 +8,9 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Instant;
 
 use tempfile::TempDir;
+use twinboard_messaging::cable::CableState;
 
 use super::*;
-use crate::cable::CableState;
 use crate::system::System;
 use crate::world::live::data::Data;
 use crate::world::live::{self, LabOptions, Options};

@@ -2,12 +2,13 @@
 //! power, and when they open and close. Most tests change a snapshot from `fixtures`, and look at
 //! the texts or at the commands that are sent.
 
+use twinboard_messaging::program::state::Line;
+use twinboard_messaging::program::{ConnectionState, IgnoredMessage, Level, SensorName};
+
 use super::*;
 use crate::gui::app::arrangement::{self, Screen};
 use crate::gui::boards::program_window::ProgramWindow;
 use crate::gui::fixtures::set_count;
-use crate::program::state::Line;
-use crate::program::{ConnectionState, IgnoredMessage, Level, SensorName};
 use crate::world::snapshot::RunState;
 
 fn window(snapshot: &Snapshot, program: &str) -> TestApp {

@@ -2,9 +2,10 @@
 //! clients. A second live world stands for the other machines.
 #![cfg(all(feature = "live", target_os = "linux"))]
 
+use twinboard_messaging::cable::CableCommand;
+
 use super::own_clients::{LiveLab, dual_board};
 use super::*;
-use crate::cable::CableCommand;
 use crate::conf::scenario::Condition;
 use crate::system::CableName;
 use crate::world::condition::holds;

@@ -1,10 +1,11 @@
 //! Tests the suggestions that the Lab makes during a demo, such as adding a second bridge or
 //! correcting a wrong state. Each suggested step must have a button, and the promised effect.
 
+use twinboard_messaging::cable::fault::Drop;
+use twinboard_messaging::cable::{Fault, PacketSelector};
+use twinboard_messaging::mqtt::PacketKind;
+
 use super::*;
-use crate::cable::fault::Drop;
-use crate::cable::{Fault, PacketSelector};
-use crate::mqtt::PacketKind;
 
 fn dual_board() -> TestApp {
     let mut app = TestApp::playing("dual-board", vec2(1028.0, 724.0));

@@ -6,11 +6,12 @@
 
 use std::net::IpAddr;
 
+use twinboard_messaging::broker::http;
+use twinboard_messaging::mqtt::{ClientId, Filter};
+use twinboard_messaging::text::{counted, visible};
+
 use super::event_text::Level;
-use crate::broker::http;
-use crate::mqtt::{ClientId, Filter};
 use crate::system::{BridgeName, CableName};
-use crate::text::{counted, visible};
 use crate::trace::Endpoint;
 use crate::verdict::ledger::SessionKey;
 use crate::verdict::{Client, Diagnosis};

@@ -3,15 +3,15 @@
 
 use egui::Color32;
 use lucide_icons::Icon;
+use twinboard_messaging::broker;
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::program::Event as ProgramEvent;
+use twinboard_messaging::program::fence::is_fence;
 
 use super::names;
-use crate::broker;
-use crate::broker::event::DropReason;
 use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::Palette;
-use crate::program::Event as ProgramEvent;
-use crate::program::fence::is_fence;
 use crate::system::System;
 use crate::trace::Entry;
 use crate::trace::Event;
@@ -198,16 +198,17 @@ pub(crate) fn icon(level: Level) -> Icon {
 mod tests {
     use std::time::Duration;
 
+    use twinboard_messaging::broker::event::{Cause, IncomingPacket, WaitReason};
+    use twinboard_messaging::broker::{ConnId, MessageId};
+    use twinboard_messaging::cable::CableCommand;
+    use twinboard_messaging::cable::Fault;
+    use twinboard_messaging::cable::fault::Delay;
+    use twinboard_messaging::mqtt::{ClientId, QoS, Topic};
+    use twinboard_messaging::program::SensorName;
+    use twinboard_messaging::program::count::{self, Anomaly, CounterRun};
+
     use super::*;
-    use crate::broker::event::{Cause, IncomingPacket, WaitReason};
-    use crate::broker::{ConnId, MessageId};
-    use crate::cable::CableCommand;
-    use crate::cable::Fault;
-    use crate::cable::fault::Delay;
     use crate::gui::fixtures;
-    use crate::mqtt::{ClientId, QoS, Topic};
-    use crate::program::SensorName;
-    use crate::program::count::{self, Anomaly, CounterRun};
     use crate::system::Action;
     use crate::system::{CableName, HostName, NodeName};
 

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_messaging::mqtt::{PacketKind, QoS};
+use twinboard_messaging::text::{capitalized, joined, listed, shortened, visible};
+
 use super::event_text::Level;
 use super::names;
-use crate::mqtt::{PacketKind, QoS};
 use crate::run::story::payload_text;
 use crate::system::System;
-use crate::text::{capitalized, joined, listed, shortened, visible};
 use crate::trace::PacketEvent;
 use crate::world::reading::handshake::{
     Explanation, Handshake, Passage, ReceiverAction, Step, Summary,

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_messaging::broker::http::bridge_topic;
+use twinboard_messaging::mqtt::{BridgeRule, Direction, Filter, QoS};
+
 use super::names;
-use crate::broker::http::bridge_topic;
 use crate::experiment::Failure;
-use crate::mqtt::{BridgeRule, Direction, Filter, QoS};
 use crate::system::System;
 use crate::world::reading::pending::Pending;
 

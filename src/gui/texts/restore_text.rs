@@ -9,12 +9,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use twinboard_messaging::broker::status::FromDisk;
+use twinboard_messaging::program::sensor::{Kept, list};
+use twinboard_messaging::program::{ConnectionState, SensorName};
+use twinboard_messaging::text::{capitalized, counted, joined};
+
 use super::names;
-use crate::broker::status::FromDisk;
-use crate::program::sensor::{Kept, list};
-use crate::program::{ConnectionState, SensorName};
 use crate::system::System;
-use crate::text::{capitalized, counted, joined};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::world::Snapshot;
 use crate::world::reading::recovery::{

@@ -4,6 +4,7 @@
 use egui::text::LayoutJob;
 use egui::{Color32, Label, TextFormat, Ui};
 use lucide_icons::Icon;
+use twinboard_messaging::text::capitalized;
 
 use super::button::Button;
 use super::controls;
@@ -12,7 +13,6 @@ use crate::gui::style::tokens::Palette;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 use crate::lint::{Finding, Severity};
-use crate::text::capitalized;
 use crate::verdict::Diagnosis;
 use crate::world::Snapshot;
 

@@ -3,11 +3,11 @@
 //! returns a [`Switch`], which the editor applies.
 
 use egui::{Align2, CursorIcon, Id, Rect, Role, Sense, Ui, WidgetInfo};
+use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS};
 
 use crate::gui::style::tokens::{Sizes, radius, space};
 use crate::gui::style::{text, theme};
 use crate::gui::texts::part_text;
-use crate::mqtt::{BridgeRule, Direction, QoS};
 
 /// What a click changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

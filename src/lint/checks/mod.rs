@@ -102,7 +102,7 @@ impl Check {
         let mut text = format!("{}: {}\n\n{}\n", self.id, self.about, self.why);
         if self.id == service::CHECK.id {
             text += "\nSources:\n";
-            for service in crate::broker::service::all() {
+            for service in twinboard_messaging::broker::service::all() {
                 text += &format!("  {}: {}\n", service.name, service.source);
             }
         }
@@ -207,7 +207,7 @@ fn lines_text(lines: &[usize]) -> String {
     match lines {
         [] => String::new(),
         [only] => format!("line {only}"),
-        _ if lines.len() > 6 => format!("lines {}", crate::text::listed(lines, 4)),
-        _ => format!("lines {}", crate::text::joined(lines, "and")),
+        _ if lines.len() > 6 => format!("lines {}", twinboard_messaging::text::listed(lines, 4)),
+        _ => format!("lines {}", twinboard_messaging::text::joined(lines, "and")),
     }
 }

@@ -7,10 +7,13 @@
 
 use std::cmp::Reverse;
 
+use twinboard_messaging::broker::settings::StartType;
+use twinboard_messaging::broker::{BridgeSettings, MosquittoVersion, Settings};
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{BridgeRule, BridgeRules, ClientId, Direction, QoS};
+
 use super::edit::Edit;
 use super::{Cost, source};
-use crate::broker::settings::StartType;
-use crate::broker::{BridgeSettings, MosquittoVersion, Settings};
 use crate::conf::advice::bugs::WIDE_WINDOW;
 use crate::conf::advice::correction::Action;
 use crate::conf::advice::inflight::{self, NO_LIMIT};
@@ -18,8 +21,6 @@ use crate::conf::mosquitto::line_numbers::RuleLine;
 use crate::conf::mosquitto::{Config, is_new_in_2_1, rule_line};
 use crate::conf::site::Source;
 use crate::lint::system::{Link, System};
-use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{BridgeRule, BridgeRules, ClientId, Direction, QoS};
 
 /// Mosquitto's default for `max_queued_messages`.
 pub(in crate::lint) const USUAL_QUEUE: usize = 1_000;

@@ -4,11 +4,12 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_messaging::text::joined;
+
 use super::source;
 use crate::conf::advice::correction::Action;
 use crate::conf::mosquitto::{self, Config, Document, Entry, Line};
 use crate::conf::site::Source;
-use crate::text::joined;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Edit {

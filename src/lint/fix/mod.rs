@@ -31,6 +31,8 @@ use std::fmt;
 pub(super) use self::change::USUAL_QUEUE;
 pub(super) use self::change::{BridgeOption, BrokerOption, Change};
 pub(crate) use self::edit::Edit;
+use twinboard_messaging::mqtt::Topic;
+
 use self::preview::NewFindings;
 use self::safety::Risk;
 use super::system::{Link, System};
@@ -38,7 +40,6 @@ use super::{Finding, Severity};
 use crate::conf::advice::correction::Action;
 use crate::conf::mosquitto::{Config, rule_line};
 use crate::conf::site::{Location, Source};
-use crate::mqtt::Topic;
 
 /// Edits that remove a finding or a loss, and what speaks against them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -4,11 +4,12 @@
 use std::cell::{Cell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_messaging::text::joined;
+
 use super::baseline::Baseline;
 use super::{Approval, Change, Fix};
 use crate::lint::system::{Link, System};
 use crate::lint::{Finding, Found, Severity, find_all};
-use crate::text::joined;
 
 /// The limit for all previews of one kind of advice, in simulated rules.
 const MAX_WORK: usize = 3_000;

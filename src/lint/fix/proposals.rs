@@ -2,8 +2,11 @@
 //! broker that saves nothing. The checks and the table of losses both ask here, so they propose the
 //! same changes. They simulate each proposal before they call it verified.
 
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{Direction, QoS};
+
 use super::{BridgeOption, BrokerOption, Change};
-use crate::broker::event::DropReason;
 use crate::conf::advice::bugs::{self, STALLED_BRIDGE};
 use crate::conf::advice::inflight::{self, brokers_to_lift};
 use crate::conf::mosquitto::Config;
@@ -11,8 +14,6 @@ use crate::conf::site::{Location, StoreFault, StoreRival};
 use crate::experiment::{Cause, Way};
 use crate::lint::System;
 use crate::lint::system::Link;
-use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{Direction, QoS};
 
 /// One fix lifts the limit of messages in flight at no more brokers than this.
 const MAX_LIFTED: usize = 10;

@@ -13,6 +13,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_messaging::mqtt::{Direction, QoS, Topic};
+
 use super::baseline::Baseline;
 use super::change::{Hazard, SafeKind, Safety};
 use super::preview::Counts;
@@ -27,7 +29,6 @@ use crate::lint::find_all;
 use crate::lint::limits::{Place, gaps_of_bridge, gaps_of_broker};
 use crate::lint::routing::Walks;
 use crate::lint::system::{Link, Node, System};
-use crate::mqtt::{Direction, QoS, Topic};
 
 /// The limit for all simulations together, in the unit of [`Baseline::work`].
 const MAX_WORK: usize = 100_000;

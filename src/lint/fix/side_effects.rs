@@ -1,14 +1,15 @@
 //! Finds the harm that a fix can do to the real system, and that no finding would show afterwards.
 //! `check --fix` does not apply such a fix, and all advice names the harm.
 
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{Direction, QoS};
+
 use super::change::USUAL_QUEUE;
 use super::safety::Risk;
 use super::{BrokerOption, Change, Fix};
 use crate::conf::mosquitto::Config;
 use crate::experiment::Retained;
 use crate::lint::system::{Link, Node, System};
-use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{Direction, QoS};
 
 pub(super) fn of(system: &System, links: &[Link<'_>], fix: &Fix) -> Vec<Risk> {
     let mut all = Vec::new();

@@ -6,6 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_messaging::mqtt::Topic;
+
 use super::baseline::Baseline;
 use super::preview::{Counts, Previews};
 use super::proposals::Proposals;
@@ -14,7 +16,6 @@ use crate::conf::site::Source;
 use crate::lint::routing::Walks;
 use crate::lint::system::{Link, System};
 use crate::lint::{Depth, Finding, Found, find_all};
-use crate::mqtt::Topic;
 
 /// The limit for all tries together, in the unit of [`Baseline::work`].
 const MAX_WORK: usize = 15_000;

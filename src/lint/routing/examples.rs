@@ -11,8 +11,9 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use twinboard_messaging::mqtt::{BridgeRule, Direction, Filter, Topic, TopicIndex, TopicSet};
+
 use crate::lint::system::{Link, System};
-use crate::mqtt::{BridgeRule, Direction, Filter, Topic, TopicIndex, TopicSet};
 
 /// The limit of sets that the files name.
 const MAX_NAMED: usize = 50_000;

@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::broker::event::DropReason;
-use crate::broker::reasons::{Ending, Refusal};
-use crate::mqtt::{ClientId, Direction, QoS, Topic};
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::broker::reasons::{Ending, Refusal};
+use twinboard_messaging::mqtt::{ClientId, Direction, QoS, Topic};
 
 /// The walks of all test messages of a system.
 #[derive(Debug, Default)]

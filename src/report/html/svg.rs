@@ -1,7 +1,7 @@
 //! Writes the few SVG shapes that the pictures of the HTML report need, and escapes text for them
 //! and for the page. Points are `(x, y)`. The `class` of a shape selects its look in `style.css`.
 
-use crate::text::{fitted, visible};
+use twinboard_messaging::text::{fitted, visible};
 
 /// The width of a character: all text in the pictures is monospaced.
 pub(crate) const CHAR_WIDTH: f64 = 7.3;

@@ -4,10 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+
 use super::*;
-use crate::cable::CableCommand;
 use crate::conf::scenario::BreachKind;
-use crate::mqtt::packet::ProtocolLevel;
 use crate::report::detail::{BoardReport, BridgeReport, Topology};
 use crate::report::history::RunHistory;
 use crate::report::{ExpectationReport, fixtures, junit};

@@ -4,11 +4,12 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_messaging::text::{counted, joined};
+
 use super::svg::{Svg, to_f64, truncate, width};
 use crate::report::Report;
 use crate::report::detail::Detail;
 use crate::report::history::{Mark, MarkEffect};
-use crate::text::{counted, joined};
 
 /// At most this many marks are listed below the picture.
 pub(crate) const LISTED: usize = 200;

@@ -4,8 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::{BridgeRule, Direction, Message, QoS, Topic};
+
 use super::*;
-use crate::mqtt::{BridgeRule, Direction, Message, QoS, Topic};
 use crate::report::fixtures;
 use crate::trace::{Endpoint, Event};
 use crate::verdict::judge;

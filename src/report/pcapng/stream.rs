@@ -4,8 +4,7 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use bytes::BufMut;
-
-use crate::cable::Direction;
+use twinboard_messaging::cable::Direction;
 
 /// The port of brokers. [the registry of service names, mqtt]
 const MQTT: u16 = 1883;

@@ -88,7 +88,8 @@ fn streams_have_no_gaps() {
     }
     // The streams contain what the clients and brokers sent, in the same order.
     let mut carried: Vec<Vec<u8>> = sent.into_values().map(|sent| sent.bytes).collect();
-    let mut expected: BTreeMap<(u64, crate::cable::Direction), Vec<u8>> = BTreeMap::new();
+    let mut expected: BTreeMap<(u64, twinboard_messaging::cable::Direction), Vec<u8>> =
+        BTreeMap::new();
     for entry in &entries {
         if let Event::Packet(packet) = &entry.event {
             let way = expected.entry((packet.connection.number, packet.direction)).or_default();
@@ -150,7 +151,7 @@ fn long_texts_are_cut() {
     // 65,534 bytes: with any text around them, they exceed the 16-bit length of an option.
     let name = "é".repeat(32_767);
     writer.add(Event::Note(name.clone()));
-    writer.connect(1, &name, crate::mqtt::packet::ProtocolLevel::V5);
+    writer.connect(1, &name, twinboard_messaging::mqtt::packet::ProtocolLevel::V5);
     assert!(blocks(&file(&writer.entries)).len() > 5);
 }
 

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crate::cable;
+use twinboard_messaging::cable;
+
 use crate::conf::scenario::{BreachKind, Condition, Step};
 use crate::system::command::to_command;
 use crate::system::{Action, Command, Role, System, Target};

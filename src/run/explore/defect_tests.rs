@@ -6,9 +6,10 @@
 
 use std::sync::Arc;
 
+use twinboard_messaging::defect::{Defect, plant};
+
 use super::{attempt, schedule};
 use crate::conf::builtin;
-use crate::defect::{Defect, plant};
 use crate::files::folder::Folder;
 use crate::system::System;
 use crate::testing::sample;

@@ -7,11 +7,12 @@
 
 use std::time::Duration;
 
-use crate::cable::fault::{CutAfter, CutBefore, Delay, Drop, FaultKind, Hold, Lose};
-use crate::cable::{CableCommand, Direction, Fault, PacketSelector};
+use twinboard_messaging::cable::fault::{CutAfter, CutBefore, Delay, Drop, FaultKind, Hold, Lose};
+use twinboard_messaging::cable::{CableCommand, Direction, Fault, PacketSelector};
+use twinboard_messaging::mqtt::{Message, PacketKind, QoS, Topic};
+use twinboard_messaging::random::Random;
+
 use crate::conf::scenario::{FailureKind, Step, StepAction, StepTarget};
-use crate::mqtt::{Message, PacketKind, QoS, Topic};
-use crate::random::Random;
 use crate::system::System;
 
 /// The earliest time of a step. Before this time, all programs connect.

@@ -79,7 +79,7 @@ fn each_part_holds_for_the_real_mosquitto() {
 /// they all do so at the same moment, so lessons do not wait for each of them.
 #[cfg(all(feature = "live", target_os = "linux"))]
 fn is_ready(snapshot: &Snapshot) -> bool {
-    use crate::mqtt::Packet;
+    use twinboard_messaging::mqtt::Packet;
 
     // For an `out` rule, the bridge of mosquitto unsubscribes.
     let has_subscribed = |cable: &str| {

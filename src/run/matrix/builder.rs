@@ -4,15 +4,16 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use twinboard_messaging::cable::fault::{CutAfter, CutBefore};
+use twinboard_messaging::cable::{CableCommand, Direction, Fault, FaultKind, PacketSelector};
+use twinboard_messaging::mqtt::{Message, PacketKind, QoS, Topic};
+use twinboard_messaging::program::count;
+use twinboard_messaging::program::sensors::{CARD2, DISPLAY};
+
 use super::Trial;
-use crate::cable::fault::{CutAfter, CutBefore};
-use crate::cable::{CableCommand, Direction, Fault, FaultKind, PacketSelector};
 use crate::conf::scenario::builder::{NewBoard, NewProgram, ScenarioBuilder};
 use crate::conf::scenario::{Condition, Counts, DEFAULT_WITHIN, SCENARIO_FILE, StepAction};
 use crate::experiment::Failure;
-use crate::mqtt::{Message, PacketKind, QoS, Topic};
-use crate::program::count;
-use crate::program::sensors::{CARD2, DISPLAY};
 
 /// The names of the programs, which are those of their cables, too, and the name of the bridge.
 pub(super) const COUNTER: &str = "counter";

@@ -9,13 +9,14 @@ mod builder;
 
 use std::collections::BTreeMap;
 
+use twinboard_messaging::cable::Direction::{In, Out};
+use twinboard_messaging::cable::fault::{CutBefore, Drop, Repeat, Slice};
+use twinboard_messaging::cable::{Fault, PacketSelector};
+use twinboard_messaging::mqtt::PacketKind;
+
 use self::builder::{BRIDGE, COUNTER, TALLY, TrialBuilder, bridge_cuts, client_cuts};
-use crate::cable::Direction::{In, Out};
-use crate::cable::fault::{CutBefore, Drop, Repeat, Slice};
-use crate::cable::{Fault, PacketSelector};
 use crate::conf::scenario::{StepAction, StepTarget};
 use crate::experiment::Failure;
-use crate::mqtt::PacketKind;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Trial {

@@ -86,7 +86,7 @@ pub enum RunSpecError {
     Damaged(String),
     #[error(
         "there is no built-in scenario `{name}` in this Twinboard; it has {all}",
-        name = crate::text::visible(.0),
+        name = twinboard_messaging::text::visible(.0),
         all = builtin::NAMES.join(", ")
     )]
     Unknown(String),

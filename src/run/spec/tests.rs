@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use twinboard_messaging::cable;
+
 use super::*;
-use crate::cable;
 use crate::conf::scenario::PrivateStep;
 use crate::conf::scenario::StepTarget;
 use crate::run::explore;

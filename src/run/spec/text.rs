@@ -36,6 +36,9 @@ use flate2::read::ZlibDecoder;
 use flate2::write::ZlibEncoder;
 use serde::Deserialize;
 use toml::Table;
+use twinboard_messaging::program::console::Line;
+use twinboard_messaging::random::Random;
+use twinboard_messaging::text::brief;
 
 use super::{ManualStep, RunSpec, RunSpecError, Source, digest, open};
 use crate::compat::digests;
@@ -43,10 +46,7 @@ use crate::conf::scenario::Step;
 use crate::conf::scenario::write::quoted;
 use crate::conf::{text_file, toml_error};
 use crate::files::folder::{CheckedScenario, Folder};
-use crate::program::console::Line;
-use crate::random::Random;
 use crate::run::timeline::Moment;
-use crate::text::brief;
 
 /// The format version that this module writes and reads.
 pub(super) const VERSION: u64 = 1;

@@ -5,13 +5,14 @@
 //! `card1_monitor` on board 1, which publishes `sensors/card1`. Board 2 fetches that with the rule
 //! `sensors/card1 in 2`, for its own monitor and the display.
 
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::cable::fault::Hold;
+use twinboard_messaging::cable::{CableCommand, Fault};
+use twinboard_messaging::mqtt::{Direction, Message, QoS, Topic};
+
 use super::{Fate, Subject, Tone};
-use crate::broker::event::DropReason;
-use crate::cable::fault::Hold;
-use crate::cable::{CableCommand, Fault};
 use crate::conf::scenario::PrivateStep;
 use crate::files::folder::Folder;
-use crate::mqtt::{Direction, Message, QoS, Topic};
 use crate::system::command::to_command;
 use crate::system::{Action, CableName, Command, HostName, NodeName};
 use crate::trace::{Endpoint, Event};

@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
-use crate::cable::CableCommand;
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::random::Random;
+
 use crate::conf::{Engine, EngineOverride};
 use crate::files::folder::Folder;
-use crate::random::Random;
 use crate::system::{Action, CableName, Command, NodeName, System};
 
 pub(super) const BRIDGE: &str = "bridge_to_broker1";

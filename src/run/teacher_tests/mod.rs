@@ -16,10 +16,11 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::cable::CableState;
+
 use self::actions::{Act, BRIDGE, Files, NODES, sequence};
 use super::player::{ScriptPlayer, ScriptTarget, WaitFor};
 use super::story::{Fate, Subject};
-use crate::cable::CableState;
 use crate::conf::Engine;
 use crate::conf::scenario::PrivateStep;
 use crate::system::command::to_command;

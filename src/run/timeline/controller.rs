@@ -386,9 +386,10 @@ fn save(spec: &RunSpec, path: &Path) -> Result<PathBuf, String> {
 
 #[cfg(test)]
 pub(super) mod tests {
+    use twinboard_messaging::program::SensorName;
+
     use super::*;
     use crate::files::edit::Template;
-    use crate::program::SensorName;
     use crate::system::NodeName;
 
     fn ms(ms: u64) -> Duration {

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use twinboard_messaging::program;
+
 use super::{Timeline, TimelineEntry};
-use crate::program;
 use crate::system::run_control::{Mark, MarkKind};
 use crate::trace::Event;
 use crate::verdict::Verdict;

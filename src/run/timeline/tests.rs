@@ -4,13 +4,14 @@
 
 use std::fmt::Write as _;
 
+use twinboard_messaging::cable::fault::Drop;
+use twinboard_messaging::cable::{CableCommand, Fault, PacketSelector};
+use twinboard_messaging::mqtt::PacketKind;
+use twinboard_messaging::program::SensorName;
+
 use super::*;
-use crate::cable::fault::Drop;
-use crate::cable::{CableCommand, Fault, PacketSelector};
 use crate::conf::scenario::StepAction;
 use crate::files::folder::Folder;
-use crate::mqtt::PacketKind;
-use crate::program::SensorName;
 use crate::run::explore;
 use crate::run::player::ScriptPlayer;
 use crate::system::command::to_command;

@@ -5,10 +5,11 @@
 //! each connection (paho: in `on_connect`)". A fix asks for nothing that the program was seen to do
 //! already.
 
+use twinboard_messaging::mqtt::QoS;
+use twinboard_messaging::text::joined;
+
 use super::problem::{Need, Problem, WhyOffline, WhyOnline};
 use super::{Library, Plan};
-use crate::mqtt::QoS;
-use crate::text::joined;
 use crate::verdict::Cause;
 use crate::world::reading::conduct::Attempts;
 

@@ -5,10 +5,11 @@
 
 use std::cmp::Reverse;
 
+use twinboard_messaging::text::capitalized;
+
 use super::problem::{Problem, Severity};
 use super::results::{Outcome, RatedProblem};
 use super::{Grade, Results, Trial};
-use crate::text::capitalized;
 use crate::verdict::{Cause, Diagnosis};
 use crate::world::printed_error::PrintedError;
 

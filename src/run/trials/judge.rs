@@ -8,15 +8,16 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel};
+use twinboard_messaging::mqtt::{Message, QoS};
+use twinboard_messaging::text::listed;
+
 use super::log::Log;
 use super::problem::{Need, Problem, WhyOffline};
 use super::profile::Profile;
 use super::quotation::quoted;
 use super::series::{GREETING, Rhythm, Series, differing_ids};
 use super::targets::can_be_reached;
-use crate::mqtt::packet::{Connect, ProtocolLevel};
-use crate::mqtt::{Message, QoS};
-use crate::text::listed;
 use crate::verdict::TrackedConnection;
 
 pub(super) struct Judge<'a> {

@@ -9,14 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_messaging::broker::inventory::PayloadDigest;
+use twinboard_messaging::broker::{self, StateChange};
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::packet::{Connect, Publish, Will};
+use twinboard_messaging::mqtt::{ClientId, Filter, Packet, PacketId, Topic};
 
 use super::Subject;
 use super::series::{BEAT, CHANGING_TOPICS, Series, differing_ids};
-use crate::broker::inventory::PayloadDigest;
-use crate::broker::{self, StateChange};
-use crate::cable::Direction;
-use crate::mqtt::packet::{Connect, Publish, Will};
-use crate::mqtt::{ClientId, Filter, Packet, PacketId, Topic};
 use crate::system::Action;
 use crate::trace::fact::Fact;
 use crate::trace::{Entry, Event, PacketEvent};

@@ -46,7 +46,7 @@ pub(crate) use self::results::{Outcome, TestRuling};
 pub(crate) use self::step::Step;
 pub(crate) use self::subject::{Subject, Who};
 pub(crate) use self::tester::{Next, Tester};
-use crate::mqtt::Message;
+use twinboard_messaging::mqtt::Message;
 
 /// The name that `twinboard test` gives to the user's program, and its default `MQTT_CLIENT_ID`.
 pub(crate) const PROGRAM: &str = "program";

@@ -5,8 +5,7 @@
 use std::fmt;
 
 use bytes::Bytes;
-
-use crate::mqtt::{Message, Properties, Property, QoS, Topic};
+use twinboard_messaging::mqtt::{Message, Properties, Property, QoS, Topic};
 
 const LARGE_KB: usize = 300;
 

@@ -5,10 +5,11 @@ use std::fmt;
 use std::mem::discriminant;
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::{ClientId, Filter, QoS, Topic};
+use twinboard_messaging::text::{counted, joined, listed};
+
 use super::payload::Payload;
 use super::{Grade, Trial};
-use crate::mqtt::{ClientId, Filter, QoS, Topic};
-use crate::text::{counted, joined, listed};
 
 /// Something that the client under test ("it") has done wrong. Payloads in the fields are already
 /// quoted for the report.

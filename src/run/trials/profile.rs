@@ -8,14 +8,14 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_messaging::mqtt::packet::{Connect, Will};
+use twinboard_messaging::mqtt::{ClientId, Message};
+use twinboard_messaging::text::{joined, listed};
 
 use super::log::Log;
 use super::quotation::quoted;
 use super::series::Rhythm;
 use super::status::{says_offline, says_online};
-use crate::mqtt::packet::{Connect, Will};
-use crate::mqtt::{ClientId, Message};
-use crate::text::{joined, listed};
 use crate::verdict::Subscriptions;
 
 #[derive(Debug, Clone, Default)]

@@ -2,8 +2,7 @@
 //! payloads that are compared, it shows the parts that differ, such as one field of a JSON object.
 
 use serde_json::{Map, Value};
-
-use crate::text::{counted, shortened};
+use twinboard_messaging::text::{counted, shortened};
 
 const MAX_CHARS: usize = 80;
 /// Of two long texts, so many characters are shown before the first difference.
@@ -15,7 +14,7 @@ pub(super) fn quoted(payload: &[u8]) -> String {
         _ if payload.is_empty() => "an empty payload".to_owned(),
         Some(text) => format!("`{}`", shortened(&text, MAX_CHARS)),
         None if payload.len() <= MAX_CHARS / 2 => {
-            format!("the bytes `{}`", crate::text::hex(payload))
+            format!("the bytes `{}`", twinboard_messaging::text::hex(payload))
         }
         None => counted(payload.len(), "byte"),
     }

@@ -4,9 +4,10 @@
 use std::fmt;
 use std::sync::Arc;
 
+use twinboard_messaging::text::{counted, joined};
+
 use super::Trial;
 use super::problem::{Problem, Severity};
-use crate::text::{counted, joined};
 use crate::verdict::Diagnosis;
 use crate::world::printed_error::{ErrorKind, PrintedError};
 

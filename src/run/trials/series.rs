@@ -11,9 +11,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
-
-use crate::mqtt::packet::Publish;
-use crate::mqtt::{QoS, Topic};
+use twinboard_messaging::mqtt::packet::Publish;
+use twinboard_messaging::mqtt::{QoS, Topic};
 
 /// Messages within this time are one beat.
 pub(super) const BEAT: Duration = Duration::from_millis(200);

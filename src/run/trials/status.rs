@@ -5,8 +5,7 @@
 //! online after it was killed.
 
 use serde_json::Value;
-
-use crate::mqtt::Topic;
+use twinboard_messaging::mqtt::Topic;
 
 /// These payloads mean "online" on any topic.
 const ONLINE: [&str; 4] = ["online", "connected", "alive", "available"];

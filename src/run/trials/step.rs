@@ -3,12 +3,13 @@
 
 use std::fmt;
 
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::{ClientId, Message};
+use twinboard_messaging::text::listed;
+
 use super::Subject;
-use crate::cable::CableCommand;
 use crate::conf::scenario::PrivateStep;
-use crate::mqtt::{ClientId, Message};
 use crate::system::{Action, Command, NodeName};
-use crate::text::listed;
 use crate::world::request::{Request, TrialRequest};
 
 #[derive(Debug, Clone, PartialEq)]

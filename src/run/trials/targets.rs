@@ -7,8 +7,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-
-use crate::mqtt::{Filter, Topic};
+use twinboard_messaging::mqtt::{Filter, Topic};
 
 /// At most so many topics get the payloads.
 pub(super) const MAX_TARGETS: usize = 200;

@@ -12,10 +12,10 @@ use std::task::{Context, Waker};
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, unbounded};
+use twinboard_messaging::text::brief;
 
 use super::player::{Look, Player, Update};
 use super::{Plan, Results, Step, Trial};
-use crate::text::brief;
 use crate::world::Snapshot;
 
 /// What the caller of [`Tester::next`] must do.

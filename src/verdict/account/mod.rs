@@ -11,9 +11,10 @@ mod cause;
 mod text;
 
 pub(crate) use self::cause::{Cause, Doubt, Miss, Outcome, Reason, Repeat, Via, Wait};
+use twinboard_messaging::mqtt::{ClientId, Filter};
+
 use super::journey::JourneyKey;
 use super::tracker::SessionKey;
-use crate::mqtt::{ClientId, Filter};
 use crate::system::NodeName;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

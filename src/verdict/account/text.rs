@@ -3,12 +3,13 @@
 
 use std::fmt;
 
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::text::{counted, shortened};
+
 use super::{
     Account, Cause, Doubt, Exception, Miss, Outcome, Reason, Repeat, SubscriberAccount,
     SubscriberName, Via, Wait,
 };
-use crate::broker::event::DropReason;
-use crate::text::{counted, shortened};
 use crate::verdict::journey::Refusal;
 
 /// The most characters of a client id or a filter.

@@ -7,9 +7,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::cable::Direction;
-use crate::mqtt::packet::{Connect, Publish};
-use crate::mqtt::{Filter, Packet, PacketId, QoS, Topic};
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::packet::{Connect, Publish};
+use twinboard_messaging::mqtt::{Filter, Packet, PacketId, QoS, Topic};
+
 use crate::system::{CableName, HostName, NodeName};
 use crate::trace::{Endpoint, PacketEvent, payload_preview};
 use crate::verdict::LOST_AFTER;

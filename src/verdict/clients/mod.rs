@@ -28,6 +28,12 @@ use std::time::Duration;
 
 pub(crate) use self::client::Client;
 
+use twinboard_messaging::broker::reasons::Ending;
+use twinboard_messaging::broker::{self, http};
+use twinboard_messaging::cable::{self, Direction};
+use twinboard_messaging::mqtt::packet::{ConnAck, Publish};
+use twinboard_messaging::mqtt::{Packet, Topic};
+
 use self::client::first_subscriptions;
 use self::presence::RetainedWills;
 use self::publishing::Publishing;
@@ -39,12 +45,7 @@ use self::twins::Twins;
 use super::LOST_AFTER;
 use super::causes::{Cause, Causes};
 use super::tracker::{SessionKey, TrackedConnection, Tracker, Transition, granted};
-use crate::broker::reasons::Ending;
-use crate::broker::{self, http};
-use crate::cable::{self, Direction};
 use crate::conf::rumqttd;
-use crate::mqtt::packet::{ConnAck, Publish};
-use crate::mqtt::{Packet, Topic};
 use crate::system::{Action, NodeName};
 use crate::trace::fact::{Fact, SystemFacts};
 use crate::trace::{CableFaults, Connection, Endpoint, Entry, Event, PacketEvent};
@@ -117,7 +118,7 @@ impl SystemFacts {
     /// and libmosquitto do.
     pub(super) fn awaits_pubrel(&self, connection: &Connection) -> bool {
         self.is_users_client(connection)
-            && !crate::program::console::is_client(connection.dialer.name())
+            && !twinboard_messaging::program::console::is_client(connection.dialer.name())
     }
 }
 

@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_messaging::mqtt::Topic;
 
 use super::{Accepted, Client};
-use crate::mqtt::Topic;
 use crate::trace::{Endpoint, payload_preview};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::causes::{Cause, Causes};
@@ -127,7 +127,7 @@ pub(super) fn report_drop(
 pub(super) fn add_unacknowledged(client: &Client, now: Duration, causes: &mut Causes) {
     if client.is_stuck(now) {
         client.report(causes, Cause::Unacknowledged, || {
-            let messages = crate::text::counted(client.unacknowledged(), "message");
+            let messages = twinboard_messaging::text::counted(client.unacknowledged(), "message");
             format!(
                 "has not acknowledged {messages} and sends nothing, so its broker holds further \
                  ones back"

@@ -4,11 +4,12 @@
 
 use std::sync::Arc;
 
+use twinboard_messaging::broker;
+use twinboard_messaging::cable::{CLOSED_BY_BOTH, CLOSED_BY_TARGET};
+use twinboard_messaging::mqtt::packet::{Connect, Notice, Will};
+use twinboard_messaging::mqtt::{ClientId, Message, Packet, QoS, Topic};
+
 use super::tests::{NOT_RETAINED, RETAINED};
-use crate::broker;
-use crate::cable::{CLOSED_BY_BOTH, CLOSED_BY_TARGET};
-use crate::mqtt::packet::{Connect, Notice, Will};
-use crate::mqtt::{ClientId, Message, Packet, QoS, Topic};
 
 use crate::system::{Action, HostName, NodeName};
 use crate::trace::fact::Fact;

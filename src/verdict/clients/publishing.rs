@@ -7,12 +7,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::packet::ConnAck;
+use twinboard_messaging::mqtt::{Packet, PacketId, QoS, Reason, Topic};
+use twinboard_messaging::program::state::group_digits;
+use twinboard_messaging::text::counted;
+
 use super::Client;
-use crate::cable::Direction;
-use crate::mqtt::packet::ConnAck;
-use crate::mqtt::{Packet, PacketId, QoS, Reason, Topic};
-use crate::program::state::group_digits;
-use crate::text::counted;
 use crate::trace::PacketEvent;
 use crate::verdict::LOST_AFTER;
 use crate::verdict::causes::{Cause, Causes};

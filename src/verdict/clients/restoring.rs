@@ -18,12 +18,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::Value;
+use twinboard_messaging::mqtt::Topic;
+use twinboard_messaging::mqtt::packet::Publish;
 
 use super::Client;
 use super::presence::is_presence;
 use super::retaining::{MAX_PAYLOAD, RetainedMessage};
-use crate::mqtt::Topic;
-use crate::mqtt::packet::Publish;
 use crate::verdict::causes::{Cause, Causes};
 
 /// A later message is a reaction to something, and no part of the start.

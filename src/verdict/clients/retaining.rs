@@ -11,14 +11,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde_json::Value;
+use twinboard_messaging::mqtt::packet::{Publish, RetainHandling, SubscribeOptions};
+use twinboard_messaging::mqtt::{Filter, QoS, Topic};
+use twinboard_messaging::program::state::group_digits;
+use twinboard_messaging::text::counted;
 
 use super::presence::is_presence;
 use super::{Accepted, Client};
 use crate::conf::rumqttd;
-use crate::mqtt::packet::{Publish, RetainHandling, SubscribeOptions};
-use crate::mqtt::{Filter, QoS, Topic};
-use crate::program::state::group_digits;
-use crate::text::counted;
 use crate::trace::{Endpoint, Entry, Event, payload_preview};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::causes::{Cause, Causes, RumqttdLimit};

@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_messaging::mqtt::packet::{Publish, Subscribe};
+use twinboard_messaging::mqtt::{Filter, QoS, Topic};
+use twinboard_messaging::program::fence::is_fence;
+use twinboard_messaging::text::{counted, joined, listed};
 
 use super::{Accepted, Client};
-use crate::mqtt::packet::{Publish, Subscribe};
-use crate::mqtt::{Filter, QoS, Topic};
-use crate::program::fence::is_fence;
-use crate::text::{counted, joined, listed};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::causes::{Cause, Causes};
 use crate::verdict::tracker::SessionKey;

@@ -4,12 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::broker;
-use crate::cable::CableCommand;
-use crate::mqtt::packet::{
+use twinboard_messaging::broker;
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::packet::{
     Connect, FilterAck, Notice, ProtocolLevel, Publish, Subscribe, Unsubscribe,
 };
-use crate::mqtt::{ClientId, Filter, Message, Packet, QoS, Reason, Topic};
+use twinboard_messaging::mqtt::{ClientId, Filter, Message, Packet, QoS, Reason, Topic};
+
 use crate::system::{Action, CableName, HostName, NodeName};
 use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Event};

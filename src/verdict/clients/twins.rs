@@ -9,7 +9,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::mqtt::Packet;
+use twinboard_messaging::mqtt::Packet;
+
 use crate::system::CableName;
 use crate::trace::fact::{Fact, SystemFacts};
 use crate::trace::{Connection, Endpoint, Entry, Event};
@@ -154,8 +155,9 @@ fn session_of(connection: &Connection) -> Option<SessionKey> {
 mod tests {
     use std::sync::Arc;
 
+    use twinboard_messaging::cable::CLOSED_BY_BOTH;
+
     use super::*;
-    use crate::cable::CLOSED_BY_BOTH;
     use crate::system::{Action, HostName, NodeName};
     use crate::trace::fact::Attempts;
     use crate::verdict::tests::{TestTrace, board};

@@ -20,9 +20,10 @@ use bytes::Bytes;
 
 use super::ledger::Message;
 pub(crate) use super::ledger::journeys::{Beginning, Journeys};
-use crate::broker::event::DropReason;
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::mqtt::{ClientId, Direction, Filter, QoS, Reason, Topic};
+
 use crate::conf::advice::bugs::Cure;
-use crate::mqtt::{ClientId, Direction, Filter, QoS, Reason, Topic};
 use crate::system::name::{CableName, NodeName};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 

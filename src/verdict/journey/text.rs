@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::mqtt::{ClientId, Filter, QoS};
+use twinboard_messaging::text::{capitalized, joined, listed};
+
 use super::{Hop, HopState, InMosquitto, Journey, Loss, Origin, Receiver, Refusal, Visit};
-use crate::broker::event::DropReason;
-use crate::mqtt::{ClientId, Filter, QoS};
 use crate::system::{Broker, NodeName, System};
-use crate::text::{capitalized, joined, listed};
 use crate::trace::{Endpoint, names};
 
 /// At most this many receivers are named in one sentence.

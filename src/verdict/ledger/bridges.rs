@@ -5,8 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_messaging::mqtt::ClientId;
+
 use super::SessionKey;
-use crate::mqtt::ClientId;
 use crate::trace::{BridgeFacts, Endpoint};
 
 #[derive(Debug, Default)]

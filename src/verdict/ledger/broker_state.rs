@@ -8,10 +8,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use twinboard_messaging::broker::MessageId;
+use twinboard_messaging::mqtt::{ClientId, Topic};
 
 use super::session::{Content, Session};
-use crate::broker::MessageId;
-use crate::mqtt::{ClientId, Topic};
 
 /// Above this number of wills, those of ended connections may be forgotten.
 const MAX_WILLS: usize = 1_000;

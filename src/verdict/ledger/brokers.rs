@@ -4,12 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use twinboard_messaging::broker::acl::{Acl, Action};
+use twinboard_messaging::broker::http;
+use twinboard_messaging::mqtt::{ClientId, Filter, PacketId, Topic};
+
 use super::session::{Content, Subscription};
 use super::subscribers::Subscribers;
 use super::{BrokerState, Session, SessionKey};
-use crate::broker::acl::{Acl, Action};
-use crate::broker::http;
-use crate::mqtt::{ClientId, Filter, PacketId, Topic};
 use crate::system::HostName;
 use crate::trace::Endpoint;
 
@@ -186,8 +187,9 @@ impl Brokers {
 
 #[cfg(test)]
 pub(super) mod tests {
+    use twinboard_messaging::mqtt::packet::SubscribeOptions;
+
     use super::*;
-    use crate::mqtt::packet::SubscribeOptions;
 
     pub(in crate::verdict::ledger) fn board(name: &str) -> Endpoint {
         Endpoint::Board(HostName::new(name))

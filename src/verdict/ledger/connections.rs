@@ -8,16 +8,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::broker::Event as BrokerEvent;
+use twinboard_messaging::broker::peer;
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::packet::{ConnAck, Connect, Notice};
+use twinboard_messaging::mqtt::{ClientId, Packet, QoS, Reason};
+
 use super::Ledger;
 use super::journey_log::Recorder;
 use super::message::DeliveryProgress;
 use super::outgoing::PublishPacket;
 use super::session::{Content, DeliveryKey, Session};
-use crate::broker::Event as BrokerEvent;
-use crate::broker::peer;
-use crate::cable::Direction;
-use crate::mqtt::packet::{ConnAck, Connect, Notice};
-use crate::mqtt::{ClientId, Packet, QoS, Reason};
 use crate::system::HostName;
 use crate::trace::{BridgeFacts, Connection, Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::causes::Cause;

@@ -7,10 +7,11 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::broker::event::DropReason;
+
 use super::doubts::Doubts;
 use super::message::{Delivery, DeliveryProgress, Message};
 use super::{Ledger, Session};
-use crate::broker::event::DropReason;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DeliveryStatus {

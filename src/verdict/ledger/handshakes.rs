@@ -8,12 +8,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use twinboard_messaging::mqtt::{Packet, PacketId, QoS};
+
 use super::Ledger;
 use super::connections::ConnectionEnd;
 use super::message::{DeliveryProgress, MessageKey};
 use super::outgoing::PublishPacket;
 use super::session::DeliveryKey;
-use crate::mqtt::{Packet, PacketId, QoS};
 use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::Cause;
 use crate::verdict::quirks::Quirk;

@@ -11,6 +11,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::broker::MessageId;
+use twinboard_messaging::broker::acl::Action;
+use twinboard_messaging::broker::event::IncomingPacket;
+use twinboard_messaging::broker::http::is_for_bridge;
+use twinboard_messaging::broker::peer::Version;
+use twinboard_messaging::mqtt::packet::Publish;
+use twinboard_messaging::mqtt::{ClientId, Direction, QoS, Reason, Topic};
+
 use super::connections::ConnectionEnd;
 use super::journey_log::Recorder;
 use super::loops::Lineage;
@@ -18,13 +26,6 @@ use super::message::{DeliveryProgress, Message, MessageKey, Publisher};
 use super::outgoing::PublishPacket;
 use super::session::{DeliveryKey, IncomingPublish};
 use super::{DeliveryStatus, Ledger};
-use crate::broker::MessageId;
-use crate::broker::acl::Action;
-use crate::broker::event::IncomingPacket;
-use crate::broker::http::is_for_bridge;
-use crate::broker::peer::Version;
-use crate::mqtt::packet::Publish;
-use crate::mqtt::{ClientId, Direction, QoS, Reason, Topic};
 use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::clients::Accepted;
 use crate::verdict::journey::Refusal;

@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use twinboard_messaging::mqtt::Topic;
+
 use super::{Ledger, Loop, MessageKey, Publisher, SessionKey};
-use crate::mqtt::Topic;
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::causes::Cause;
 

@@ -2,9 +2,10 @@
 //! no persistence, a primary and its standby had different states, or a node has left its
 //! cluster.
 
+use twinboard_messaging::mqtt::Topic;
+
 use super::restarts::log::Wipe;
 use super::{DeliveryProgress, DeliveryStatus, Ledger, Session, SessionKey};
-use crate::mqtt::Topic;
 use crate::trace::Endpoint;
 use crate::verdict::causes::{Cause, Causes};
 use crate::verdict::journey::Loss;

@@ -9,12 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_messaging::broker::MessageId;
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::broker::inventory::{Inventory, PayloadDigest};
+use twinboard_messaging::mqtt::{ClientId, Packet, PacketId, QoS, Reason, Topic};
 
 use super::session::{Content, DeliveryKey, OrderKey, Session};
-use crate::broker::MessageId;
-use crate::broker::event::DropReason;
-use crate::broker::inventory::{Inventory, PayloadDigest};
-use crate::mqtt::{ClientId, Packet, PacketId, QoS, Reason, Topic};
 use crate::system::HostName;
 use crate::trace::{Endpoint, Entry};
 use crate::trace::{Event, PacketEvent};

@@ -63,6 +63,12 @@ pub(crate) use self::facts::Totals;
 pub(crate) use self::journeys::Publication;
 pub(crate) use self::transit::Transit;
 
+use twinboard_messaging::broker::acl::Action;
+use twinboard_messaging::broker::http::is_for_bridge;
+use twinboard_messaging::mqtt::{ClientId, Topic};
+use twinboard_messaging::program;
+use twinboard_messaging::program::fence::is_fence;
+
 use self::account::Book;
 use self::anomalies::CappedList;
 use self::bridges::Bridges;
@@ -78,11 +84,6 @@ use self::restarts::log::RestartLog;
 use self::rumqttd::RumqttdLog;
 use self::session::OutgoingRules;
 use self::unread::UnreadPackets;
-use crate::broker::acl::Action;
-use crate::broker::http::is_for_bridge;
-use crate::mqtt::{ClientId, Topic};
-use crate::program;
-use crate::program::fence::is_fence;
 use crate::system::name::{CableName, NodeName};
 use crate::trace::fact::{Fact, SystemFacts};
 use crate::trace::wall_clock::WallClock;

@@ -10,7 +10,8 @@ use std::collections::{BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use crate::mqtt::{Packet, PacketId, QoS};
+use twinboard_messaging::mqtt::{Packet, PacketId, QoS};
+
 use crate::verdict::LOST_AFTER;
 
 /// If the broker could send for this time, but does not, its queue is empty.
@@ -212,9 +213,10 @@ impl Queue {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::mqtt::packet::Publish;
+    use twinboard_messaging::mqtt::{Message, Topic};
+
     use super::*;
-    use crate::mqtt::packet::Publish;
-    use crate::mqtt::{Message, Topic};
 
     fn at(seconds: u64) -> Duration {
         Duration::from_secs(seconds)

@@ -8,11 +8,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use twinboard_messaging::broker::acl::Action;
+use twinboard_messaging::broker::cluster::all_retained;
+use twinboard_messaging::mqtt::{ClientId, Filter, QoS, Topic};
+
 use super::session::DeliveryKey;
 use super::{Delivery, DeliveryProgress, Ledger, Message, MessageKey, SessionKey};
-use crate::broker::acl::Action;
-use crate::broker::cluster::all_retained;
-use crate::mqtt::{ClientId, Filter, QoS, Topic};
 use crate::verdict::journey::{HopState, Loss};
 
 /// A broker that nothing holds up accepts a message within this time.

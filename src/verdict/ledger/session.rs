@@ -9,13 +9,15 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_messaging::broker::event::Cause;
+use twinboard_messaging::broker::{MessageId, http};
+use twinboard_messaging::mqtt::packet::{Publish, SubscribeOptions};
+use twinboard_messaging::mqtt::{
+    BridgeRule, BridgeRules, ClientId, Direction, Filter, PacketId, QoS, Topic,
+};
 
 use super::message::{Delivery, DeliveryProgress, Message, MessageKey, Messages};
 use super::queue::Queue;
-use crate::broker::event::Cause;
-use crate::broker::{MessageId, http};
-use crate::mqtt::packet::{Publish, SubscribeOptions};
-use crate::mqtt::{BridgeRule, BridgeRules, ClientId, Direction, Filter, PacketId, QoS, Topic};
 use crate::trace::{BridgeFacts, Endpoint};
 use crate::verdict::tracker::SessionKey;
 
@@ -54,7 +56,7 @@ pub struct Session {
     /// Whether the broker may lose it without breaking a promise: the system was changed since the
     /// last connection, so the broker may have started again without its state.
     pub may_be_forgotten: bool,
-    /// Whether it belongs to a bridge between peers: see [`crate::broker::peer`].
+    /// Whether it belongs to a bridge between peers: see [`twinboard_messaging::broker::peer`].
     pub peer: bool,
     /// The rules, if this is the session of a bridge at its own broker.
     pub rules: Option<OutgoingRules>,

@@ -4,8 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_messaging::mqtt::{ClientId, Filter, Topic, TopicIndex, TopicSet};
+
 use super::session::Session;
-use crate::mqtt::{ClientId, Filter, Topic, TopicIndex, TopicSet};
 
 /// The number of filters that can be added to a new index in any case.
 const MIN_ROOM: usize = 64;
@@ -55,9 +56,10 @@ impl Subscribers {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::mqtt::packet::SubscribeOptions;
+
     use super::super::session::Subscription;
     use super::*;
-    use crate::mqtt::packet::SubscribeOptions;
 
     #[test]
     fn ended_subscriptions_are_dropped_and_others_stay() {

@@ -1,11 +1,12 @@
 //! Records SUBSCRIBE, UNSUBSCRIBE and their answers. Messages are owed from the SUBACK to the
 //! UNSUBSCRIBE. While a request waits for its answer, a broker may deliver them, but need not.
 
+use twinboard_messaging::mqtt::packet::{FilterAck, Subscribe, SubscribeOptions, Unsubscribe};
+use twinboard_messaging::mqtt::{Filter, QoS};
+
 use super::message::{DeliveryProgress, Message};
 use super::session::{DeliveryKey, Subscription};
 use super::{Ledger, SessionKey};
-use crate::mqtt::packet::{FilterAck, Subscribe, SubscribeOptions, Unsubscribe};
-use crate::mqtt::{Filter, QoS};
 use crate::verdict::journey::Loss;
 
 impl Ledger {

@@ -8,9 +8,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use twinboard_messaging::cable::FaultKind;
+use twinboard_messaging::mqtt::QoS;
+
 use super::{Delivery, DeliveryProgress, DeliveryStatus, Ledger, Message, Session};
-use crate::cable::FaultKind;
-use crate::mqtt::QoS;
 use crate::system::CableName;
 use crate::trace::{BridgeFacts, Connection, Endpoint, Event};
 use crate::verdict::LOST_AFTER;

@@ -10,10 +10,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use twinboard_messaging::broker::cluster::all_retained;
+use twinboard_messaging::cable::PacketOutcome;
+use twinboard_messaging::mqtt::{Filter, Topic};
+
 use super::{Session, SessionKey};
-use crate::broker::cluster::all_retained;
-use crate::cable::PacketOutcome;
-use crate::mqtt::{Filter, Topic};
 use crate::system::{Action, NodeName};
 use crate::trace::{Entry, Event};
 
@@ -106,10 +107,11 @@ impl UnreadPackets {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::mqtt::packet::SubscribeOptions;
+
     use super::super::brokers::tests::session;
     use super::super::session::Subscription;
     use super::*;
-    use crate::mqtt::packet::SubscribeOptions;
 
     #[test]
     fn one_subscription_that_the_broker_has_read_is_enough() {

@@ -16,11 +16,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::broker;
+use twinboard_messaging::cable::Direction;
+
 use self::remaining_delays::RemainingDelays;
 use super::breach::Breach;
 use super::tracker::{FirstConnAck, TrackedConnection, Tracker, Transition, Violation};
-use crate::broker;
-use crate::cable::Direction;
 use crate::conf::scenario::BreachKind;
 use crate::system::command::{Action, DiskFault};
 use crate::system::name::{CableName, HostName};

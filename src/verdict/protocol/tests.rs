@@ -8,10 +8,12 @@
 
 use Direction::{In, Out};
 use Step::{Broker, Client, Lost, NewSession, ResumedSession};
+use twinboard_messaging::mqtt::packet::{
+    ConnAck, Connect, FilterAck, ProtocolLevel, Publish, Subscribe,
+};
+use twinboard_messaging::mqtt::{Filter, Message, Packet, Property, QoS, Reason, Topic};
 
 use super::*;
-use crate::mqtt::packet::{ConnAck, Connect, FilterAck, ProtocolLevel, Publish, Subscribe};
-use crate::mqtt::{Filter, Message, Packet, Property, QoS, Reason, Topic};
 use crate::system::DiskFault;
 use crate::system::name::{HostName, NodeName};
 use crate::trace::PacketOutcome;

@@ -12,15 +12,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::broker;
+use twinboard_messaging::broker::reasons::{Ending, Refusal};
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::Packet;
+use twinboard_messaging::program::state::group_digits;
+
 use self::waiting_machines::WaitingMachines;
 use super::causes::{Cause, Causes};
 use super::protocol::ProtocolChecker;
 use super::tracker::SessionKey;
-use crate::broker;
-use crate::broker::reasons::{Ending, Refusal};
-use crate::cable::Direction;
-use crate::mqtt::Packet;
-use crate::program::state::group_digits;
 use crate::system::{CableName, HostName};
 use crate::trace::fact::SystemFacts;
 use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};

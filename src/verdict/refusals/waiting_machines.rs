@@ -5,8 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use twinboard_messaging::broker::StateChange;
+
 use super::REFUSAL_TIME;
-use crate::broker::StateChange;
 use crate::system::HostName;
 use crate::trace::Connection;
 use crate::verdict::causes::{Cause, Causes};

@@ -12,14 +12,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-
-use super::*;
-use crate::cable::Direction;
-use crate::mqtt::packet::{
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::packet::{
     ConnAck, Connect, FilterAck, ProtocolLevel, Publish, Subscribe, Unsubscribe,
 };
-use crate::mqtt::{ClientId, Filter, Message, Packet, PacketId, QoS, Reason, Topic, codec};
-use crate::mqtt::{Properties, Property};
+use twinboard_messaging::mqtt::{
+    ClientId, Filter, Message, Packet, PacketId, QoS, Reason, Topic, codec,
+};
+use twinboard_messaging::mqtt::{Properties, Property};
+
+use super::*;
 use crate::system::name::{CableName, HostName};
 use crate::trace::{
     BridgeFacts, CableEnds, Entry, Event, ObservedPacket, PacketOutcome, TraceBuilder,

@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::packet::{FilterAck, Publish, Subscribe, SubscribeOptions};
+use twinboard_messaging::mqtt::{Filter, Message, Packet, QoS, Reason};
+
 use super::{ConnectionNumber, TestTrace, id, message, qos2_publish};
-use crate::cable::Direction;
-use crate::mqtt::packet::{FilterAck, Publish, Subscribe, SubscribeOptions};
-use crate::mqtt::{Filter, Message, Packet, QoS, Reason};
 use crate::trace::PacketOutcome;
 use crate::verdict::*;
 
@@ -272,10 +273,11 @@ fn the_state_of_a_message_is_forgotten_with_it() {
 #[test]
 fn a_refused_message_has_a_cause() {
     let mut trace = TestTrace::outside();
-    trace.level = crate::mqtt::packet::ProtocolLevel::V5;
+    trace.level = twinboard_messaging::mqtt::packet::ProtocolLevel::V5;
     let publisher = trace.persistent_client("pub");
     trace.client_sends(publisher, &qos1_publish(1, "a"));
-    let refusal = crate::mqtt::packet::Ack { reason: Reason::NotAuthorized, ..id(1).into() };
+    let refusal =
+        twinboard_messaging::mqtt::packet::Ack { reason: Reason::NotAuthorized, ..id(1).into() };
     trace.broker_sends(publisher, &Packet::PubAck(refusal));
     let notes = trace.verdict().notes;
     assert!(

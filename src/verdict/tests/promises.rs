@@ -1,11 +1,12 @@
 //! Tests which sequences of packets break a broker's promise, and which only look so.
 
+use twinboard_messaging::broker::acl::{Acl, Permission, Rule};
+use twinboard_messaging::broker::event::{Cause, IncomingPacket};
+use twinboard_messaging::broker::{self, Address, BridgeSettings, ConnId, MessageId};
+use twinboard_messaging::mqtt::packet::{Notice, Will};
+use twinboard_messaging::mqtt::{self, BridgeRule};
+
 use super::*;
-use crate::broker::acl::{Acl, Permission, Rule};
-use crate::broker::event::{Cause, IncomingPacket};
-use crate::broker::{self, Address, BridgeSettings, ConnId, MessageId};
-use crate::mqtt::packet::{Notice, Will};
-use crate::mqtt::{self, BridgeRule};
 use crate::verdict::ledger::WrongDeliveryKind;
 
 fn repeated_publish(number: u16, payload: &str) -> Packet {

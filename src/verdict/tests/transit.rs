@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::cable::{CableCommand, Direction};
+use twinboard_messaging::mqtt::packet::Publish;
+use twinboard_messaging::mqtt::{self, Packet, QoS};
+
 use super::{ConnectionNumber, TestTrace, board, id, qos2_publish};
-use crate::cable::{CableCommand, Direction};
-use crate::mqtt::packet::Publish;
-use crate::mqtt::{self, Packet, QoS};
 use crate::system::{Action, CableName, DiskFault, HostName, NodeName};
 use crate::trace::{Event, PacketOutcome};
 use crate::verdict::*;

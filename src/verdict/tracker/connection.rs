@@ -9,15 +9,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::packet::{
+    ConnAck, Connect, FilterAck, ProtocolLevel, Publish, Subscribe, SubscribeOptions,
+};
+use twinboard_messaging::mqtt::{Filter, Packet, PacketId, QoS};
+
 use super::Transition;
 use super::handshakes::{Handshakes, Receiving, SendContext, Sending, Violation};
 use super::rule::ProtocolRule;
 use super::session_key::SessionKey;
-use crate::cable::Direction;
-use crate::mqtt::packet::{
-    ConnAck, Connect, FilterAck, ProtocolLevel, Publish, Subscribe, SubscribeOptions,
-};
-use crate::mqtt::{Filter, Packet, PacketId, QoS};
 use crate::trace::Endpoint;
 use crate::trace::{Connection, Entry, PacketEvent, PacketOutcome};
 

@@ -9,11 +9,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::packet::Publish;
+use twinboard_messaging::mqtt::{Packet, PacketId, PacketKind, QoS, Topic};
 
 use super::rule::ProtocolRule;
-use crate::cable::Direction;
-use crate::mqtt::packet::Publish;
-use crate::mqtt::{Packet, PacketId, PacketKind, QoS, Topic};
 use crate::system::name::CableName;
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 

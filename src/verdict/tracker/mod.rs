@@ -26,12 +26,13 @@ pub(super) use self::handshakes::Violation;
 pub use self::rule::ProtocolRule;
 pub use self::session_key::{SameBrokers, SessionKey};
 
+use twinboard_messaging::broker;
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::Packet;
+use twinboard_messaging::mqtt::packet::{ConnAck, Connect};
+
 use self::handshakes::Handshakes;
-use crate::broker;
-use crate::broker::event::DropReason;
-use crate::cable::Direction;
-use crate::mqtt::Packet;
-use crate::mqtt::packet::{ConnAck, Connect};
 use crate::system::name::CableName;
 use crate::trace::{Endpoint, Entry, Event, PacketEvent, PacketOutcome};
 

@@ -1,7 +1,7 @@
 //! Lists the rules of the MQTT standard that can be checked from packets alone, each with its
 //! clause and with the words for a report. The tracker and `protocol` find the violations.
 
-use crate::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
 
 /// A rule of the standard. Each variant names the way in which it was violated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

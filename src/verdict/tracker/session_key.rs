@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::mqtt::ClientId;
+use twinboard_messaging::mqtt::ClientId;
+
 use crate::system::name::HostName;
 use crate::trace::{Connection, Endpoint};
 

@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::broker::BridgeCommand;
+use twinboard_messaging::broker::status::BridgeState;
+
 use super::command_bridge_at;
-use crate::broker::BridgeCommand;
-use crate::broker::status::BridgeState;
 use crate::system::{Action, BridgeName, NodeIndex, NodeName, System};
 use crate::trace::Event;
 use crate::world::backend::WorldBackend;

@@ -15,16 +15,17 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
+use twinboard_messaging::broker::{self, BridgeCommand, BridgeNumber};
+use twinboard_messaging::cable::{CableCommand, CableState};
+use twinboard_messaging::mqtt::{ClientId, Message};
+use twinboard_messaging::program::{ConnectionState, Input};
+
 use self::membership::announce_members;
 use super::console;
 use super::request::Request;
 use super::snapshot::RunState;
-use crate::broker::{self, BridgeCommand, BridgeNumber};
-use crate::cable::{CableCommand, CableState};
 use crate::conf::scenario::PrivateStep;
 use crate::conf::{Engine, compatibility};
-use crate::mqtt::{ClientId, Message};
-use crate::program::{ConnectionState, Input};
 use crate::system::{Action, BridgeName, CableName, Command, DiskFault, HostName, NodeName};
 use crate::system::{Broker, Host, NodeIndex, Role, System};
 use crate::trace::Event;

@@ -14,9 +14,10 @@ use std::sync::Arc;
 
 pub(super) use self::transcript::Transcript;
 pub(crate) use self::transcript::{Printed, Run};
+use twinboard_messaging::program::console::Line;
+
 use super::backend::WorldBackend;
 use super::snapshot::RunState;
-use crate::program::console::Line;
 use crate::system::{Node, NodeIndex, NodeName, Program, Role, System, Target};
 
 /// So many clients of the console can run at once.

@@ -4,9 +4,10 @@
 //! Most tests run the dual board in a [`SimLab`]. Its brokers have the ports 1883 and 1884, and its
 //! bridge forwards `sensors/card1` from the first to the second.
 
+use twinboard_messaging::mqtt::{Direction, Message, QoS, Topic};
+
 use super::Printed;
 use crate::files::folder::Folder;
-use crate::mqtt::{Direction, Message, QoS, Topic};
 use crate::system::{Action, CableName, Command, NodeName, System};
 use crate::verdict::journey::{Hop, HopState, Journey, Loss};
 use crate::world::fixtures::SimLab;

@@ -5,9 +5,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::cable::Direction;
-use crate::mqtt::{Packet, QoS};
-use crate::program::console::{Line, SubscriberProgress, Work};
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::{Packet, QoS};
+use twinboard_messaging::program::console::{Line, SubscriberProgress, Work};
+
 use crate::system::{Action, NodeName};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::journey::{Journey, JourneyKey, text};

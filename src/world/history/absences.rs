@@ -6,10 +6,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 
+use twinboard_messaging::mqtt::Topic;
+use twinboard_messaging::program::sensor::Kept;
+use twinboard_messaging::program::{ProgramState, SensorState};
+
 use super::{Change, ChangeKind, History, Lane, MAX_CHANGES};
-use crate::mqtt::Topic;
-use crate::program::sensor::Kept;
-use crate::program::{ProgramState, SensorState};
 use crate::system::name::NodeName;
 use crate::trace::{Endpoint, Entry, PacketEvent};
 use crate::verdict::ledger::Ledger;

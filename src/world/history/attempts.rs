@@ -9,9 +9,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::mqtt::{Packet, Reason};
+use twinboard_messaging::broker;
+use twinboard_messaging::mqtt::{Packet, Reason};
+use twinboard_messaging::program;
+
 use crate::trace::{Entry, Event};
-use crate::{broker, program};
 
 /// How many failures are kept for a cable.
 const MAX_FAILURES: usize = 16;

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::program::count::longest_gap;
+use twinboard_messaging::program::count::longest_gap;
 
 const MAX_POINTS: usize = 2_000;
 /// The shortest time between two points of a short run.

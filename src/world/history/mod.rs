@@ -19,19 +19,20 @@ use std::time::Duration;
 
 use self::attempts::AttemptLog;
 pub(crate) use self::numbers::{Numbers, NumbersByProgram};
+use twinboard_messaging::broker::Event as BrokerEvent;
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::{ClientId, Packet};
+use twinboard_messaging::program::fence::is_internal;
+use twinboard_messaging::program::{Event as ProgramEvent, SensorName, SensorState};
+use twinboard_messaging::standby;
+use twinboard_messaging::text::shortened;
+
 use self::old_subscriptions::OldSubscriptions;
 use self::readings::Readings;
 use self::requests::Requests;
-use crate::broker::Event as BrokerEvent;
-use crate::broker::event::DropReason;
-use crate::cable::CableCommand;
-use crate::mqtt::{ClientId, Packet};
-use crate::program::fence::is_internal;
-use crate::program::{Event as ProgramEvent, SensorName, SensorState};
-use crate::standby;
 use crate::system::System;
 use crate::system::name::{CableName, HostName, NodeName};
-use crate::text::shortened;
 use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::ledger::Ledger;
 
@@ -347,8 +348,9 @@ fn is_problem(event: &BrokerEvent) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::cable::Direction;
+
     use super::*;
-    use crate::cable::Direction;
     use crate::system::{Action, CableName};
     use crate::trace::{CableEnds, ObservedPacket, TraceBuilder};
 

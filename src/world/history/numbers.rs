@@ -8,9 +8,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::{QoS, Topic};
+use twinboard_messaging::program::count::{CountMessage, CounterRun};
+
 use super::course::Course;
-use crate::mqtt::{QoS, Topic};
-use crate::program::count::{CountMessage, CounterRun};
 use crate::system::{HostName, NodeName};
 use crate::trace::{Endpoint, PacketEvent};
 

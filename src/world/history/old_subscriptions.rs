@@ -6,7 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::mqtt::{BridgeRule, Direction, Filter, Topic};
+use twinboard_messaging::mqtt::{BridgeRule, Direction, Filter, Topic};
+
 use crate::system::{CableName, System};
 
 /// The bridges by the names of their cables, which are their own names.

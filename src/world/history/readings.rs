@@ -7,10 +7,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use twinboard_messaging::mqtt::Topic;
+use twinboard_messaging::program::sensors::TileReader;
+use twinboard_messaging::program::{SensorName, SensorState, Setup};
+
 use super::{ChangeKind, Lane, push};
-use crate::mqtt::Topic;
-use crate::program::sensors::TileReader;
-use crate::program::{SensorName, SensorState, Setup};
 use crate::system::{HostName, NodeName, System, Target};
 use crate::trace::Entry;
 use crate::verdict::journey::JourneyKey;

@@ -9,9 +9,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::broker::http;
-use crate::cable::Direction;
-use crate::mqtt::{Packet, Reason};
+use twinboard_messaging::broker::http;
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::{Packet, Reason};
+
 use crate::system::HostName;
 use crate::trace::{Connection, Endpoint, Entry, PacketEvent, payload_preview};
 

@@ -6,6 +6,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use time::OffsetDateTime;
+use twinboard_messaging::broker::StateChange;
+use twinboard_messaging::broker::{self, status::Role};
+use twinboard_messaging::cable::{CableCommand, CableState};
+use twinboard_messaging::mqtt::Message;
+use twinboard_messaging::net::{DiskState, Target};
+use twinboard_messaging::program::{ConnectionState, Input, driver};
 
 use futures_util::StreamExt;
 
@@ -14,14 +20,8 @@ use super::host::{Host, LiveNode};
 use super::last_states::LastStatesFile;
 use super::waiting_counter::TallyState;
 use super::{World, WorldContext, probe};
-use crate::broker::StateChange;
-use crate::broker::{self, status::Role};
-use crate::cable::{CableCommand, CableState};
 use crate::conf::Engine;
 use crate::engine::RunningBroker;
-use crate::mqtt::Message;
-use crate::net::{DiskState, Target};
-use crate::program::{ConnectionState, Input, driver};
 use crate::system;
 use crate::system::DiskFault;
 use crate::system::HostName;

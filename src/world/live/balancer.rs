@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use tokio::runtime::Handle;
 use tokio::sync::watch;
+use twinboard_messaging::net::{self, CableConnector, Target};
 
 use super::cables::{FrontCable, NamedCable, ObserverFactory};
 use super::ports::{PortChoice, PublicPorts};
 use super::reports::WorldReport;
-use crate::net::{self, CableConnector, Target};
 use crate::system::{Balancer, HostName, NodeName};
 use crate::trace::Endpoint;
 use crate::world::snapshot::RunState;

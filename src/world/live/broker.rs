@@ -10,25 +10,29 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 
 use tokio::runtime::Handle;
+use twinboard_messaging::broker::StateChange;
+use twinboard_messaging::broker::inventory::Inventory;
+use twinboard_messaging::broker::status::TopicTable;
+use twinboard_messaging::broker::transport::{Authorities, BridgeTls, TlsVersion};
+use twinboard_messaging::broker::{
+    Access, Address, BridgeNumber, BridgeSettings, Settings, StoredState,
+};
+use twinboard_messaging::net::{
+    self, BrokerHandle, Disk, StartOptions, Target, TextHold, Translator,
+};
+use twinboard_messaging::standby::LINK;
+use twinboard_messaging::store::Store;
 
 use super::WorldContext;
 use super::cables::{DialledCable, FrontCable, ObserverFactory};
 use super::ends::ENDED_BY_BUG;
 use super::ports::{PortChoice, PublicPorts};
 use super::rumqttd_relay::{LocalBroker, Relays};
-use crate::broker::StateChange;
-use crate::broker::inventory::Inventory;
-use crate::broker::status::TopicTable;
-use crate::broker::transport::{Authorities, BridgeTls, TlsVersion};
-use crate::broker::{Access, Address, BridgeNumber, BridgeSettings, Settings, StoredState};
 use crate::conf::{Engine, relay};
 use crate::engine::{
     EngineError, Process, ProcessEvent, ProcessEventHandler, RunningBroker, free_ports, mosquitto,
     nats, rumqttd,
 };
-use crate::net::{self, BrokerHandle, Disk, StartOptions, Target, TextHold, Translator};
-use crate::standby::LINK;
-use crate::store::Store;
 use crate::system::HostName;
 use crate::system::{Broker, Host, System};
 use crate::trace::Endpoint;

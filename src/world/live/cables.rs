@@ -15,17 +15,17 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
-
-use crate::broker::Transport;
-use crate::broker::transport::{BridgeTls, Protocol};
-use crate::engine::free_ports;
-use crate::mqtt::ClientId;
-use crate::net::{
+use twinboard_messaging::broker::Transport;
+use twinboard_messaging::broker::transport::{BridgeTls, Protocol};
+use twinboard_messaging::mqtt::ClientId;
+use twinboard_messaging::net::{
     self, AnswerHandler, CableListener, Clock, ConnectionCounter, Observer, Ownership,
     ProgramRoute, SharedCable, Switchboard, Translator,
 };
+use twinboard_messaging::text::shortened;
+
+use crate::engine::free_ports;
 use crate::system::{CableName, HostName, Node, NodeName, System, Target};
-use crate::text::shortened;
 use crate::trace::{CableEnds, Endpoint};
 use crate::world::live::reports::{ReportSender, WorldReport};
 

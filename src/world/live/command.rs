@@ -9,16 +9,17 @@ use std::io;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::{ClientId, Packet};
+use twinboard_messaging::net::{Ownership, Target, Translator};
+use twinboard_messaging::program::command::{Mirror, Settings};
+use twinboard_messaging::program::{self, ConnectionState, Input, Program as _, ProgramState};
+
 use super::WorldContext;
 use super::broker::seed;
 use super::cables::{DialledCable, ObserverFactory};
 use super::environment;
-use crate::cable::Direction;
 use crate::engine::own_program::{Output, OwnProgram, OwnProgramOptions};
-use crate::mqtt::{ClientId, Packet};
-use crate::net::{Ownership, Target, Translator};
-use crate::program::command::{Mirror, Settings};
-use crate::program::{self, ConnectionState, Input, Program as _, ProgramState};
 use crate::system::{NodeName, Program, System};
 use crate::trace::{Endpoint, Event, PacketEvent};
 use crate::world::lab_view::CommandView;

@@ -4,9 +4,10 @@
 //!
 //! The end of a user's program is handled in `own_programs`.
 
+use twinboard_messaging::net::Target;
+
 use super::World;
 use super::host::LiveNode;
-use crate::net::Target;
 use crate::system::NodeIndex;
 use crate::trace::Event;
 use crate::trace::fact::Fact;

@@ -6,8 +6,8 @@
 
 use std::ffi::OsString;
 
-use crate::mqtt::ClientId;
-use crate::program::Link;
+use twinboard_messaging::mqtt::ClientId;
+use twinboard_messaging::program::Link;
 
 /// A variable whose name has one of these words says where a broker is.
 const ADDRESS_WORDS: [&str; 9] =

@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use tokio::runtime::Handle;
+use twinboard_messaging::net::{Disk, Target};
 
 use super::balancer::BalancerNode;
 use super::broker::BrokerNode;
@@ -13,7 +14,6 @@ use super::command::CommandNode;
 use super::host_thread::HostThread;
 use super::ports::{PortChoice, PublicPorts};
 use super::program::ProgramNode;
-use crate::net::{Disk, Target};
 use crate::system::{self, HostName, NodeName, Role, System};
 use crate::world::snapshot::RunState;
 

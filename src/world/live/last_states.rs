@@ -8,9 +8,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::program::Origin;
+
 use super::data::{Data, json};
 use crate::compat;
-use crate::program::Origin;
 use crate::world::Snapshot;
 use crate::world::reading::lost_states::{LastState, LastStates, engine_of};
 

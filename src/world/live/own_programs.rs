@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
+use twinboard_messaging::broker::{Input, StateChange};
+use twinboard_messaging::mqtt::ClientId;
+use twinboard_messaging::net::RetainedQuery;
 
 use super::World;
 use super::host::LiveNode;
-use crate::broker::{Input, StateChange};
 use crate::engine::RunningBroker;
-use crate::mqtt::ClientId;
-use crate::net::RetainedQuery;
 use crate::system::{Action, CableName, HostName, NodeIndex, NodeName, Role, Target};
 use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Entry, Event};

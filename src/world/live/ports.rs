@@ -6,9 +6,10 @@ use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 
-use crate::broker::AccessRules;
+use twinboard_messaging::broker::AccessRules;
+use twinboard_messaging::net;
+
 use crate::engine::free_ports;
-use crate::net;
 
 /// Instead of a port that is in use, the one that is so much higher is tried first: 11883 for 1883.
 /// So clients find the broker at the same port after each start.
@@ -177,8 +178,9 @@ fn reachable(listen: SocketAddr) -> SocketAddr {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::broker::Access;
+
     use super::*;
-    use crate::broker::Access;
 
     #[test]
     fn a_free_port_is_below_the_ephemeral_ports() {

@@ -10,9 +10,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::net::ToSocketAddrs;
 use tokio::time::timeout;
-
-use crate::mqtt::{Filter, Topic};
-use crate::net::RetainedQuery;
+use twinboard_messaging::mqtt::{Filter, Topic};
+use twinboard_messaging::net::RetainedQuery;
 
 /// How many brokers are asked at the same time.
 pub(crate) const AT_ONCE: usize = 64;

@@ -4,18 +4,18 @@
 use std::io;
 
 use tokio::sync::watch;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::program::driver::ClientKind;
+use twinboard_messaging::program::{ConnectionState, ProgramState, driver};
+use twinboard_messaging::text::joined;
 
 use super::WorldContext;
 use super::broker::seed;
 use super::cables::{DialledCable, ObserverFactory};
 use super::remote_client::RemoteClient;
 use super::waiting_counter::{TallyState, WaitingCounter};
-use crate::mqtt::packet::ProtocolLevel;
-use crate::program::driver::ClientKind;
-use crate::program::{ConnectionState, ProgramState, driver};
 use crate::system::NodeName;
 use crate::system::{Program, System, Target};
-use crate::text::joined;
 use crate::trace::Endpoint;
 use crate::world::live::reports::WorldReport;
 use crate::world::snapshot::RunState;
@@ -105,7 +105,7 @@ impl ProgramNode {
         &self,
         context: &WorldContext<'_>,
         program: &Program,
-    ) -> Box<dyn crate::program::Program> {
+    ) -> Box<dyn twinboard_messaging::program::Program> {
         let system = context.system;
         let process = system.new_program(program, seed());
         let addresses = system.remote_targets(program);

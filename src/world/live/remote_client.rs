@@ -7,9 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use serde_json::Value;
-
-use crate::net::{Contact, SharedCable};
-use crate::program::{Input, Output, Program, ProgramState, SensorName};
+use twinboard_messaging::net::{Contact, SharedCable};
+use twinboard_messaging::program::{Input, Output, Program, ProgramState, SensorName};
 
 /// The first byte of a CONNACK, and of a TLS alert. [RFC 8446, section 5.1]
 const CONNACK: u8 = 0x20;

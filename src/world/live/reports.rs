@@ -13,11 +13,11 @@ use bytes::Bytes;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::sleep;
+use twinboard_messaging::broker;
+use twinboard_messaging::cable::frame;
+use twinboard_messaging::net::{CableEvent, CableEventKind};
+use twinboard_messaging::program;
 
-use crate::broker;
-use crate::cable::frame;
-use crate::net::{CableEvent, CableEventKind};
-use crate::program;
 use crate::system::{HostName, NodeName};
 use crate::trace::CableEnds;
 use crate::trace::fact::Fact;

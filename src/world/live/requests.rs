@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::timeout;
+use twinboard_messaging::broker::transport::Protocol;
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::program::driver::http;
 
 use super::World;
 use super::data::Data;
 use super::host::LiveNode;
-use crate::broker::transport::Protocol;
-use crate::cable::CableCommand;
-use crate::program::driver::http;
 use crate::system::{CableName, HostName, NodeIndex, NodeName};
 use crate::trace::Event;
 use crate::verdict::ledger::SessionKey;

@@ -6,11 +6,12 @@
 
 use std::net::{TcpListener, TcpStream};
 
+use twinboard_messaging::cable::fault::Hold;
+use twinboard_messaging::cable::{CableCommand, Direction, Fault};
+use twinboard_messaging::program::ConnectionState;
+
 use super::*;
-use crate::cable::fault::Hold;
-use crate::cable::{CableCommand, Direction, Fault};
 use crate::files::folder::Folder;
-use crate::program::ConnectionState;
 use crate::system::{Action, CableName, HostName, NodeName};
 use crate::world::reading::lost_states::{LossReason, lost_states};
 use crate::world::snapshot::{ProgramView, RunState};

@@ -1,15 +1,15 @@
 //! Carries out a [`TrialRequest`] of `twinboard test` in the live world.
 
 use tokio::sync::watch;
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::Message;
+use twinboard_messaging::net::{CableConnector, ClosedPorts, SharedCable, Target};
 
 use super::World;
 use super::broker::BrokerNode;
 use super::command::CommandNode;
 use super::host::LiveNode;
-use crate::cable::CableCommand;
 use crate::engine::RunningBroker;
-use crate::mqtt::Message;
-use crate::net::{CableConnector, ClosedPorts, SharedCable, Target};
 use crate::system::NodeName;
 use crate::trace::Event;
 use crate::world::request::TrialRequest;

@@ -7,18 +7,19 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use twinboard_messaging::broker::Input;
+use twinboard_messaging::broker::status::Status;
+use twinboard_messaging::mqtt::ClientId;
+use twinboard_messaging::mqtt::QoS;
+use twinboard_messaging::mqtt::heartbeat_topic::is_heartbeat;
+use twinboard_messaging::net::{CableEvent, CableEventKind, DiskState};
+
 use super::World;
 use super::broker::BrokerNode;
 use super::host::{Host, LiveNode};
-use crate::broker::Input;
-use crate::broker::status::Status;
 use crate::conf::Engine;
 use crate::engine;
 use crate::engine::{RunningBroker, mosquitto};
-use crate::mqtt::ClientId;
-use crate::mqtt::QoS;
-use crate::mqtt::heartbeat_topic::is_heartbeat;
-use crate::net::{CableEvent, CableEventKind, DiskState};
 use crate::system::DiskFault;
 use crate::system::{Broker, HostName, NodeIndex, Role};
 use crate::trace::fact::Fact;

@@ -7,8 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
-
-use crate::program::{Input, Output, Program, ProgramState};
+use twinboard_messaging::program::{Input, Output, Program, ProgramState};
 
 /// A tally with two addresses tries each of them within this time. One that needs longer has a
 /// problem, which must not stop the counter.
@@ -85,9 +84,10 @@ impl Program for WaitingCounter {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::program::Setup;
+    use twinboard_messaging::program::count::COUNTER;
+
     use super::*;
-    use crate::program::Setup;
-    use crate::program::count::COUNTER;
 
     /// Runs the counter until this second, and returns how many numbers it publishes meanwhile.
     fn run_until(counter: &mut dyn Program, second: u64) -> usize {

@@ -3,11 +3,12 @@
 
 use std::cell::LazyCell;
 
+use twinboard_messaging::broker::settings::differences::Difference;
+use twinboard_messaging::mqtt::{Direction, Filter, QoS, Topic};
+
 use super::crossing::Crossing;
-use crate::broker::settings::differences::Difference;
 use crate::conf::Engine;
 use crate::conf::mosquitto::rule_line;
-use crate::mqtt::{Direction, Filter, QoS, Topic};
 use crate::system::{Broker, CableName, HostName};
 use crate::trace::Endpoint;
 use crate::verdict::journey::{Hop, HopState, InMosquitto, Journey, Loss, Receiver, Visit};

@@ -8,7 +8,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::program::Origin;
+use twinboard_messaging::program::Origin;
+
 use crate::system::NodeName;
 pub(crate) use crate::trace::fact::Attempts;
 use crate::world::snapshot::{ProgramView, RunState, Snapshot};

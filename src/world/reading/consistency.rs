@@ -4,9 +4,10 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_messaging::program::{Origin, ProgramState, SensorName};
+
 use super::truth::disagreement;
 use crate::conf::scenario::BreachKind;
-use crate::program::{Origin, ProgramState, SensorName};
 use crate::system::name::NodeName;
 use crate::verdict::Breach;
 use crate::verdict::ledger::{Ledger, Transit};

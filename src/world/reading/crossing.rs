@@ -4,11 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use twinboard_messaging::broker::BridgeSettings;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS, Topic};
+
 use super::advice::is_mosquitto;
-use crate::broker::BridgeSettings;
 use crate::conf::advice::new_rule::{BridgeEnds, NewRule};
-use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
 use crate::system::{HostName, System};
 use crate::world::snapshot::{BridgeState, CableState, RunState, Snapshot};
 

@@ -7,13 +7,14 @@
 
 use std::time::Duration;
 
-use crate::broker;
-use crate::broker::settings::StartType;
-use crate::broker::status::Role as PairRole;
+use twinboard_messaging::broker;
+use twinboard_messaging::broker::settings::StartType;
+use twinboard_messaging::broker::status::Role as PairRole;
+use twinboard_messaging::mqtt::{ClientId, Reason};
+use twinboard_messaging::text::joined;
+
 use crate::conf::Engine;
-use crate::mqtt::{ClientId, Reason};
 use crate::system::{Node, NodeName, Role, Target};
-use crate::text::joined;
 use crate::trace::{Endpoint, Event};
 use crate::verdict::{Cause, Diagnosis};
 use crate::world::history::attempts::FailureReason;

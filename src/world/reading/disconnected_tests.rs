@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::cable::CableCommand;
+use twinboard_messaging::cable::CableCommand;
+
 use crate::compat::markers::cause_in;
 use crate::files::folder::Folder;
 use crate::system::{Action, Command, NodeName, System};

@@ -4,9 +4,10 @@
 //! shows: subscribers that missed the message because they had no session, and cables that hold its
 //! packet or are cut silently.
 
+use twinboard_messaging::cable::CableState;
+use twinboard_messaging::mqtt::{ClientId, Filter, QoS};
+
 use super::advice::add_advice;
-use crate::cable::CableState;
-use crate::mqtt::{ClientId, Filter, QoS};
 use crate::system::{CableName, HostName};
 use crate::trace::{BridgeFacts, CableFaults, Endpoint, Entry};
 use crate::verdict::journey::{Hop, HopState, Journey, JourneyKey, Loss, Receiver, Visit};
@@ -72,7 +73,7 @@ impl Snapshot {
         let brokers = self.system.brokers().filter(|(.., broker)| !broker.is_remote());
         let settings = brokers.flat_map(|(.., broker)| &broker.settings.bridges);
         for (bridge, settings) in BridgeFacts::of(&self.system).into_iter().zip(settings) {
-            use crate::mqtt::Direction::{In, Out};
+            use twinboard_messaging::mqtt::Direction::{In, Out};
             let outward = (&bridge.local, &bridge.remote, bridge.local_session, Out);
             let inward = (&bridge.remote, &bridge.local, bridge.remote_session, In);
             for (from, to, session, direction) in [outward, inward] {
@@ -348,7 +349,7 @@ impl Follower<'_> {
         let is_of_console = subscriber
             .to
             .program()
-            .is_some_and(|name| crate::program::console::is_client(name.as_str()));
+            .is_some_and(|name| twinboard_messaging::program::console::is_client(name.as_str()));
         !is_of_console
             && !self.last_connection(subscriber, visit).is_some_and(|(_, is_open)| is_open)
     }

@@ -12,9 +12,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use twinboard_messaging::program::{Origin, SensorName, SensorState};
 
 use super::advice::is_bridge_of_mosquitto;
-use crate::program::{Origin, SensorName, SensorState};
 use crate::system::{Action, HostName, NodeName};
 use crate::trace::{Endpoint, Event};
 use crate::verdict::journey::{self, Journey};

@@ -4,8 +4,9 @@
 use std::fmt;
 use std::iter::Sum;
 
-use crate::broker::durable::Stage;
-use crate::broker::status::{BridgeState, WaitingMessage};
+use twinboard_messaging::broker::durable::Stage;
+use twinboard_messaging::broker::status::{BridgeState, WaitingMessage};
+
 use crate::world::Snapshot;
 use crate::world::snapshot::{BridgeView, BrokerView, RunState, SessionView};
 

@@ -9,10 +9,11 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::Topic;
+use twinboard_messaging::program::sensor::Liveness;
+use twinboard_messaging::program::{ConnectionState, SensorState};
+
 use super::crossing::{Crossings, Sources, sources};
-use crate::mqtt::Topic;
-use crate::program::sensor::Liveness;
-use crate::program::{ConnectionState, SensorState};
 use crate::world::snapshot::{CableState, ProgramView, RunState};
 
 /// Through how many programs a state is followed back to its sensor.

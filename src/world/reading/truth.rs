@@ -9,7 +9,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::program::{SensorName, SensorState};
+use twinboard_messaging::program::{SensorName, SensorState};
+
 use crate::verdict::Client;
 use crate::world::history::Lane;
 use crate::world::history::readings::Reading;

@@ -4,12 +4,13 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use twinboard_messaging::broker;
+use twinboard_messaging::cable::{CableCommand, CableState};
+use twinboard_messaging::mqtt::Message;
+use twinboard_messaging::program::{ConnectionState, Input, ProgramState, command};
+
 use super::world::{NodeKind, NodeState, World};
 use super::{ClientNumber, NodeNumber, Sim};
-use crate::broker;
-use crate::cable::{CableCommand, CableState};
-use crate::mqtt::Message;
-use crate::program::{ConnectionState, Input, ProgramState, command};
 use crate::system::DiskFault;
 use crate::system::name::CableName;
 use crate::system::{NodeIndex, Role, System};

@@ -5,11 +5,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use twinboard_messaging::balancer::{Check, Health, Selection};
+use twinboard_messaging::broker::{ConnId, Input, Settings};
+use twinboard_messaging::cable::{CableCommand, CableState};
+
 use super::connections::ConnectionEnd;
 use super::{NodeNumber, Sim, SimEvent};
-use crate::balancer::{Check, Health, Selection};
-use crate::broker::{ConnId, Input, Settings};
-use crate::cable::{CableCommand, CableState};
 use crate::system;
 use crate::system::name::{CableName, HostName, NodeName};
 use crate::trace::Event;

@@ -10,9 +10,10 @@ use std::fmt::{self, Write};
 use std::hash::{DefaultHasher, Hasher};
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::codec;
+
 use super::world::World;
 use super::{PacketFault, Sim, SimEvent};
-use crate::mqtt::codec;
 use crate::verdict::{self, Counts};
 use crate::world::sim::connections::ConnectionEnd;
 

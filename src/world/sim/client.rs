@@ -5,12 +5,13 @@
 
 use std::collections::VecDeque;
 
+use twinboard_messaging::broker::http;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{ClientId, Filter, Message, Packet, QoS};
+use twinboard_messaging::program::session::Session;
+use twinboard_messaging::program::{ConnectOptions, Link};
+
 use super::NodeNumber;
-use crate::broker::http;
-use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{ClientId, Filter, Message, Packet, QoS};
-use crate::program::session::Session;
-use crate::program::{ConnectOptions, Link};
 use crate::system::name::CableName;
 use crate::trace::Endpoint;
 use crate::world::sim::reconnect::ReconnectPolicy;

@@ -11,14 +11,15 @@ use std::time::Duration;
 use bytes::BytesMut;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
-
-use crate::mqtt::codec::{self, MAX_PACKET_SIZE, Reader};
-use crate::mqtt::packet::{ConnAck, ProtocolLevel, Publish};
-use crate::mqtt::{
+use twinboard_messaging::mqtt::codec::{self, MAX_PACKET_SIZE, Reader};
+use twinboard_messaging::mqtt::packet::{ConnAck, ProtocolLevel, Publish};
+use twinboard_messaging::mqtt::{
     ClientId, Message, Packet, PacketId, PacketKind, Properties, QoS, Reason, Topic,
 };
-use crate::program::session::Session;
-use crate::program::{ConnectOptions, Input, Link, Output, Program, ProgramState, Token, driver};
+use twinboard_messaging::program::session::Session;
+use twinboard_messaging::program::{
+    ConnectOptions, Input, Link, Output, Program, ProgramState, Token, driver,
+};
 
 /// A wait of this length means that the test has failed.
 const LIMIT: Duration = Duration::from_secs(20);

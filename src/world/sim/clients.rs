@@ -7,9 +7,10 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::cable::CableState;
+use twinboard_messaging::mqtt::Packet;
+
 use super::{ClientNumber, Sim, SimEvent};
-use crate::cable::CableState;
-use crate::mqtt::Packet;
 use crate::world::sim::connections::ConnectionEnd;
 
 /// The pause before a client without a reconnect policy dials again.

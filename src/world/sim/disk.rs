@@ -6,9 +6,10 @@
 
 use std::time::Duration;
 
-use crate::broker::io::DISK_FULL;
-use crate::broker::{Commit, Record, StoredState};
-use crate::defect::{self, Defect};
+use twinboard_messaging::broker::io::DISK_FULL;
+use twinboard_messaging::broker::{Commit, Record, StoredState};
+use twinboard_messaging::defect::{self, Defect};
+
 use crate::system::DiskFault;
 
 /// The disk of a simulated broker.

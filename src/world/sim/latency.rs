@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::random::Random;
+use twinboard_messaging::random::Random;
 
 /// The latency of a packet, if it is fixed.
 const LATENCY: Duration = Duration::from_micros(500);

@@ -65,13 +65,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use twinboard_messaging::broker::{Address, BridgeNumber, Broker, Input, Settings, Status};
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::Packet;
+use twinboard_messaging::program::Program;
+use twinboard_messaging::program::session::Session;
+use twinboard_messaging::standby::Replica;
 
-use crate::broker::{Address, BridgeNumber, Broker, Input, Settings, Status};
-use crate::cable::Direction;
-use crate::mqtt::Packet;
-use crate::program::Program;
-use crate::program::session::Session;
-use crate::standby::Replica;
 use crate::system::name::HostName;
 use client::Client;
 use connections::SimConnections;

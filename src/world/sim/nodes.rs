@@ -8,15 +8,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::broker::StateChange;
+use twinboard_messaging::broker::reasons::ConnectFailure;
+use twinboard_messaging::broker::{Address, BridgeNumber, ConnId, Input, Output, Settings};
+use twinboard_messaging::cable::CableState;
+use twinboard_messaging::standby::StateObserver;
+use twinboard_messaging::standby::{LINK, Replica};
+
 use super::balancer::Balancer;
 use super::disk::Disk;
 use super::{NodeNumber, Sim, SimEvent};
-use crate::broker::StateChange;
-use crate::broker::reasons::ConnectFailure;
-use crate::broker::{Address, BridgeNumber, ConnId, Input, Output, Settings};
-use crate::cable::CableState;
-use crate::standby::StateObserver;
-use crate::standby::{LINK, Replica};
 use crate::system::DiskFault;
 use crate::system::name::{CableName, HostName, NodeName};
 use crate::trace::Event;
@@ -267,9 +268,10 @@ impl Sim {
         let Some(remote) = reachable else {
             // A host without power does not even refuse. That matters only to a broker that
             // imitates mosquitto.
-            let is_silent =
-                settings.limits.has(crate::broker::differences::Difference::HastyReturn)
-                    && remote.is_some_and(|remote| self.nodes[remote.0].is_host_off);
+            let is_silent = settings
+                .limits
+                .has(twinboard_messaging::broker::differences::Difference::HastyReturn)
+                && remote.is_some_and(|remote| self.nodes[remote.0].is_host_off);
             let failure =
                 if is_silent { ConnectFailure::NoAnswer } else { ConnectFailure::Refused };
             let reason = failure.at(address);

@@ -4,11 +4,12 @@
 //! programs, passes events and outputs between each program and its client, and keeps its timer
 //! (its alarm).
 
+use twinboard_messaging::mqtt::Message;
+use twinboard_messaging::program::limits::LIMITS;
+use twinboard_messaging::program::{self, ConnectionState, Input, Output, Program, ProgramState};
+
 use super::client::Client;
 use super::{ClientNumber, Sim, SimEvent};
-use crate::mqtt::Message;
-use crate::program::limits::LIMITS;
-use crate::program::{self, ConnectionState, Input, Output, Program, ProgramState};
 
 impl Sim {
     /// Adds the client of a program that is started later.

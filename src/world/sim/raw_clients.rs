@@ -2,10 +2,10 @@
 //! answers. They have no session and no protocol logic. The bytes are decoded as in the live world.
 
 use bytes::BytesMut;
+use twinboard_messaging::broker::{ConnId, Input};
+use twinboard_messaging::mqtt::{Packet, codec};
 
 use super::{NodeNumber, Sim, SimEvent};
-use crate::broker::{ConnId, Input};
-use crate::mqtt::{Packet, codec};
 use crate::system::name::CableName;
 use crate::world::sim::connections::ConnectionEnd;
 

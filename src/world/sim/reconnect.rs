@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::program::limits::LIMITS;
+use twinboard_messaging::program::limits::LIMITS;
 
 #[derive(Debug, Clone)]
 pub(super) struct ReconnectPolicy {

@@ -1,4 +1,4 @@
-//! Tests the failover to a [`standby`](crate::standby) in simulated time. Machine 0 begins as the
+//! Tests the failover to a [`standby`](twinboard_messaging::standby) in simulated time. Machine 0 begins as the
 //! primary, and machine 1 as its standby. The tests break machines and their link, and check the
 //! roles and that each QoS 2 message arrives exactly once.
 //!
@@ -7,17 +7,20 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::broker::settings::Restart;
+use twinboard_messaging::broker::status::Role;
+use twinboard_messaging::broker::{
+    Address, BridgeSettings, Event, Input, Settings, Standby, StoredState,
+};
+use twinboard_messaging::cable::fault::Delay;
+use twinboard_messaging::cable::{CableCommand, Fault};
+use twinboard_messaging::defect::{self, Defect};
+use twinboard_messaging::mqtt::{BridgeRule, Direction, Message, QoS, Topic};
+use twinboard_messaging::random::next_simple;
+use twinboard_messaging::standby::Replica;
+
 use super::client::Client;
 use super::{ClientNumber, NodeNumber, Sim};
-use crate::broker::settings::Restart;
-use crate::broker::status::Role;
-use crate::broker::{Address, BridgeSettings, Event, Input, Settings, Standby, StoredState};
-use crate::cable::fault::Delay;
-use crate::cable::{CableCommand, Fault};
-use crate::defect::{self, Defect};
-use crate::mqtt::{BridgeRule, Direction, Message, QoS, Topic};
-use crate::random::next_simple;
-use crate::standby::Replica;
 use crate::testing::sample;
 use crate::trace;
 

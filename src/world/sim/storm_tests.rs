@@ -1,21 +1,22 @@
 //! Small simulated runs with many faults, with which other tests check the verdict itself. Each
-//! [`Scene`] must have no breach without a planted [`defect`](crate::defect), and some with it.
+//! [`Scene`] must have no breach without a planted [`defect`](twinboard_messaging::defect), and some with it.
 //!
 //! The scenes are [`storm`], [`forgetful`], [`counting_alone`] and [`foreign_word`]. The flag of
 //! `Client::new` is Clean Session.
 
 use std::time::Duration;
 
+use twinboard_messaging::broker::{Address, BridgeSettings, Limits, Settings};
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{BridgeRule, Direction, Message, QoS, Topic};
+use twinboard_messaging::program::Setup;
+use twinboard_messaging::program::count::TALLY;
+use twinboard_messaging::random::Random;
+
 use super::client::Client;
 use super::{ClientNumber, NodeNumber, PacketFault, Sim, World};
-use crate::broker::{Address, BridgeSettings, Limits, Settings};
-use crate::cable::CableCommand;
 use crate::conf::scenario::BreachKind;
-use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{BridgeRule, Direction, Message, QoS, Topic};
-use crate::program::Setup;
-use crate::program::count::TALLY;
-use crate::random::Random;
 use crate::system::name::CableName;
 use crate::system::{Command, NodeName};
 use crate::trace::Endpoint;

@@ -6,12 +6,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::broker::{self, Limits, Settings};
+use twinboard_messaging::mqtt::packet::{Ack, ConnAck, ProtocolLevel, Publish};
+use twinboard_messaging::mqtt::{Message, Packet, QoS, Reason, Topic};
+use twinboard_messaging::program::limits::MAX_IN_FLIGHT;
+
 use super::client::Client;
 use super::{NodeNumber, Sim, World};
-use crate::broker::{self, Limits, Settings};
-use crate::mqtt::packet::{Ack, ConnAck, ProtocolLevel, Publish};
-use crate::mqtt::{Message, Packet, QoS, Reason, Topic};
-use crate::program::limits::MAX_IN_FLIGHT;
 use crate::system::{CableName, Command, NodeName};
 use crate::trace::{Endpoint, Event};
 use crate::world::Snapshot;
@@ -19,7 +20,7 @@ use crate::world::fixtures::builtin_system;
 
 fn toggle(program: &str, sensor: u8) -> Command {
     let program = NodeName::new(program);
-    let sensor = crate::program::SensorName::from(sensor);
+    let sensor = twinboard_messaging::program::SensorName::from(sensor);
     Command::Toggle { program, sensor }
 }
 

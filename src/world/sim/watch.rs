@@ -6,10 +6,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::program;
 
 use super::{ClientNumber, NodeNumber, Sim};
-use crate::cable::Direction;
-use crate::program;
 use crate::system::name::{CableName, NodeName};
 use crate::trace::fact::Fact;
 use crate::trace::{BridgeFacts, CableEnds, Endpoint, Entry, Event, ObservedPacket, PacketOutcome};

@@ -8,16 +8,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_messaging::broker::status::{Role, SessionStatus};
+use twinboard_messaging::broker::{Broker, Input, Output, StoredState};
+use twinboard_messaging::mqtt::packet::Publish;
+use twinboard_messaging::mqtt::{ClientId, Filter, Message, Packet, QoS, Topic};
+use twinboard_messaging::program::{self, Link};
 
 use super::client::Client;
 use super::latency::LatencyModel;
 use super::world::ready;
 use super::{ClientNumber, ConnectionEnd, NodeNumber, Sim, SimEvent, World};
-use crate::broker::status::{Role, SessionStatus};
-use crate::broker::{Broker, Input, Output, StoredState};
-use crate::mqtt::packet::Publish;
-use crate::mqtt::{ClientId, Filter, Message, Packet, QoS, Topic};
-use crate::program::{self, Link};
 use crate::system::{CableName, HostName, NodeName};
 use crate::trace::Endpoint;
 use crate::world::commands::stop_everything;
@@ -90,7 +90,8 @@ impl Sim {
             from: name(connection.other(to)),
             to: name(to),
             is_from_dialer: to == connection.target,
-            packet: crate::mqtt::codec::decode(bytes, level).expect("it was encoded here"),
+            packet: twinboard_messaging::mqtt::codec::decode(bytes, level)
+                .expect("it was encoded here"),
         }));
     }
 
@@ -204,7 +205,10 @@ impl World {
     }
 
     /// A board's broker or standby while it is neither ended nor frozen.
-    pub(crate) fn answering_replica(&self, board: &HostName) -> Option<&crate::standby::Replica> {
+    pub(crate) fn answering_replica(
+        &self,
+        board: &HostName,
+    ) -> Option<&twinboard_messaging::standby::Replica> {
         let node = &self.sim.nodes[self.sim.node_number(&NodeName::new(board.as_str())).0];
         if node.is_frozen() { None } else { node.broker.as_ref() }
     }

@@ -14,13 +14,14 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use twinboard_messaging::program::ProgramState;
+
 use super::client::Client;
 use super::latency::LatencyModel;
 use super::watch::Recorded;
 use super::wiring::Wiring;
 use super::{ClientNumber, NodeNumber, Sim, SimEvent};
 use crate::conf::Engine;
-use crate::program::ProgramState;
 use crate::system::Command;
 use crate::system::name::{CableName, NodeName};
 use crate::system::{self, NodeIndex, Program, Role, System, Target};

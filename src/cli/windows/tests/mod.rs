@@ -16,9 +16,10 @@ mod paths;
 mod released;
 mod user;
 
+use twinboard_messaging::random::Random;
+
 use self::model::{Engine, Model, Step};
 use self::user::User;
-use crate::random::Random;
 use crate::testing::sample;
 
 const STEPS: usize = 16;

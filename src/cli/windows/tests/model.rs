@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::random::Random;
+use twinboard_messaging::random::Random;
 
 pub(super) const BUILT_IN: &str = "dual-board";
 /// The user's folders. Two have one name, and one has the name of the built-in system.

@@ -14,12 +14,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::broker::acl::{Acl, Permission, Rule};
-use crate::broker::password::{PasswordHash, Users};
+use twinboard_messaging::broker::acl::{Acl, Permission, Rule};
+use twinboard_messaging::broker::password::{PasswordHash, Users};
+use twinboard_messaging::mqtt::Filter;
+
 use crate::conf::characters::{MARK, first_odd, first_odd_in};
 use crate::conf::error::Mistake;
 use crate::conf::mosquitto::value::{Remarks, quotes_or_comment_remark};
-use crate::mqtt::Filter;
 
 const PERMISSIONS: [(&str, Permission); 4] = [
     ("read", Permission::Read),

@@ -1,4 +1,4 @@
-//! Plans the [heartbeats](crate::program::sensors::heartbeat) of the real machines: who sends one,
+//! Plans the [heartbeats](twinboard_messaging::program::sensors::heartbeat) of the real machines: who sends one,
 //! which states depend on it, and which bridge rules and rights it needs.
 //!
 //! A heartbeat takes the way of the states that it confirms. A state whose way is not known gets
@@ -7,16 +7,16 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use toml::{Table, Value};
+use twinboard_messaging::broker::settings::StartType;
+use twinboard_messaging::broker::{BridgeSettings, Settings};
+use twinboard_messaging::mqtt::heartbeat_topic::TOPICS;
+use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS, Topic};
+use twinboard_messaging::program::SensorName;
+use twinboard_messaging::program::sensors::heartbeat::{CONFIRMED_BY, HEARTBEAT};
 
 use super::{Machine, programs};
-use crate::broker::settings::StartType;
-use crate::broker::{BridgeSettings, Settings};
 use crate::conf::mosquitto::rule_line;
 use crate::conf::scenario::Program;
-use crate::mqtt::heartbeat_topic::TOPICS;
-use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
-use crate::program::SensorName;
-use crate::program::sensors::heartbeat::{CONFIRMED_BY, HEARTBEAT};
 
 #[derive(Debug, Default)]
 pub(super) struct Plan {

@@ -29,9 +29,10 @@ use std::sync::Arc;
 use self::pins::PinScript;
 use self::programs::{PROGRAMS, Systems};
 pub(crate) use self::readme::{README, is_earlier_readme};
+use twinboard_messaging::broker::{Address, is_loopback};
+
 use self::readme::{Readme, Section};
 use self::writer::Writer;
-use crate::broker::{Address, is_loopback};
 use crate::conf::mosquitto::{Config, DEFAULT_PORT, Document, HOST, TLS_PORT};
 use crate::conf::scenario::{Board, SCENARIO_FILE, Scenario};
 use crate::files::discover::tree::Tree;

@@ -8,14 +8,14 @@
 use std::collections::BTreeMap;
 
 use toml::{Table, Value};
+use twinboard_messaging::broker::{Address, is_loopback};
+use twinboard_messaging::program::client::CLIENT;
+use twinboard_messaging::program::sensors::{self, SENSORS};
 
 use super::{Files, Machine, Writer};
-use crate::broker::{Address, is_loopback};
 use crate::conf::mosquitto::Document;
 use crate::conf::scenario::{Board, Program, SCENARIO_FILE};
 use crate::files::folder::security::{TLS_FILES, Tls};
-use crate::program::client::CLIENT;
-use crate::program::sensors::{self, SENSORS};
 
 /// The folder of a machine's system, beside its `mosquitto.conf`.
 pub(super) const PROGRAMS: &str = "programs";

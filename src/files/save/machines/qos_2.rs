@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_messaging::broker::BridgeSettings;
+use twinboard_messaging::mqtt::Direction;
+
 use super::Machine;
-use crate::broker::BridgeSettings;
 use crate::conf::advice::inflight::{self, Limit, NO_LIMIT};
-use crate::mqtt::Direction;
 
 /// The boards and bridges that get a line, by their names.
 #[derive(Default)]

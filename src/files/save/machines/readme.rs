@@ -5,10 +5,11 @@
 
 use std::fmt;
 
+use twinboard_messaging::broker::Address;
+use twinboard_messaging::text::visible;
+
 use super::pins::PinScript;
 use super::scripts::{Installation, SERVICE_FOLDER};
-use crate::broker::Address;
-use crate::text::visible;
 
 pub(crate) const README: &str = "machines/README.md";
 const TITLE: &str = "# Which file goes where";

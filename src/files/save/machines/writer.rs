@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use twinboard_messaging::broker::{Address, is_loopback};
+use twinboard_messaging::program::sensors::heartbeat;
+
 use super::qos_2::Cures;
 use super::scripts::{DefaultStore, Installation};
 use super::{Files, Machine, heartbeats};
-use crate::broker::{Address, is_loopback};
 use crate::conf::advice::bugs::WIDE_WINDOW;
 use crate::conf::advice::inflight::NO_LIMIT;
 use crate::conf::mosquitto::value::Kind;
@@ -20,7 +22,6 @@ use crate::files::folder::security::{Security, TLS_FILES, Tls};
 use crate::files::localize::conf_copy::LEFT_OUT;
 use crate::files::localize::merge::WITHOUT_TEXT;
 use crate::files::localize::originals::Original;
-use crate::program::sensors::heartbeat;
 
 /// The default `persistence_file`, and the only one that Ubuntu's `AppArmor` profile allows.
 const STORE_FILE: &str = "mosquitto.db";
@@ -130,7 +131,7 @@ impl<'a> Writer<'a> {
     fn default_store(&self, machine: &Machine<'_>) -> Option<DefaultStore> {
         let Config { persistence_file: file, persistence_location, .. } = &machine.config;
         let folder = persistence_location.as_deref().unwrap_or(Path::new(PACKAGE_LOCATION));
-        let path_of = |name: &str| crate::text::with_slashes(folder.join(name));
+        let path_of = |name: &str| twinboard_messaging::text::with_slashes(folder.join(name));
         if file == STORE_FILE {
             Some(DefaultStore { path: path_of(STORE_FILE), earlier_path: None })
         } else if self.renames_store(machine) {

@@ -7,6 +7,7 @@ mod rows;
 mod table;
 
 use egui::{Key, Label, Ui, vec2};
+use twinboard_messaging::text::{counted, joined};
 
 use self::table::Table;
 use crate::conf::Engine;
@@ -15,7 +16,6 @@ use crate::gui::style::theme;
 use crate::gui::texts::restore_text;
 use crate::gui::widgets::dialog;
 use crate::system::System;
-use crate::text::{counted, joined};
 use crate::world::Snapshot;
 use crate::world::reading::recovery::Recovery;
 

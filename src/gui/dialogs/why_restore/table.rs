@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use egui::{Color32, Label, Rect, Stroke, Ui, Vec2, vec2};
+use twinboard_messaging::program::sensor::list;
+use twinboard_messaging::text::{capitalized, counted, joined};
 
 use crate::gui::style::theme;
 use crate::gui::style::tokens::{NARROW, radius, space};
 use crate::gui::texts::{names, restore_text};
 use crate::gui::widgets::job::{self, Job};
 use crate::gui::widgets::{controls, dialog};
-use crate::program::sensor::list;
 use crate::run::restore_causes::{Restart, Support};
 use crate::run::restore_losses::{self, Conclusion, Replacement, UnrestoredState, Variant};
 use crate::system::System;
-use crate::text::{capitalized, counted, joined};
 use crate::trace::Entry;
 use crate::world::Snapshot;
 

@@ -1,10 +1,11 @@
 //! The header's verdict about messages, when no promise is broken and no display is wrong.
 
+use twinboard_messaging::text::{capitalized, counted};
+
 use super::{Evidence, Verdict};
 use crate::conf::scenario::BreachKind;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::text::{capitalized, counted};
 use crate::verdict::Counts;
 use crate::verdict::account::{Account, Outcome};
 use crate::world::Snapshot;

@@ -9,6 +9,9 @@ mod messages;
 
 use std::collections::BTreeSet;
 
+use twinboard_messaging::program::SensorState;
+use twinboard_messaging::text::{counted, shortened, visible};
+
 use self::messages::unfinished;
 use super::lost_state;
 use crate::conf::scenario::BreachKind;
@@ -18,12 +21,10 @@ use crate::gui::parts::standby::Replication;
 use crate::gui::style::text;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::program::SensorState;
 use crate::run::story::Subject;
 use crate::system::CableName;
 use crate::system::NodeName;
 use crate::system::Target;
-use crate::text::{counted, shortened, visible};
 use crate::verdict::Breach;
 use crate::verdict::account::{Account, Doubt, Outcome, Reason, Wait};
 use crate::verdict::{Cause, Counts};

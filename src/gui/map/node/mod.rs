@@ -6,6 +6,11 @@ mod paint;
 use std::time::Duration;
 
 use lucide_icons::Icon;
+use twinboard_messaging::mqtt::Filter;
+use twinboard_messaging::program::fence::{is_fence, is_internal};
+use twinboard_messaging::program::state::{DOUBLED, MISSING, Shown};
+use twinboard_messaging::program::{self, SensorState};
+use twinboard_messaging::text::{capitalized, counted, joined, shortened, visible};
 
 use super::Selection;
 use super::board::Sources;
@@ -16,12 +21,7 @@ use crate::gui::parts::{self, balancer, cluster, http, remote, standby};
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::{clients, names};
 use crate::gui::widgets::controls;
-use crate::mqtt::Filter;
-use crate::program::fence::{is_fence, is_internal};
-use crate::program::state::{DOUBLED, MISSING, Shown};
-use crate::program::{self, SensorState};
 use crate::system::{Action, CableName, NodeName};
-use crate::text::{capitalized, counted, joined, shortened, visible};
 use crate::verdict::account::{Account, Outcome};
 use crate::world::Snapshot;
 use crate::world::reading::pending::Pending;

@@ -9,6 +9,8 @@ mod tests;
 use egui::text::{CCursor, CCursorRange};
 use egui::{Align2, Event, Key, Modifiers, Rect, Role, TextEdit, TextStyle, Ui, WidgetInfo};
 use lucide_icons::Icon;
+use twinboard_messaging::program::console::{self, Line, Work};
+use twinboard_messaging::text::{shortened, visible};
 
 use self::rows::Notes;
 use crate::conf::scenario::PrivateStep;
@@ -18,10 +20,8 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::{controls, dialog};
-use crate::program::console::{self, Line, Work};
 use crate::system::run_control::RunControl;
 use crate::system::{Action, Command, NodeName};
-use crate::text::{shortened, visible};
 use crate::trace::payload_preview;
 use crate::world::Snapshot;
 

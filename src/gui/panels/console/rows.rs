@@ -5,11 +5,11 @@
 
 use egui::text::LayoutJob;
 use egui::{Align, Label, ScrollArea, TextFormat, TextStyle, Ui};
+use twinboard_messaging::text::{counted, shortened, visible};
 
 use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme;
 use crate::gui::widgets::controls;
-use crate::text::{counted, shortened, visible};
 use crate::world::Snapshot;
 use crate::world::console::Printed;
 

@@ -6,8 +6,11 @@
 use std::sync::Arc;
 
 use egui::{Grid, Label, RichText, ScrollArea, Ui};
+use twinboard_messaging::broker::transport::Protocol;
+use twinboard_messaging::mqtt::ClientId;
+use twinboard_messaging::program::fence::is_fence;
+use twinboard_messaging::text::counted;
 
-use crate::broker::transport::Protocol;
 use crate::conf::mosquitto::without_passwords;
 use crate::conf::reach::{COLUMNS, Reach};
 use crate::gui::context::outbox::{AppRequest, Outbox};
@@ -17,10 +20,7 @@ use crate::gui::texts::event_text::{self, Level};
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{controls, dialog};
-use crate::mqtt::ClientId;
-use crate::program::fence::is_fence;
 use crate::system::Command;
-use crate::text::counted;
 use crate::trace::{Entry, Event};
 use crate::world::Snapshot;
 use crate::world::reading::pending::Pending;

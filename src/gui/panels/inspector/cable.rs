@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use egui::{ComboBox, Label, RichText, Ui, vec2};
 use lucide_icons::Icon;
+use twinboard_messaging::cable::fault::{CutBefore, Delay, Drop, Hold};
+use twinboard_messaging::cable::{CableCommand, Direction, Fault, PacketSelector};
+use twinboard_messaging::mqtt::BridgeRule;
+use twinboard_messaging::mqtt::{Packet, PacketKind};
 
-use crate::cable::fault::{CutBefore, Delay, Drop, Hold};
-use crate::cable::{CableCommand, Direction, Fault, PacketSelector};
 use crate::gui::boards::keys::cut_or_mend;
 use crate::gui::context::clock::Clock;
 use crate::gui::context::outbox::Outbox;
@@ -20,8 +22,6 @@ use crate::gui::texts::names;
 use crate::gui::texts::part_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::mqtt::BridgeRule;
-use crate::mqtt::{Packet, PacketKind};
 use crate::system::{CableName, Command};
 use crate::trace::Endpoint;
 use crate::trace::{Event, PacketEvent, fault_text};
@@ -377,9 +377,10 @@ fn show_end_states(
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::mqtt::Direction::{Both, In, Out};
+    use twinboard_messaging::mqtt::QoS;
+
     use super::*;
-    use crate::mqtt::Direction::{Both, In, Out};
-    use crate::mqtt::QoS;
 
     #[test]
     fn rules_are_sentences() {

@@ -6,6 +6,8 @@
 
 use egui::{Label, RichText, ScrollArea, Ui};
 use lucide_icons::Icon;
+use twinboard_messaging::program::{command, console};
+use twinboard_messaging::text::{capitalized, counted, visible};
 
 use crate::gui::context::clock::Clock;
 use crate::gui::context::outbox::Outbox;
@@ -17,8 +19,6 @@ use crate::gui::texts::part_text::pending_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 use crate::gui::widgets::findings::show_mistake;
-use crate::program::{command, console};
-use crate::text::{capitalized, counted, visible};
 use crate::trace::payload_preview;
 use crate::verdict::Client;
 use crate::world::Snapshot;

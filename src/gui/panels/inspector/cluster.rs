@@ -3,14 +3,14 @@
 //! member.
 
 use egui::{Label, Ui};
+use twinboard_messaging::mqtt::Topic;
+use twinboard_messaging::text::{joined, visible};
 
 use crate::gui::boards::keys::cut_or_mend;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::parts::cluster::{self, Member};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{controls, dialog};
-use crate::mqtt::Topic;
-use crate::text::{joined, visible};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 

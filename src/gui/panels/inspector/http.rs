@@ -6,6 +6,7 @@
 
 use egui::{ComboBox, Label, RichText, Role, TextEdit, Ui, WidgetInfo};
 use lucide_icons::Icon;
+use twinboard_messaging::text::{shortened, visible};
 
 use crate::gui::context::outbox::Outbox;
 use crate::gui::context::view::ViewContext;
@@ -14,7 +15,6 @@ use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{controls, dialog};
 use crate::system::{HostName, System, Target};
-use crate::text::{shortened, visible};
 use crate::world::request::{HttpCall, LiveRequest};
 
 /// The requests of the form. Only the first one has a body.

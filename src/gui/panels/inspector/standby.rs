@@ -1,4 +1,4 @@
-//! What the inspector shows of a primary and its [`standby`](crate::standby). The same section
+//! What the inspector shows of a primary and its [`standby`](twinboard_messaging::standby). The same section
 //! appears for either machine, and for the cable between them.
 
 use std::time::Duration;

@@ -1,11 +1,12 @@
-//! Keeps [fences](crate::program::fence) out of the tab *Packets*. A fence tells the user nothing
+//! Keeps [fences](twinboard_messaging::program::fence) out of the tab *Packets*. A fence tells the user nothing
 //! about the system, so its PUBLISH, its acknowledgements and its subscription are hidden.
 
 use std::collections::BTreeSet;
 
-use crate::cable::Direction;
-use crate::mqtt::{Packet, PacketId};
-use crate::program::fence::is_fence;
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::{Packet, PacketId};
+use twinboard_messaging::program::fence::is_fence;
+
 use crate::trace::Event;
 
 /// Follows the handshakes of fences, whose acknowledgements have no topic.

@@ -1,10 +1,11 @@
 //! Lists the fields of the packet that is selected in the tab *Packets*, each with a sentence that
 //! explains it to a learner. This file draws nothing.
 
+use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel, Publish, Subscribe};
+use twinboard_messaging::mqtt::{Packet, Property, QoS, Reason, Topic};
+use twinboard_messaging::program::fence::is_fence;
+
 use super::payload;
-use crate::mqtt::packet::{Connect, ProtocolLevel, Publish, Subscribe};
-use crate::mqtt::{Packet, Property, QoS, Reason, Topic};
-use crate::program::fence::is_fence;
 use crate::trace::answers_text;
 
 /// The name, the value, and what that means.
@@ -303,8 +304,9 @@ fn property(property: Property<'_>) -> Field {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::mqtt::Properties;
+
     use super::*;
-    use crate::mqtt::Properties;
 
     #[test]
     fn a_connect_has_its_fields_and_no_secret() {

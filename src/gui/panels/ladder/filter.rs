@@ -5,9 +5,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::broker;
-use crate::cable::CableCommand;
-use crate::mqtt::{Filter, Packet};
+use twinboard_messaging::broker;
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::{Filter, Packet};
+
 use crate::trace::{Endpoint, Event, PacketEvent};
 
 /// What the user wants to see.

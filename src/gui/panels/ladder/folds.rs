@@ -8,8 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::Packet;
+
 use super::message::{HandshakeId, handshake_id};
-use crate::mqtt::Packet;
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::journey::{JourneyKey, Journeys, Origin};
 

@@ -9,13 +9,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::cable::Direction;
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::Packet;
+use twinboard_messaging::text::visible;
+
 use crate::gui::parts::http;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::mqtt::Packet;
 use crate::system::System;
-use crate::text::visible;
 use crate::trace::{Endpoint, Entry, Event, payload_preview};
 use crate::world::Snapshot;
 use crate::world::history::requests::{Carries, PUBLISH, caller, status_of};

@@ -6,8 +6,9 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_messaging::mqtt::{Packet, PacketId};
+
 use crate::gui::context::view::ViewContext;
-use crate::mqtt::{Packet, PacketId};
 use crate::system::CableName;
 use crate::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
 use crate::verdict::journey::{Journey, JourneyKey};

@@ -6,11 +6,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use twinboard_messaging::broker;
+
 use super::fence::Fences;
 use super::filter::RowFilter;
 use super::folds::Folds;
 use super::http::{Connections, Part};
-use crate::broker;
 use crate::trace::{EntryLog, Event};
 use crate::world::Snapshot;
 

@@ -9,14 +9,14 @@ use bytes::{Bytes, BytesMut};
 use egui::{Key, Vec2, vec2};
 use egui_kittest::Harness;
 use egui_kittest::kittest::{NodeT, Queryable};
+use twinboard_messaging::broker;
+use twinboard_messaging::cable::{CableCommand, Direction};
+use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel, Publish};
+use twinboard_messaging::mqtt::{ClientId, Packet, PacketId, Properties, QoS, Topic, codec};
 
 use super::details::heading;
 use super::*;
-use crate::broker;
-use crate::cable::{CableCommand, Direction};
 use crate::gui::fixtures::{self, SimLab};
-use crate::mqtt::packet::{Connect, ProtocolLevel, Publish};
-use crate::mqtt::{ClientId, Packet, PacketId, Properties, QoS, Topic, codec};
 use crate::system::{CableName, HostName, NodeName};
 use crate::trace::{CableEnds, ObservedPacket, PacketOutcome, TraceBuilder};
 

@@ -6,9 +6,10 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::broker;
+use twinboard_messaging::cable::{Fault, FaultKind};
+
 use super::lanes::{Span, SpanKind};
-use crate::broker;
-use crate::cable::{Fault, FaultKind};
 use crate::gui::parts;
 use crate::system::{Action, HostName, NodeName};
 use crate::trace::fault_text;
@@ -182,8 +183,9 @@ pub(super) fn conditions(
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::cable::CableCommand;
+
     use super::*;
-    use crate::cable::CableCommand;
     use crate::system::{CableName, Command};
     use crate::world::fixtures::SimLab;
 

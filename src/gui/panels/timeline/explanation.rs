@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use egui::{Label, RichText, ScrollArea, Ui};
 use lucide_icons::Icon;
+use twinboard_messaging::cable::{CableCommand, FaultKind};
+use twinboard_messaging::program::SensorState;
+use twinboard_messaging::text::brief;
 
-use crate::cable::{CableCommand, FaultKind};
 use crate::gui::context::outbox::Outbox;
 use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme;
@@ -17,11 +19,9 @@ use crate::gui::texts::event_text::EventText;
 use crate::gui::texts::scene_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::program::SensorState;
 use crate::run::story::{Focus, Scene, tell_part};
 use crate::system::run_control::RunControl;
 use crate::system::{Action, Command};
-use crate::text::brief;
 use crate::trace::Event;
 use crate::world::Snapshot;
 use crate::world::history::{Change, ChangeKind, Problem};

@@ -8,17 +8,18 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use twinboard_messaging::program::sensor::Liveness;
+use twinboard_messaging::program::{SensorName, SensorState};
+use twinboard_messaging::text::counted;
+
 use super::condition::{changes, conditions};
 use super::special_lanes;
 use crate::gui::context::view::ViewContext;
 use crate::gui::parts::{self, http::Listener};
 use crate::gui::style::text;
 use crate::gui::texts::names;
-use crate::program::sensor::Liveness;
-use crate::program::{SensorName, SensorState};
 use crate::run::story::Subject;
 use crate::system::{Action, BridgeName};
-use crate::text::counted;
 use crate::trace::Event;
 use crate::world::Snapshot;
 use crate::world::history::{Change, ChangeKind, Problem};
@@ -254,7 +255,7 @@ impl<'a> Source<'a> {
             // A tally receives any message on its topics, so one without a number is no fault.
             ChangeKind::Problem(Problem::Reported(entry)) if is_tally => !matches!(
                 entry.event,
-                Event::Program { event: crate::program::Event::Ignored { .. }, .. }
+                Event::Program { event: twinboard_messaging::program::Event::Ignored { .. }, .. }
             ),
             what => matches!(what, ChangeKind::Command(_) | ChangeKind::Problem(_)),
         });

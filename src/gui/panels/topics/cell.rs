@@ -9,16 +9,16 @@ use std::sync::Arc;
 use egui::text::LayoutJob;
 use egui::{Color32, FontId, Galley, Painter, Rect, Shape, Stroke, TextFormat, Ui, pos2, vec2};
 use serde_json::Value;
+use twinboard_messaging::broker::topics::TopicState;
+use twinboard_messaging::text::shortened;
 
 use super::payload::json;
 use super::tree::{Place, Tree};
-use crate::broker::topics::TopicState;
 use crate::gui::context::view::ViewContext;
 use crate::gui::panels::ladder;
 use crate::gui::style::theme;
 use crate::gui::texts::names;
 use crate::system::BridgeName;
-use crate::text::shortened;
 use crate::trace::Endpoint;
 use crate::world::Snapshot;
 use crate::world::reading::pending::{self, Pending};

@@ -25,12 +25,14 @@ use egui::{
     Frame, Label, Margin, Panel, Rect, RichText, Role, ScrollArea, Sense, Stroke, StrokeKind, Ui,
     WidgetInfo, pos2, vec2,
 };
+use twinboard_messaging::broker::topics::{MAX_PAYLOAD, MAX_TOPICS, TopicTable};
+use twinboard_messaging::mqtt::{Message, QoS, Topic};
+use twinboard_messaging::text::{counted, visible};
 
 use self::cell::Cell;
 use self::payload::Payload;
 use self::tree::{Choice, Place, Row, Tree};
 use super::ladder;
-use crate::broker::topics::{MAX_PAYLOAD, MAX_TOPICS, TopicTable};
 use crate::files::edit::NewTile;
 use crate::files::folder::Folder;
 use crate::gui::context::outbox::Outbox;
@@ -41,9 +43,7 @@ use crate::gui::style::{text, theme};
 use crate::gui::texts::names;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::{controls, symbol};
-use crate::mqtt::{Message, QoS, Topic};
 use crate::system::{Command, HostName};
-use crate::text::{counted, visible};
 use crate::trace::{Endpoint, PacketEvent};
 use crate::world::Snapshot;
 use crate::world::reading::pending::{self, BusySession};
@@ -471,7 +471,9 @@ fn show_header(ui: &Ui, columns: &Columns<'_>, rect: Rect, left: f32) {
         let (state, colour) = match broker.role {
             _ if !broker.run.is_alive() => (": not running", palette.bad),
             _ if !broker.reports_status => (": as seen in packets", palette.text),
-            Some(crate::broker::status::Role::Standby { .. }) => (": standby", palette.text),
+            Some(twinboard_messaging::broker::status::Role::Standby { .. }) => {
+                (": standby", palette.text)
+            }
             _ => ("'s broker", palette.text),
         };
         let texts = [format!("{}{state}", host.title), host.title.clone()];

@@ -8,14 +8,14 @@ use bytes::Bytes;
 use egui::{CursorIcon, Label, Response, RichText, Sense, Ui};
 use lucide_icons::Icon;
 use serde_json::Value;
+use twinboard_messaging::program::sensors::payload::{MAX_BYTES, children};
+use twinboard_messaging::text::{counted, shortened, visible};
 
 use crate::gui::panels::ladder;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::program::sensors::payload::{MAX_BYTES, children};
-use crate::text::{counted, shortened, visible};
 
 /// How many rows a tree has at most.
 const MAX_ROWS: usize = 200;

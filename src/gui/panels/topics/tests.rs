@@ -88,7 +88,10 @@ fn ten_thousand_topics_are_in_branches_and_can_be_filtered() {
         let topic =
             Topic::parse(&format!("plant/line{}/part{}", n / 100, n % 100)).expect("a topic");
         let message = Message::new(topic.clone(), n.to_string(), QoS::AtMostOnce, false);
-        table.publish(&topic, crate::broker::topics::TopicMessage::new(&message, None, None));
+        table.publish(
+            &topic,
+            twinboard_messaging::broker::topics::TopicMessage::new(&message, None, None),
+        );
     }
     let tree = Tree::of(&context(&snapshot));
     let rows = |choice: Choice| tree.rows(&choice).len();

@@ -4,6 +4,7 @@
 //! itself. Bridges may add prefixes, so the tile gets the topic that the message has at its board.
 
 use egui::Ui;
+use twinboard_messaging::mqtt::Topic;
 
 use super::tree::Place;
 use crate::files::edit::NewTile;
@@ -11,7 +12,6 @@ use crate::files::folder::Folder;
 use crate::gui::context::view::ViewContext;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::mqtt::Topic;
 use crate::system::{HostName, NodeName};
 use crate::trace::Endpoint;
 

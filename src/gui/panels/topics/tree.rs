@@ -6,10 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::broker::topics::{TopicMessage, TopicState, TopicTable};
+use twinboard_messaging::broker::topics::{TopicMessage, TopicState, TopicTable};
+use twinboard_messaging::mqtt::Topic;
+use twinboard_messaging::program::fence::is_internal;
+
 use crate::gui::context::view::ViewContext;
-use crate::mqtt::Topic;
-use crate::program::fence::is_internal;
 use crate::system::HostName;
 use crate::world::reading::crossing::Crossing;
 
@@ -71,7 +72,8 @@ impl Tree {
             else {
                 continue;
             };
-            let renames = crossing.bridge.rules.iter().any(crate::mqtt::BridgeRule::has_prefix);
+            let renames =
+                crossing.bridge.rules.iter().any(twinboard_messaging::mqtt::BridgeRule::has_prefix);
             for (topic, state) in from.iter().filter(|(topic, _)| !is_internal(topic)) {
                 // To match the rules costs most, and most topics are equal.
                 if !renames && !differs(crossing, state, to.get(topic)) {
@@ -99,7 +101,7 @@ impl Tree {
     /// The rows that pass the user's filter and are not inside a closed branch.
     pub(crate) fn rows(&self, choice: &Choice) -> Vec<Row> {
         let words = choice.filter.trim().to_lowercase();
-        let filter = crate::mqtt::Filter::parse(choice.filter.trim()).ok();
+        let filter = twinboard_messaging::mqtt::Filter::parse(choice.filter.trim()).ok();
         let matches = |topic: &Topic| {
             words.is_empty()
                 || topic.as_str().to_lowercase().contains(&words)

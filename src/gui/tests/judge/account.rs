@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_messaging::mqtt::Topic;
+
 use super::claims::{Falsehood, ensure};
 use super::truth::{Item, Truth};
-use crate::mqtt::Topic;
 use crate::verdict::account::{Cause, Doubt, Miss, Outcome, Reason, Repeat, Via, Wait};
 use crate::world::sim::World;
 

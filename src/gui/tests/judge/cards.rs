@@ -6,12 +6,13 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_messaging::mqtt::ClientId;
+use twinboard_messaging::program::{Origin, SensorName};
+
 use super::claims::{Falsehood, ensure};
 use crate::gui::context::view::ViewContext;
 use crate::gui::map::Selection;
 use crate::gui::map::statements::{Statement, statements};
-use crate::mqtt::ClientId;
-use crate::program::{Origin, SensorName};
 use crate::system::{Command, HostName, NodeName, Role};
 use crate::world::sim::World;
 use crate::world::snapshot::CableState;

@@ -5,17 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::broker::status::SessionStatus;
+use twinboard_messaging::cable::CableState;
+use twinboard_messaging::program::console;
 
 use super::clients::WATCHER;
 use super::truth::{Item, Truth};
-use crate::broker::event::DropReason;
-use crate::broker::status::SessionStatus;
-use crate::cable::CableState;
 use crate::conf::scenario::BreachKind;
 use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
 use crate::gui::texts::event_text::Level;
-use crate::program::console;
 use crate::trace::Entry;
 use crate::verdict::Verdict;
 use crate::verdict::account::Cause;

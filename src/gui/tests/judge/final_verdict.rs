@@ -4,15 +4,15 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use twinboard_messaging::broker::acl::Action;
+use twinboard_messaging::mqtt::{QoS, Topic};
+use twinboard_messaging::program::fence::is_internal;
 
 use super::claims::{Falsehood, ensure};
 use super::clients::{Standing, is_watcher};
 use super::promises::{SessionName, Subscriber, allows, brokers_at, reach};
 use super::recovery::LOOK_EVERY;
 use super::truth::{Item, Publication, Truth};
-use crate::broker::acl::Action;
-use crate::mqtt::{QoS, Topic};
-use crate::program::fence::is_internal;
 use crate::system::{Command, HostName, NodeName};
 use crate::trace::Endpoint;
 use crate::verdict::ledger::{Delivery, DeliveryStatus, Message, MessageKey, SessionKey};

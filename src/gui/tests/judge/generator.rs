@@ -5,8 +5,9 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::random::Random;
+
 use super::schedule::{Action, Lab, Schedule, Step};
-use crate::random::Random;
 use crate::system::Role;
 
 const STEPS: usize = 30;
@@ -340,7 +341,7 @@ fn the_schedules_have_every_kind_of_step_and_fault() {
     for key in steps {
         assert!(text.contains(&format!("    {key} = ")), "the step {key}");
     }
-    for name in crate::cable::fault::NAMES {
+    for name in twinboard_messaging::cable::fault::NAMES {
         assert!(text.contains(&format!(", {name} = {{")), "the fault {name}");
     }
 }

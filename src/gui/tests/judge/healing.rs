@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::broker::status::BridgeState;
+use twinboard_messaging::mqtt::ClientId;
+
 use super::examples::{causes, play, view_after};
 use super::schedule::{Lab, Step};
 use super::{Run, finish, play_steps};
-use crate::broker::status::BridgeState;
 use crate::gui::context::view::ViewContext;
-use crate::mqtt::ClientId;
 use crate::system::BridgeName;
 
 #[test]

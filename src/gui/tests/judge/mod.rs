@@ -38,6 +38,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::broker::acl::Action as Access;
+use twinboard_messaging::mqtt::{ClientId, Filter, QoS, Topic};
+use twinboard_messaging::random::Random;
+use twinboard_messaging::text::listed;
+
 use self::cards::SeenStates;
 use self::claims::{Claims, Falsehood};
 use self::final_verdict::FinalVerdict;
@@ -46,13 +51,9 @@ use self::repair::StoppedBridges;
 use self::schedule::{Action, Lab, Schedule, Step};
 use self::truth::Truth;
 use super::table::cell::{Cell, Example};
-use crate::broker::acl::Action as Access;
 use crate::gui::app::test_app::{DESKTOP, TestApp};
 use crate::gui::context::view::ViewContext;
-use crate::mqtt::{ClientId, Filter, QoS, Topic};
-use crate::random::Random;
 use crate::testing::sample;
-use crate::text::listed;
 use crate::trace::EntryLog;
 use crate::world::sim::World;
 

@@ -8,15 +8,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_messaging::broker::Broker;
+use twinboard_messaging::broker::acl::Action as Access;
+use twinboard_messaging::broker::status::{BridgeState, SessionStatus};
+use twinboard_messaging::mqtt::{ClientId, Direction, Filter, Message, QoS, Topic};
 
 use super::Run;
 use super::claims::{Falsehood, ensure};
 use super::promises::{Route, Subscriber, allows, broker_name, brokers_at, reach};
 use super::schedule::Lab;
-use crate::broker::Broker;
-use crate::broker::acl::Action as Access;
-use crate::broker::status::{BridgeState, SessionStatus};
-use crate::mqtt::{ClientId, Direction, Filter, Message, QoS, Topic};
 use crate::system::HostName;
 use crate::world::sim::World;
 

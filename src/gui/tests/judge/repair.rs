@@ -4,9 +4,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::random::Random;
+
 use super::Run;
-use crate::cable::CableCommand;
-use crate::random::Random;
 use crate::system::{Action, BridgeName, Command, System};
 use crate::world::Snapshot;
 use crate::world::snapshot::RunState;

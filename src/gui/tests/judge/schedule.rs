@@ -9,9 +9,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::program::Link;
+
 use super::claims::Falsehood;
 use crate::files::folder::{CheckedScenario, Folder};
-use crate::program::Link;
 use crate::system::command::to_command;
 use crate::system::{Command, System};
 use crate::world::sim::World;

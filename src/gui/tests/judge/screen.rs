@@ -3,14 +3,15 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::program::Origin;
+
 use super::cards::says;
 use super::claims::{Falsehood, ensure};
-use crate::broker::event::DropReason;
 use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
 use crate::gui::map::statements::{Statement, statements};
 use crate::gui::texts::event_text::Level;
-use crate::program::Origin;
 use crate::run::story::{Fate, Subject, Tone};
 use crate::verdict::journey::{HopState, Loss, Refusal};
 use crate::world::history::ChangeKind;

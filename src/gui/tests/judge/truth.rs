@@ -12,16 +12,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_messaging::broker::BridgeSettings;
+use twinboard_messaging::broker::durable::{Stage, StoredState};
+use twinboard_messaging::broker::status::SessionStatus;
+use twinboard_messaging::cable::{CableCommand, FaultKind};
+use twinboard_messaging::mqtt::QoS;
+use twinboard_messaging::mqtt::{ClientId, Message, Packet, PacketId, Topic};
 
 use super::clients::{Clients, is_watcher};
 use super::promises::{SessionName, broker_name};
-use crate::broker::BridgeSettings;
-use crate::broker::durable::{Stage, StoredState};
-use crate::broker::status::SessionStatus;
-use crate::cable::{CableCommand, FaultKind};
 use crate::conf::scenario::PrivateStep;
-use crate::mqtt::QoS;
-use crate::mqtt::{ClientId, Message, Packet, PacketId, Topic};
 use crate::system::{Action, Command, HostName, System};
 use crate::verdict::Cause;
 use crate::world::sim::World;

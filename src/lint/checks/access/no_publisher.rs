@@ -1,6 +1,7 @@
 //! Finds ACLs with which no client can publish, because they allow writing only under `$SYS`.
 
-use crate::broker::acl::{Acl, Permission};
+use twinboard_messaging::broker::acl::{Acl, Permission};
+
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {

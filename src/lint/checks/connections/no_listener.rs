@@ -1,10 +1,11 @@
 //! Finds bridges that seem to lead to a broker of the system, and reach none.
 
-use crate::broker::is_loopback;
+use twinboard_messaging::broker::is_loopback;
+use twinboard_messaging::text::joined;
+
 use crate::conf::remote::short_name;
 use crate::lint::system::{Link, Node};
 use crate::lint::{Check, Findings, Severity, System};
-use crate::text::joined;
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "nobody-there",

@@ -1,7 +1,8 @@
 //! Finds bridges that their remote broker does not accept. `routing` has tried to connect each
 //! bridge in a simulation; this check turns the reason of each failure into the option to change.
 
-use crate::broker::reasons::{Ending, Refusal};
+use twinboard_messaging::broker::reasons::{Ending, Refusal};
+
 use crate::conf::MistakeKind;
 use crate::conf::advice::correction::Correction;
 use crate::conf::advice::inflight::{NO_LIMIT, announces_limit};

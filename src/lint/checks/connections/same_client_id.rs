@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::broker::is_loopback;
+use twinboard_messaging::broker::is_loopback;
+
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
 

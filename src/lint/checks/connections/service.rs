@@ -1,15 +1,16 @@
 //! Finds bridges whose connection or rules exceed the known limits of a public [`Service`], such as
 //! AWS IoT Core. This check simulates nothing.
 
-use crate::broker::BridgeSettings;
-use crate::broker::service::{Login, Reaction, Service, version_name};
+use twinboard_messaging::broker::BridgeSettings;
+use twinboard_messaging::broker::service::{Login, Reaction, Service, version_name};
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{BridgeRule, Direction, Filter, TopicSet};
+
 use crate::conf::advice::new_rule::for_service;
 use crate::conf::mosquitto::rule_line;
 use crate::lint::fix::{BridgeOption, Change, proposals};
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{BridgeRule, Direction, Filter, TopicSet};
 
 /// One fix rewrites at most this many rules.
 const MAX_CHANGES: usize = 10;
@@ -290,8 +291,9 @@ fn better_topic(
 mod tests {
     use std::collections::BTreeSet;
 
+    use twinboard_messaging::broker::service;
+
     use super::{CHECK, Severity};
-    use crate::broker::service;
     use crate::lint::fixtures::{expect, found, system};
 
     fn check(host: &str, lines: &str, expected: &[&str]) {

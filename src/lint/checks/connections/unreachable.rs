@@ -5,8 +5,9 @@
 
 use core::net::IpAddr;
 
-use crate::broker::Address;
-use crate::broker::transport::Protocol;
+use twinboard_messaging::broker::Address;
+use twinboard_messaging::broker::transport::Protocol;
+
 use crate::conf::advice::correction::{Action, Correction};
 use crate::conf::mosquitto::{ADD_TLS, Config, Listener, TLS_PORT};
 use crate::conf::reach::{Login, Reach};

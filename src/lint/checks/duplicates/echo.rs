@@ -3,9 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_messaging::mqtt::Direction;
+
 use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::Direction;
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "echo",

@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_messaging::mqtt::{Direction, TopicSet};
+
 use crate::lint::fix::{BrokerOption, Change};
 use crate::lint::routing::{Hop, Walks};
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::{Direction, TopicSet};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "overlap",

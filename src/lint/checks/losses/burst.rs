@@ -1,11 +1,12 @@
 //! Finds bridges that lose some of the messages that were queued while they were disconnected.
 //! [`System::ways`] simulates the cut.
 
-use crate::broker::event::DropReason;
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::mqtt::QoS;
+
 use crate::experiment::{Cause, QUEUED};
 use crate::lint::fix::proposals;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::QoS;
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "burst",

@@ -1,9 +1,10 @@
 //! Finds rules without a QoS, such as `topic a out`, which forward everything with QoS 0.
 
+use twinboard_messaging::mqtt::QoS;
+
 use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::QoS;
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "default-qos",

@@ -3,7 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::broker::Settings;
+use twinboard_messaging::broker::Settings;
+use twinboard_messaging::mqtt::QoS;
+
 use crate::conf::advice::correction::{Action, Correction};
 use crate::conf::mosquitto::Config;
 use crate::conf::site::Source;
@@ -11,7 +13,6 @@ use crate::experiment::{Cause, Ending, of_broker};
 use crate::lint::fix::proposals;
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::QoS;
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "memory-only",

@@ -6,8 +6,9 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_messaging::mqtt::QoS;
+
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::QoS;
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "never-queued",
@@ -41,7 +42,10 @@ fn find(system: &System, found: &mut Findings) {
     let Some((link, rule)) = lossy.next() else { return };
     let more = match lossy.count() {
         0 => String::new(),
-        count => format!("; the same applies to {}", crate::text::counted(count, "other bridge")),
+        count => format!(
+            "; the same applies to {}",
+            twinboard_messaging::text::counted(count, "other bridge")
+        ),
     };
     let what = format!(
         "messages that are published with QoS 0 are lost while bridge {} is disconnected, although this rule has {}{more}",

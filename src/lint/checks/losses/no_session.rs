@@ -3,12 +3,13 @@
 //! [`System::ways`] tells why messages are lost. The finding stands at the option that the best
 //! proposal changes.
 
+use twinboard_messaging::mqtt::Direction;
+
 use crate::experiment::{Cause, Way};
 use crate::lint::fix::Change;
 use crate::lint::fix::proposals;
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::Direction;
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "no-session",

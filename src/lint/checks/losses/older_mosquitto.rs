@@ -4,6 +4,8 @@
 
 use std::cmp::Reverse;
 
+use twinboard_messaging::mqtt::{Direction, QoS};
+
 use crate::compat::markers::stopping_old_mosquitto;
 use crate::conf::advice::bugs::{
     Bug, KEPT_MOUNT_POINT, NO_OFFLINE_QUEUES, STALLED_BRIDGE, UNSAVED_BRIDGE,
@@ -14,7 +16,6 @@ use crate::conf::mosquitto::{Config, is_new_in_2_1};
 use crate::lint::fix::{BridgeOption, Change, proposals};
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::{Direction, QoS};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "old-mosquitto",

@@ -1,14 +1,15 @@
 //! Finds bridges that do not forward the retain flag, so that the retained messages of their two
 //! brokers drift apart. [`System::ways`] simulates that.
 
+use twinboard_messaging::mqtt::Direction;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+
 use crate::conf::advice::correction::Correction;
 use crate::conf::advice::inflight;
 use crate::conf::site::Image;
 use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::Direction;
-use crate::mqtt::packet::ProtocolLevel;
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "retain-flag",

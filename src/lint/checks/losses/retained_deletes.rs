@@ -3,10 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_messaging::mqtt::QoS;
+
 use crate::lint::checks::lines_text;
 use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::QoS;
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "retained-deletes",

@@ -1,6 +1,7 @@
 //! Finds bridges of mosquitto that do not stay at their second address.
 
-use crate::broker::differences::Difference;
+use twinboard_messaging::broker::differences::Difference;
+
 use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::{Check, Findings, Severity, System};
 

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_messaging::mqtt::{Direction, QoS};
+
 use crate::lint::fix::Change;
 use crate::lint::routing::{Hop, Walks};
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::{Direction, QoS};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "dead-rule",

@@ -3,11 +3,12 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_messaging::mqtt::{Direction, Filter};
+
 use crate::lint::fix::Change;
 use crate::lint::routing::Walk;
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::{Direction, Filter};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "idle-rule",

@@ -3,12 +3,13 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_messaging::mqtt::{BridgeRule, Direction};
+
 use crate::conf::mosquitto::rule_line;
 use crate::conf::site::Image;
 use crate::lint::fix::Change;
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::{BridgeRule, Direction};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "odd-name",

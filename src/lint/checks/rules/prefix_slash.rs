@@ -1,8 +1,9 @@
 //! Finds prefixes that are joined to the pattern without a slash, or with two.
 
+use twinboard_messaging::mqtt::BridgeRule;
+
 use crate::lint::fix::Change;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::BridgeRule;
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "glued-prefix",

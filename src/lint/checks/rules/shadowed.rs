@@ -1,10 +1,11 @@
 //! Finds rules that an earlier rule of the same bridge covers, such as `sensors/#` after `#`. The
 //! search is that of `overlap.rs`, which reports rules that share only some topics.
 
+use twinboard_messaging::mqtt::Direction;
+
 use crate::lint::checks::duplicates::overlap::{Coverage, duplicates};
 use crate::lint::fix::Change;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::Direction;
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "shadowed",

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_messaging::mqtt::{BridgeRule, Direction};
+
 use crate::lint::fix::{BridgeOption, Change};
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
-use crate::mqtt::{BridgeRule, Direction};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "undone",

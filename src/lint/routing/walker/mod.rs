@@ -8,14 +8,15 @@ mod setup;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::broker::{ConnId, Event};
+use twinboard_messaging::mqtt::packet::Publish;
+use twinboard_messaging::mqtt::{ClientId, Direction, Message, Packet, PacketId, QoS, Topic};
+
 use super::examples::examples;
 use super::walks::{Delivery, Denial, Hop, NotConnected, Walk, Walks};
-use crate::broker::event::DropReason;
-use crate::broker::{ConnId, Event};
 use crate::experiment::net::{Net, Target};
 use crate::lint::system::{Link, System};
-use crate::mqtt::packet::Publish;
-use crate::mqtt::{ClientId, Direction, Message, Packet, PacketId, QoS, Topic};
 
 /// The limit of hops for all walks, in addition to four for each example.
 const MAX_HOPS: usize = 100_000;

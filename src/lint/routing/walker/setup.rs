@@ -6,17 +6,18 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use twinboard_messaging::broker::service::AsService;
+use twinboard_messaging::broker::{Access, BridgeSettings, Event, Settings};
+use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel, Subscribe};
+use twinboard_messaging::mqtt::{ClientId, Packet, PacketId};
+
 use super::Walker;
-use crate::broker::service::AsService;
-use crate::broker::{Access, BridgeSettings, Event, Settings};
 use crate::compat::markers::is_about_unreadable;
 use crate::experiment::net::{Net, Target};
 use crate::experiment::stand_in;
 use crate::lint::routing::examples::max_depth;
 use crate::lint::routing::walks::NotConnected;
 use crate::lint::system::{CLUSTER_PORT, Link, Node, System};
-use crate::mqtt::packet::{Connect, ProtocolLevel, Subscribe};
-use crate::mqtt::{ClientId, Packet, PacketId};
 
 impl<'a> Walker<'a> {
     /// Treats public services as ordinary brokers. Their limits have a check of their own, and must

@@ -2,11 +2,12 @@
 //! queued, dropped or not forwarded; a subscription gets nothing; a connection ends. What has
 //! happened to a message comes from its [journey](crate::verdict::journey).
 
+use twinboard_messaging::broker::Event as BrokerEvent;
+use twinboard_messaging::broker::reasons::Ending;
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::Filter;
+
 use super::Teller;
-use crate::broker::Event as BrokerEvent;
-use crate::broker::reasons::Ending;
-use crate::cable::Direction;
-use crate::mqtt::Filter;
 use crate::run::story::scene::{Caption, Detail, Place, Tone};
 use crate::system::HostName;
 use crate::trace::{Endpoint, Entry, Event, names};

@@ -13,14 +13,15 @@ use std::time::Duration;
 mod brokers;
 mod packets;
 
+use twinboard_messaging::broker::Event as BrokerEvent;
+use twinboard_messaging::broker::event::Cause;
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::{ClientId, PacketKind, Topic};
+use twinboard_messaging::program::fence::is_internal;
+use twinboard_messaging::program::{Event as ProgramEvent, Setup};
+
 use super::scene::{Burst, Caption, Scene, SceneMessage, Stop, Tone, payload_text};
-use crate::broker::Event as BrokerEvent;
-use crate::broker::event::Cause;
-use crate::cable::CableCommand;
 use crate::conf::scenario::{Step, StepAction};
-use crate::mqtt::{ClientId, PacketKind, Topic};
-use crate::program::fence::is_internal;
-use crate::program::{Event as ProgramEvent, Setup};
 use crate::system::command::to_command;
 use crate::system::{Command, NodeName, System};
 use crate::trace::{CableFaults, Entry, Event, names};

@@ -5,14 +5,15 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::Topic;
+use twinboard_messaging::mqtt::packet::Connect;
+use twinboard_messaging::text::listed;
+
 use super::{Player, Update};
-use crate::mqtt::Topic;
-use crate::mqtt::packet::Connect;
 use crate::run::trials::Trial;
 use crate::run::trials::targets::{
     Clues, MAX_TARGETS, Targets, declared_commands, folded, has_only_new_id,
 };
-use crate::text::listed;
 
 /// The user has at least this time to read the announcement, and to stop the test.
 const TIME_TO_STOP: Duration = Duration::from_secs(6);

@@ -12,15 +12,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde_json::{Map, Value};
+use twinboard_messaging::mqtt::Message;
+use twinboard_messaging::text::listed;
 
 use super::waits::{SHORT_SLACK, SLACK};
 use super::{Findings, Player, Update};
-use crate::mqtt::Message;
 use crate::run::trials::Step;
 use crate::run::trials::problem::Problem;
 use crate::run::trials::quotation::{differences, quoted};
 use crate::run::trials::series::{BEAT, GREETING, Rhythm};
-use crate::text::listed;
 
 /// How long the first answers may take.
 const ANSWER_TIME: Duration = Duration::from_secs(8);

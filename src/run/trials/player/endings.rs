@@ -7,11 +7,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_messaging::mqtt::Topic;
 
 use super::recovery::STEADY_TIME;
 use super::waits::SHORT_SLACK;
 use super::{Findings, Player};
-use crate::mqtt::Topic;
 use crate::run::trials::problem::{Problem, WhyOnline};
 use crate::run::trials::quotation::quoted;
 use crate::run::trials::series::Rhythm;

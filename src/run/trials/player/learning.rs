@@ -6,13 +6,14 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::text::listed;
+
 use super::waits::{GOOD_MINUTE, MAX_WAIT};
 use super::{Player, Update};
 use crate::run::trials::log::MAX_TOPICS;
 use crate::run::trials::profile::Style;
 use crate::run::trials::series::{GREETING, Rhythm, Series};
 use crate::run::trials::{Library, Step, Trial};
-use crate::text::listed;
 
 /// A test of chosen trials watches the client for this time, and for twice as long if it has shown
 /// no work yet.

@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender};
+use twinboard_messaging::text::joined;
 
 use self::announcement::Announcement;
 use self::command::Answer;
@@ -33,7 +34,6 @@ use super::results::{Outcome, RatedProblem};
 use super::targets::can_be_reached;
 use super::tracebacks::Tracebacks;
 use super::{Grade, Plan, Step, Trial, advice};
-use crate::text::joined;
 use crate::trace::Entry;
 use crate::world::lab_view::CommandView;
 use crate::world::printed_error::PrintedError;

@@ -8,16 +8,17 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{QoS, Topic};
+use twinboard_messaging::text::listed;
+
 use super::recovery::STEADY_TIME;
 use super::waits::{SHORT_SLACK, SLACK};
 use super::{Findings, Player, Update};
-use crate::mqtt::packet::ProtocolLevel;
-use crate::mqtt::{QoS, Topic};
 use crate::run::trials::payload::Payload;
 use crate::run::trials::problem::Problem;
 use crate::run::trials::series::GREETING;
 use crate::run::trials::{Step, Trial};
-use crate::text::listed;
 use crate::world::printed_error::ErrorKind;
 
 /// At most so many known topics, and as many guessed ones, are tried one by one.

@@ -9,15 +9,16 @@ use std::mem::discriminant;
 use std::ops::Range;
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::Topic;
+use twinboard_messaging::text::listed;
+
 use super::Player;
 use super::waits::{GOOD_MINUTE, SHORT_SLACK, SLACK};
-use crate::mqtt::Topic;
 use crate::run::trials::judge::Judge;
 use crate::run::trials::problem::Problem;
 use crate::run::trials::profile::Style;
 use crate::run::trials::series::{GREETING, Rhythm};
 use crate::run::trials::{Step, Trial};
-use crate::text::listed;
 
 /// A result must hold for this time: packets and the events of the broker are reported one after
 /// the other.

@@ -6,9 +6,12 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::packet::{Connect, Notice, ProtocolLevel, Publish, Subscribe};
+use twinboard_messaging::mqtt::{
+    ClientId, Filter, Message, Packet, PacketId, Properties, Property, QoS, Topic,
+};
+
 use super::network::Network;
-use crate::mqtt::packet::{Connect, Notice, ProtocolLevel, Publish, Subscribe};
-use crate::mqtt::{ClientId, Filter, Message, Packet, PacketId, Properties, Property, QoS, Topic};
 
 /// The timings of a real MQTT library, in seconds.
 #[derive(Debug, Clone, Copy)]

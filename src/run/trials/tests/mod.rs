@@ -10,12 +10,13 @@ mod targets;
 
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::{Message, QoS, Topic};
+
 use self::lamp::{Habit, LIBRARIES, Lamp, Library, Model};
 use self::network::Network;
 use super::player::Look;
 use super::results::TestRuling;
 use super::{Grade, Next, Plan, Results, Step, Subject, Tester, Trial, Who};
-use crate::mqtt::{Message, QoS, Topic};
 use crate::system::{Action, HostName, NodeName};
 use crate::trace::Event;
 use crate::trace::fact::Fact;

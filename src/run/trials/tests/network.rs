@@ -9,11 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use twinboard_messaging::broker::{
+    Broker, ConnId, Input, Output, Settings, StateChange, StoredState,
+};
+use twinboard_messaging::cable::{CableCommand, Direction};
+use twinboard_messaging::mqtt::packet::{ConnAck, Connect, ProtocolLevel, Publish};
+use twinboard_messaging::mqtt::{Packet, PacketId, Properties, Reason, codec};
 
-use crate::broker::{Broker, ConnId, Input, Output, Settings, StateChange, StoredState};
-use crate::cable::{CableCommand, Direction};
-use crate::mqtt::packet::{ConnAck, Connect, ProtocolLevel, Publish};
-use crate::mqtt::{Packet, PacketId, Properties, Reason, codec};
 use crate::run::trials::{Step, Subject};
 use crate::trace::fact::{Attempts, Fact};
 use crate::trace::{CableEnds, Endpoint, Entry, Event, Trace, TraceBuilder};

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::Topic;
+
 use super::lamp::Habit;
 use super::{first_finding, only, paho, plan, play, play_watched};
-use crate::mqtt::Topic;
 use crate::run::trials::targets::{folded, has_only_new_id};
 use crate::run::trials::{Grade, Next, Plan, Step, Trial};
 

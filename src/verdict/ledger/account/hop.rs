@@ -4,10 +4,11 @@
 //! Other brokers than ours do not say what they drop. There, a miss is certain once the receiver
 //! has been connected and idle for [`LOST_AFTER`](crate::verdict::LOST_AFTER).
 
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::cable::FaultKind;
+use twinboard_messaging::mqtt::{Filter, QoS};
+
 use super::search::{Finding, Receiver, Search};
-use crate::broker::event::DropReason;
-use crate::cable::FaultKind;
-use crate::mqtt::{Filter, QoS};
 use crate::trace::{Endpoint, PacketOutcome};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::account::{Cause, Doubt, Miss, Reason, SubscriberName, Wait};

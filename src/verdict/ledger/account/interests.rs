@@ -4,12 +4,13 @@
 
 use std::sync::Arc;
 
+use twinboard_messaging::broker::acl::Action;
+use twinboard_messaging::broker::http;
+use twinboard_messaging::broker::inventory::SessionInventory;
+use twinboard_messaging::mqtt::{ClientId, Filter};
+
 use super::items::Item;
 use super::subscribers::{Gap, Identity, Login, Subscriber};
-use crate::broker::acl::Action;
-use crate::broker::http;
-use crate::broker::inventory::SessionInventory;
-use crate::mqtt::{ClientId, Filter};
 use crate::trace::Endpoint;
 use crate::trace::fact::SystemFacts;
 use crate::verdict::account::{SubscriberId, SubscriberName};

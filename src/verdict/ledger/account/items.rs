@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use smallvec::{SmallVec, smallvec};
+use twinboard_messaging::mqtt::Topic;
 
 use super::reach::Reach;
 use super::subscribers::Subscribers;
 
-use crate::mqtt::Topic;
 use crate::verdict::account::{Cause, Exception, Receipts, SubscriberId};
 use crate::verdict::journey::JourneyKey;
 use crate::verdict::shared_map::SharedMap;

@@ -25,19 +25,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(super) use self::items::SharedItems;
+use twinboard_messaging::broker::Event as BrokerEvent;
+use twinboard_messaging::broker::acl::Action;
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::broker::http::is_for_bridge;
+use twinboard_messaging::mqtt::{ClientId, Topic};
+use twinboard_messaging::program::count::CountMessage;
+use twinboard_messaging::program::fence::INTERNAL_TOPICS;
+
 use self::items::{Attempt, Items};
 use self::reach::Reaches;
 use self::search::{Finding, Search};
 use self::subscribers::Subscribers;
 use super::message::RECENT;
 use super::{Ledger, MessageKey, SessionKey, Transit, is_brokers_own};
-use crate::broker::Event as BrokerEvent;
-use crate::broker::acl::Action;
-use crate::broker::event::DropReason;
-use crate::broker::http::is_for_bridge;
-use crate::mqtt::{ClientId, Topic};
-use crate::program::count::CountMessage;
-use crate::program::fence::INTERNAL_TOPICS;
 use crate::system::{self, HostName, NodeName};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::LOST_AFTER;

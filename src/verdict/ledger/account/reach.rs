@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use twinboard_messaging::broker::acl::Action;
+use twinboard_messaging::mqtt::{Direction, Topic};
+
 use super::subscribers::Login;
-use crate::broker::acl::Action;
-use crate::mqtt::{Direction, Topic};
 use crate::system::CableName;
 use crate::trace::{BridgeFacts, Endpoint};
 use crate::verdict::account::{SubscriberId, Via};

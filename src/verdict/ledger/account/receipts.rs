@@ -5,8 +5,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::mqtt::packet::Publish;
-use crate::mqtt::{Packet, PacketId, QoS};
+use twinboard_messaging::mqtt::packet::Publish;
+use twinboard_messaging::mqtt::{Packet, PacketId, QoS};
+
 use crate::system::{Action, NodeName};
 use crate::trace::{Entry, Event, PacketEvent};
 use crate::verdict::account::{Reason, SubscriberId};

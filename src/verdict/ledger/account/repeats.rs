@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use twinboard_messaging::mqtt::QoS;
+
 use super::items::Published;
-use crate::mqtt::QoS;
 use crate::trace::{Entry, Event, PacketEvent};
 use crate::verdict::account::{Cause, Reason, Repeat, Via};
 use crate::verdict::ledger::{Delivery, Ledger, Message};

@@ -4,12 +4,13 @@
 
 use std::cell::OnceCell;
 
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::mqtt::{self, QoS};
+use twinboard_messaging::program::console;
+
 use super::hop::Hop;
 use super::items::{Attempt, Item, Published};
 use super::subscribers::{Identity, Subscriber};
-use crate::broker::event::DropReason;
-use crate::mqtt::{self, QoS};
-use crate::program::console;
 use crate::trace::{Endpoint, Event, PacketEvent, PacketOutcome};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::account::{Cause, Doubt, Miss, Outcome, Reason, SubscriberName, Via, Wait};

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::{Filter, Topic, TopicIndex, TopicSet};
+
 use super::receipts::Inbox;
-use crate::mqtt::{Filter, Topic, TopicIndex, TopicSet};
 use crate::system::{CableName, NodeName};
 use crate::verdict::account::{SubscriberAccount, SubscriberId, SubscriberName};
 use crate::verdict::journey::JourneyKey;

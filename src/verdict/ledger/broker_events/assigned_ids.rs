@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::broker::Event as BrokerEvent;
-use crate::mqtt::ClientId;
-use crate::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::broker::Event as BrokerEvent;
+use twinboard_messaging::mqtt::ClientId;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+
 use crate::trace::Endpoint;
 use crate::verdict::tracker::{SessionKey, Tracker};
 

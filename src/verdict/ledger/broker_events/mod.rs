@@ -5,14 +5,15 @@ pub(super) mod assigned_ids;
 
 use std::sync::Arc;
 
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::broker::reasons::Ending;
+use twinboard_messaging::broker::{Event as BrokerEvent, MessageId};
+use twinboard_messaging::mqtt::{ClientId, Reason, Topic};
+
 use super::journey_log::Recorder;
 use super::message::{DeliveryProgress, Message, RECENT};
 use super::session::ExpectedPublish;
 use super::{Ledger, SessionKey, is_brokers_own};
-use crate::broker::event::DropReason;
-use crate::broker::reasons::Ending;
-use crate::broker::{Event as BrokerEvent, MessageId};
-use crate::mqtt::{ClientId, Reason, Topic};
 use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::causes::Cause;
 
@@ -62,7 +63,7 @@ impl Ledger {
             BrokerEvent::Queued {
                 message,
                 client,
-                cause: crate::broker::event::Cause::Live,
+                cause: twinboard_messaging::broker::event::Cause::Live,
                 ..
             } => {
                 if let Some(key) = self.messages.key_by_number(board, *message) {

@@ -12,15 +12,16 @@ use bytes::Bytes;
 
 pub(super) use self::recorder::Recorder;
 
+use twinboard_messaging::broker::MessageId;
+use twinboard_messaging::broker::inventory::PayloadDigest;
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::{ClientId, PacketId, QoS, Topic};
+
 use super::SessionKey;
 use super::bridges::Bridges;
 use super::message::{Delivery, Message, MessageKey};
 use super::outgoing::PublishPacket;
 use super::session::DeliveryKey;
-use crate::broker::MessageId;
-use crate::broker::inventory::PayloadDigest;
-use crate::cable::Direction;
-use crate::mqtt::{ClientId, PacketId, QoS, Topic};
 use crate::trace::{Connection, Endpoint, Entry, PacketEvent};
 use crate::verdict::journey::{HopState, JourneyKey, Loss, Origin, Refusal};
 use crate::verdict::shared_map::SharedMap;

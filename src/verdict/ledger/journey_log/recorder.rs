@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
+use twinboard_messaging::broker::event::{DropReason, WaitReason};
+use twinboard_messaging::broker::{Event as BrokerEvent, MessageId};
+use twinboard_messaging::mqtt::{ClientId, QoS, Topic};
+
 use super::{Delay, JourneyLog, JourneyRecord, MAX_WAITING, Pending, ReportedWill, SentCopy};
-use crate::broker::event::{DropReason, WaitReason};
-use crate::broker::{Event as BrokerEvent, MessageId};
-use crate::mqtt::{ClientId, QoS, Topic};
 use crate::trace::fact::SystemFacts;
 use crate::trace::{Endpoint, Entry, EntryLog, Event};
 use crate::verdict::journey::{HopState, JourneyKey, Loss, Origin, Refusal};

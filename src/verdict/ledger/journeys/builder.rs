@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use twinboard_messaging::mqtt::{Direction, QoS};
 
 use super::{Journeys, packet};
-use crate::mqtt::{Direction, QoS};
 use crate::trace::{BridgeFacts, Endpoint, Entry, PacketEvent};
 use crate::verdict::journey::{Hop, HopState, Journey, JourneyKey, Loss, Origin, Receiver, Visit};
 use crate::verdict::ledger::journey_log::{JourneyRecord, SentCopy};

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::mqtt::QoS;
+
 use super::packet;
-use crate::broker::event::DropReason;
-use crate::mqtt::QoS;
 use crate::system::name::CableName;
 use crate::trace::Endpoint;
 use crate::verdict::LOST_AFTER;

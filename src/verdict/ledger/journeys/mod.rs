@@ -10,12 +10,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(super) use self::hop_state::HopStates;
+use twinboard_messaging::mqtt::{ClientId, Topic};
+use twinboard_messaging::program::fence::is_internal;
+
 use super::account::SharedItems;
 use super::journey_log::{JourneyLog, JourneyRecord};
 use super::message::RECENT;
 use super::{Ledger, Message, MessageKey, SessionKey};
-use crate::mqtt::{ClientId, Topic};
-use crate::program::fence::is_internal;
 use crate::system::name::{CableName, HostName};
 use crate::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
 use crate::verdict::account::Receipts;

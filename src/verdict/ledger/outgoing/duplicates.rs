@@ -6,7 +6,8 @@
 
 use std::sync::Arc;
 
-use crate::mqtt::QoS;
+use twinboard_messaging::mqtt::QoS;
+
 use crate::trace::Entry;
 use crate::verdict::ledger::{BrokerState, Message, Session};
 

@@ -4,11 +4,12 @@
 //! A native broker reports which message it sends, and then the match is *exact*. For other
 //! brokers, it is the oldest pending delivery with the same topic and payload.
 
+use twinboard_messaging::broker::event::Cause;
+use twinboard_messaging::mqtt::{ClientId, QoS};
+
 use super::PublishPacket;
 use super::matching::{ByContent, ByReport, KnownDelivery, PublishMatch, RetainFlag, SentBefore};
 use super::wrong_delivery::ReportedPublish;
-use crate::broker::event::Cause;
-use crate::mqtt::{ClientId, QoS};
 use crate::verdict::journey::HopState;
 use crate::verdict::ledger::session::{Content, DeliveryKey};
 use crate::verdict::ledger::{DeliveryProgress, Ledger, Message, MessageKey, Session, SessionKey};

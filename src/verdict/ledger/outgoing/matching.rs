@@ -1,6 +1,7 @@
 //! Decides what a PUBLISH of a broker contains. These are pure functions, which know no ledger.
 
-use crate::broker::event::Cause;
+use twinboard_messaging::broker::event::Cause;
+
 use crate::verdict::ledger::DeliveryProgress;
 use crate::verdict::ledger::session::DeliveryKey;
 
@@ -161,11 +162,12 @@ impl ByContent {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::broker::event::Cause::{BridgeConnected, Live, Subscribed};
+    use twinboard_messaging::broker::event::DropReason;
+
     use super::PublishMatch::{Pending, Repeated, Retained, Unknown};
     use super::RetainFlag::{MayBeLive, OfCopy, Unset};
     use super::*;
-    use crate::broker::event::Cause::{BridgeConnected, Live, Subscribed};
-    use crate::broker::event::DropReason;
     use crate::verdict::ledger::MessageKey;
 
     const KEY: DeliveryKey = (MessageKey(7), 1);

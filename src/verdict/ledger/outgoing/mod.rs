@@ -13,6 +13,11 @@ pub(super) mod wrong_delivery;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use twinboard_messaging::broker::MessageId;
+use twinboard_messaging::broker::event::Cause;
+use twinboard_messaging::mqtt::packet::Publish;
+use twinboard_messaging::mqtt::{QoS, Topic};
+use twinboard_messaging::program::count::CountMessage;
 
 use self::duplicates::{Repeat, RepeatedPublish};
 use self::matching::PublishMatch;
@@ -21,11 +26,6 @@ use super::Ledger;
 use super::journey_log::Recorder;
 use super::message::{DeliveryProgress, Message, MessageKey};
 use super::session::DeliveryKey;
-use crate::broker::MessageId;
-use crate::broker::event::Cause;
-use crate::mqtt::packet::Publish;
-use crate::mqtt::{QoS, Topic};
-use crate::program::count::CountMessage;
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::quirks::Quirk;
 use crate::verdict::tracker::SessionKey;

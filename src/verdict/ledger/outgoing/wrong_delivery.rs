@@ -5,12 +5,13 @@
 //! the trace, wills, equal messages and packets that cross on two connections can explain much.
 //! Some checks need a native broker's report of why it sends a message.
 
+use twinboard_messaging::broker::MessageId;
+use twinboard_messaging::broker::cluster::all_retained;
+use twinboard_messaging::broker::event::Cause;
+use twinboard_messaging::mqtt::packet::Publish;
+use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS, Topic};
+
 use super::{PublishMatch, PublishPacket};
-use crate::broker::MessageId;
-use crate::broker::cluster::all_retained;
-use crate::broker::event::Cause;
-use crate::mqtt::packet::Publish;
-use crate::mqtt::{BridgeRule, Direction, QoS, Topic};
 use crate::verdict::ledger::Ledger;
 use crate::verdict::ledger::message::{Message, MessageKey};
 use crate::verdict::ledger::session::{Session, SubscriptionPeriod};

@@ -12,13 +12,14 @@ mod unfinished;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use twinboard_messaging::broker::inventory::{Inventory, PayloadDigest, SessionInventory};
+use twinboard_messaging::mqtt::QoS;
+use twinboard_messaging::mqtt::packet::SubscribeOptions;
+
 use self::log::Wipe;
 use self::opening::{Opening, queued_messages};
 use super::session::{DeliveryKey, Subscription};
 use super::{Delivery, DeliveryProgress, Ledger, Message, SessionKey};
-use crate::broker::inventory::{Inventory, PayloadDigest, SessionInventory};
-use crate::mqtt::QoS;
-use crate::mqtt::packet::SubscribeOptions;
 use crate::system::HostName;
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::Cause;

@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use twinboard_messaging::broker::MessageId;
+use twinboard_messaging::broker::inventory::{Inventory, MessageDigest, PayloadDigest};
+use twinboard_messaging::mqtt::{ClientId, QoS, Topic};
 
-use crate::broker::MessageId;
-use crate::broker::inventory::{Inventory, MessageDigest, PayloadDigest};
-use crate::mqtt::{ClientId, QoS, Topic};
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::ledger::{
     Delivery, Message, MessageKey, Publisher, SessionKey, is_brokers_own,

@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use crate::mqtt::{Packet, QoS};
+use twinboard_messaging::mqtt::{Packet, QoS};
 
 use crate::trace::{Connection, Endpoint, Entry, Event};
 use crate::verdict::journey::Loss;

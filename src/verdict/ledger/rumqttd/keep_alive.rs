@@ -6,8 +6,9 @@
 
 use std::time::Duration;
 
+use twinboard_messaging::mqtt::QoS;
+
 use crate::conf::rumqttd::MAX_INFLIGHT;
-use crate::mqtt::QoS;
 
 /// The time by which rumqttd's clock and the trace may differ.
 const TOLERANCE: Duration = Duration::from_secs(1);

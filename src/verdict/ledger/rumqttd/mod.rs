@@ -12,16 +12,17 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::packet::{Connect, Subscribe};
+use twinboard_messaging::mqtt::{Filter, Packet, QoS, Topic};
+
 use self::backlog::Backlogs;
 use self::keep_alive::KeepAliveTimer;
 use super::outgoing::PublishPacket;
 use super::{
     DeliveryProgress, Ledger, Message, MessageKey, Session, SessionKey, WrongDeliveryKind,
 };
-use crate::cable::Direction;
 use crate::conf::rumqttd::{self, MAX_INFLIGHT, Refusal, size_in_log};
-use crate::mqtt::packet::{Connect, Subscribe};
-use crate::mqtt::{Filter, Packet, QoS, Topic};
 use crate::trace::{Endpoint, Event, PacketEvent};
 use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
 use crate::verdict::protocol::ProtocolRule;

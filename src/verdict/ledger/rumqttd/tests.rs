@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::mqtt::packet::{Publish, Subscribe};
-use crate::mqtt::{Filter, Message, Packet, QoS, Topic};
+use twinboard_messaging::mqtt::packet::{Publish, Subscribe};
+use twinboard_messaging::mqtt::{Filter, Message, Packet, QoS, Topic};
+
 use crate::system::name::HostName;
 use crate::verdict::BreachKind;
 use crate::verdict::account::Outcome;

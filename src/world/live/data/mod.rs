@@ -29,11 +29,11 @@ use std::time::SystemTime;
 use thiserror::Error;
 use time::OffsetDateTime;
 use time::macros::format_description;
+use twinboard_messaging::os::fsync;
+use twinboard_messaging::text::visible;
 
 use crate::files::folder::{DRAFT, draft_time};
-use crate::os::fsync;
 use crate::system::name::HostName;
-use crate::text::visible;
 
 /// A folder could not be used.
 #[derive(Debug, Error)]
@@ -166,8 +166,11 @@ impl Data {
     }
 
     /// For tests: what a board's own broker has in its file. It must not run.
-    pub(crate) fn stored_state(&self, board: &HostName) -> crate::broker::StoredState {
-        crate::store::Store::open(&self.store(board)).expect("the store opens").1
+    pub(crate) fn stored_state(
+        &self,
+        board: &HostName,
+    ) -> twinboard_messaging::broker::StoredState {
+        twinboard_messaging::store::Store::open(&self.store(board)).expect("the store opens").1
     }
 
     /// Gives a board an empty state. The old one stays in the folder `erased`, until that of this
@@ -329,7 +332,7 @@ pub(crate) fn move_folder(from: &Path, to: &Path) -> Result<(), DataError> {
     made.and_then(|()| fs::rename(from, to)).map_err(error("cannot move the data to", to))
 }
 
-/// The files keep their times, one of which is a store's [`NewestTime`](crate::store::NewestTime).
+/// The files keep their times, one of which is a store's [`NewestTime`](twinboard_messaging::store::NewestTime).
 pub(crate) fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {

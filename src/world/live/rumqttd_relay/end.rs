@@ -3,13 +3,16 @@
 
 use std::net::SocketAddr;
 
-use crate::broker::{BridgeSettings, Limits};
+use twinboard_messaging::broker::{BridgeSettings, Limits};
+use twinboard_messaging::mqtt::packet::{
+    Connect, FilterAck, Packet, ProtocolLevel, Publish, Subscribe,
+};
+use twinboard_messaging::mqtt::{ClientId, Direction, Filter, Message, PacketId, QoS, Reason};
+use twinboard_messaging::net::{QueryClient, RetainedQuery};
+use twinboard_messaging::program::driver::{describe_io, describe_refusal};
+
 use crate::conf::Engine;
 use crate::conf::rumqttd::MAX_RETAINED;
-use crate::mqtt::packet::{Connect, FilterAck, Packet, ProtocolLevel, Publish, Subscribe};
-use crate::mqtt::{ClientId, Direction, Filter, Message, PacketId, QoS, Reason};
-use crate::net::{QueryClient, RetainedQuery};
-use crate::program::driver::{describe_io, describe_refusal};
 use crate::system::Broker;
 
 /// What a relay knows of one of its two brokers.

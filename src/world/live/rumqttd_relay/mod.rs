@@ -21,15 +21,15 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
+use twinboard_messaging::broker::status::{BridgeState, BridgeStatus, Status};
+use twinboard_messaging::broker::{BridgeCommand, BridgeNumber, BridgeSettings, Input};
+use twinboard_messaging::mqtt::Direction;
 
 use self::end::End;
 use self::task::Task;
 use super::WorldContext;
 use super::cables::DialledCable;
 use super::reports::WorldReport;
-use crate::broker::status::{BridgeState, BridgeStatus, Status};
-use crate::broker::{BridgeCommand, BridgeNumber, BridgeSettings, Input};
-use crate::mqtt::Direction;
 use crate::system::{Broker, HostName};
 use crate::trace::fact::{Fact, RelayGap};
 

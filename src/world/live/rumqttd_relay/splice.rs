@@ -14,11 +14,12 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use crate::broker::BridgeSettings;
+use twinboard_messaging::broker::BridgeSettings;
+use twinboard_messaging::mqtt::packet::{Packet, Publish};
+use twinboard_messaging::mqtt::{Direction, PacketId, QoS, Topic};
+
 use crate::conf::rumqttd::{Refusal, check_message};
 use crate::engine::rumqttd::AckOrder;
-use crate::mqtt::packet::{Packet, Publish};
-use crate::mqtt::{Direction, PacketId, QoS, Topic};
 
 /// The unfinished messages that one of the two brokers has sent. An `AckOrder` keeps the relay's
 /// own answers behind those that the other broker still owes, because MQTT fixes their order.
@@ -205,10 +206,11 @@ impl<'a> Splice<'a> {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_messaging::mqtt::Direction::{In, Out};
+    use twinboard_messaging::mqtt::Message;
+
     use super::*;
     use crate::conf::mosquitto::Config;
-    use crate::mqtt::Direction::{In, Out};
-    use crate::mqtt::Message;
 
     fn bridge() -> BridgeSettings {
         let conf = Config::parse(

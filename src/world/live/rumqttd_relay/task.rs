@@ -9,16 +9,16 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep, timeout};
+use twinboard_messaging::broker::status::{BridgeState, BridgeStatus};
+use twinboard_messaging::broker::{BridgeCommand, BridgeSettings};
+use twinboard_messaging::mqtt::packet::Packet;
+use twinboard_messaging::mqtt::{Direction, QoS};
+use twinboard_messaging::net::{Clock, QueryClient};
+use twinboard_messaging::program::driver::describe_io;
 
 use super::end::End;
 use super::retained::RetainedSync;
 use super::splice::Splice;
-use crate::broker::status::{BridgeState, BridgeStatus};
-use crate::broker::{BridgeCommand, BridgeSettings};
-use crate::mqtt::packet::Packet;
-use crate::mqtt::{Direction, QoS};
-use crate::net::{Clock, QueryClient};
-use crate::program::driver::describe_io;
 use crate::trace::fact::RelayGap;
 
 const LOCAL: usize = Direction::Out as usize;
@@ -305,11 +305,11 @@ mod tests {
     use bytes::BytesMut;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
+    use twinboard_messaging::mqtt::codec::{MAX_PACKET_SIZE, Reader};
+    use twinboard_messaging::mqtt::packet::ProtocolLevel;
 
     use super::*;
     use crate::conf::mosquitto::Config;
-    use crate::mqtt::codec::{MAX_PACKET_SIZE, Reader};
-    use crate::mqtt::packet::ProtocolLevel;
 
     /// A broker that refuses the second filter of its first SUBSCRIBE. It reports the filters of
     /// each SUBSCRIBE.

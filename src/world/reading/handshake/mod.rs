@@ -15,9 +15,10 @@ use std::time::Duration;
 pub(crate) use self::outcome::{Explanation, Summary};
 pub(crate) use self::reader::Reader;
 pub(crate) use self::steps::{ReceiverAction, Step};
-use crate::cable::Direction;
-use crate::mqtt::packet::Publish;
-use crate::mqtt::{PacketId, PacketKind, QoS};
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::packet::Publish;
+use twinboard_messaging::mqtt::{PacketId, PacketKind, QoS};
+
 use crate::trace::PacketEvent;
 
 #[derive(Debug, Clone)]

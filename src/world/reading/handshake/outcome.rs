@@ -1,9 +1,10 @@
 //! Adds to the steps of a [`Handshake`] what has come of them: how often the subscribers beyond its
 //! hop got the message, which the [account](crate::verdict::account) has counted, and why.
 
+use twinboard_messaging::cable::Direction;
+use twinboard_messaging::mqtt::{PacketKind, QoS};
+
 use super::{Handshake, Passage, ReceiverAction, Step, Stop};
-use crate::cable::Direction;
-use crate::mqtt::{PacketKind, QoS};
 use crate::verdict::account::{Receipts, SubscriberAccount, SubscriberName};
 use crate::verdict::journey::{Hop, HopState, Journey};
 use crate::world::Snapshot;

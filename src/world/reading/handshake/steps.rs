@@ -3,10 +3,11 @@
 //! MQTT leaves a choice with QoS 2 [MQTT 3.1.1, figure 4.3], and no packet shows what a receiver
 //! remembers. So this follows from its engine. What the subscribers got is counted in `outcome.rs`.
 
+use twinboard_messaging::broker::settings::differences::Difference;
+use twinboard_messaging::mqtt::{PacketId, PacketKind, QoS};
+
 use super::{Handshake, Passage, ReceiverHistory, Transfer, goes_forward};
-use crate::broker::settings::differences::Difference;
 use crate::conf::Engine;
-use crate::mqtt::{PacketId, PacketKind, QoS};
 use crate::system::{NodeName, Role};
 use crate::trace::Endpoint;
 use crate::world::Snapshot;

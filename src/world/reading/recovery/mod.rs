@@ -14,8 +14,9 @@ use std::time::Duration;
 
 use self::packets::Arrivals;
 pub(crate) use self::starts::{Starts, is_start, is_started_by, last_start};
-use crate::mqtt::Topic;
-use crate::program::{Origin, SensorName, SensorState};
+use twinboard_messaging::mqtt::Topic;
+use twinboard_messaging::program::{Origin, SensorName, SensorState};
+
 use crate::system::{NodeName, System};
 use crate::trace::{Endpoint, Entry};
 use crate::world::Snapshot;

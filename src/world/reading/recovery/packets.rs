@@ -4,11 +4,12 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_messaging::mqtt::packet::Publish;
+use twinboard_messaging::program::SensorState;
+use twinboard_messaging::program::sensor::Kept;
+use twinboard_messaging::program::sensors::payload;
+
 use super::{KeptAs, MAX_ENTRIES, Source, Starts};
-use crate::mqtt::packet::Publish;
-use crate::program::SensorState;
-use crate::program::sensor::Kept;
-use crate::program::sensors::payload;
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::world::Snapshot;
 use crate::world::snapshot::ProgramView;

@@ -5,7 +5,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::program::Origin;
+use twinboard_messaging::program::Origin;
+
 use crate::system::{Action, HostName};
 use crate::trace::{Entry, Event, MAX_NOTABLE};
 use crate::world::Snapshot;

@@ -1,0 +1,101 @@
+//! Notices an attempt to connect to a closed port, so that `twinboard test` knows when the user's
+//! program has tried to reach a broker that is down. Only Linux allows that.
+//!
+//! A listener that accepted the connection would change what the client sees: many libraries treat
+//! a refused connection and a closed one differently. So this listener drops all packets, and the
+//! client's socket stays in the state SYN-SENT, which `/proc/net` shows. Then the listener is
+//! closed, and the system refuses the client's second SYN.
+
+use std::net::{SocketAddr, TcpListener};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::task::JoinHandle;
+use tokio::time::sleep;
+
+use super::shared_cable::SharedCable;
+use crate::net::transport::bind::{BindError, bind_deaf};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The ports that are being watched. Dropping this frees them at once.
+pub struct ClosedPorts {
+    listeners: Arc<Mutex<Vec<TcpListener>>>,
+    task: JoinHandle<()>,
+}
+
+impl ClosedPorts {
+    /// Watches the addresses for one attempt to connect. Once it has failed, it is counted on the
+    /// program's `cable`.
+    ///
+    /// # Errors
+    /// If another program has one of the ports.
+    pub fn watch(
+        addresses: impl Iterator<Item = SocketAddr> + Clone,
+        cable: SharedCable,
+    ) -> Result<Self, BindError> {
+        let ports: Vec<_> = addresses.clone().map(|address| address.port()).collect();
+        let listeners =
+            Arc::new(Mutex::new(addresses.map(bind_deaf).collect::<Result<Vec<_>, _>>()?));
+        let open = Arc::clone(&listeners);
+        let task = tokio::spawn(async move {
+            while !is_dialled(&ports) {
+                sleep(POLL_INTERVAL).await;
+            }
+            open.lock().clear();
+            while is_dialled(&ports) {
+                sleep(POLL_INTERVAL).await;
+            }
+            cable.count_failed_attempt();
+        });
+        Ok(Self { listeners, task })
+    }
+}
+
+impl Drop for ClosedPorts {
+    fn drop(&mut self) {
+        self.task.abort();
+        self.listeners.lock().clear();
+    }
+}
+
+/// Whether a socket waits for an answer from one of these ports of this machine. [proc_pid_net(5)]
+fn is_dialled(ports: &[u16]) -> bool {
+    let tables = ["tcp", "tcp6"]
+        .map(|name| std::fs::read_to_string(format!("/proc/net/{name}")).unwrap_or_default());
+    let sockets = tables.iter().flat_map(|table| table.lines());
+    sockets.filter_map(dialled_port).any(|port| ports.contains(&port))
+}
+
+/// The port of this machine that the socket in a line of `/proc/net/tcp` is trying to connect to.
+/// For `0: 0100007F:D431 0100007F:075B 02 …`, that is 0x075B, or 1883.
+fn dialled_port(line: &str) -> Option<u16> {
+    const SYN_SENT: &str = "02";
+    let mut columns = line.split_whitespace().skip(1);
+    let (local_ip, _) = columns.next()?.split_once(':')?;
+    let (remote_ip, remote_port) = columns.next()?.split_once(':')?;
+    let state = columns.next()?;
+    if state != SYN_SENT || local_ip != remote_ip {
+        return None;
+    }
+    u16::from_str_radix(remote_port, 16).ok()
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+    use crate::os::ports::free_address;
+
+    #[tokio::test]
+    async fn the_client_is_refused_and_its_attempt_is_counted() {
+        let address = free_address();
+        let cable = SharedCable::default();
+        let _watch =
+            ClosedPorts::watch([address].into_iter(), cable.clone()).expect("the port is free");
+        let error = tokio::net::TcpStream::connect(address).await.expect_err("nobody accepts");
+        assert_eq!(error.kind(), std::io::ErrorKind::ConnectionRefused);
+        cable.watch().wait_for(|status| status.changes > 0).await.expect("the cable exists");
+        assert_eq!(cable.attempts().count, 1);
+    }
+}
