@@ -73,7 +73,7 @@ check_tools() {
 # Copies the README with its examples, the manual and the licences, into a folder.
 copy_documents() {
     mkdir -p "$1"
-    tar -cf - README.md LICENSE-* broker-configs assets/{manual,lessons,systems} assets/*.{png,gif,svg} \
+    tar -cf - README.md LICENSE-* broker-configs/*/ assets/{manual,systems} assets/*.{png,gif,svg} \
         src/messaging/broker/access/services tests/plant tests/programs/lamp.py |
         (cd "$1" && tar -xf -)
     cp "$out/THIRD-PARTY-LICENSES" "$1"

@@ -61,17 +61,11 @@ pub mod bench;
 #[cfg(feature = "live")]
 pub mod cli;
 mod compat;
-pub mod conf;
 #[cfg(feature = "live")]
 pub mod engine;
-mod experiment;
-mod files;
-mod finding;
 pub mod gui;
-pub mod lint;
 pub mod report;
 pub mod run;
-pub mod system;
 #[cfg(test)]
 #[path = "../tests/testing/mod.rs"]
 mod testing;
@@ -82,6 +76,8 @@ pub mod verdict;
 pub mod world;
 
 // The released modules of the lower crates. This crate's own code imports them from there.
+#[doc(inline)]
+pub use twinboard_configuration::{conf, lint, system};
 #[doc(inline)]
 pub use twinboard_messaging::{balancer, broker, cable, mqtt, program, standby};
 #[doc(hidden)]

@@ -12,6 +12,8 @@ use clap::Args;
 use serde::Deserialize;
 use tokio::sync::watch;
 use tokio::time::timeout;
+use twinboard_configuration::conf::mosquitto::address;
+use twinboard_configuration::conf::text_file;
 use twinboard_messaging::broker::transport::{Authorities, BridgeTls, ListenerTls};
 use twinboard_messaging::broker::{Settings, Transport};
 use twinboard_messaging::net::{
@@ -21,8 +23,6 @@ use twinboard_messaging::net::{
 
 use super::process::output::outln;
 use super::process::signals::{Request, Requests};
-use crate::conf::mosquitto::address;
-use crate::conf::text_file;
 
 /// Run one balancer until a signal stops it.
 #[derive(Debug, Args)]
@@ -96,8 +96,8 @@ pub(crate) fn balancer(args: &Balancer) -> anyhow::Result<ExitCode> {
 fn read(path: &Path) -> anyhow::Result<Config> {
     let file = path.display();
     let text = text_file::read(path).with_context(|| format!("{file} cannot be read"))?;
-    let config: Config = crate::conf::toml_error::parse(&file.to_string(), &text)
-        .map_err(crate::conf::ConfError::from)?;
+    let config: Config = twinboard_configuration::conf::toml_error::parse(&file.to_string(), &text)
+        .map_err(twinboard_configuration::conf::ConfError::from)?;
     ensure!(
         !config.broker.is_empty(),
         "{file} has no broker: add a [[broker]] with name and address"

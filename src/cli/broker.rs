@@ -13,6 +13,10 @@ use anyhow::{Context, anyhow};
 use clap::Args;
 use parking_lot::Mutex;
 use time::UtcOffset;
+use twinboard_configuration::conf::environment;
+use twinboard_configuration::conf::mosquitto::log::LogType;
+use twinboard_configuration::conf::mosquitto::{Config, Listener};
+use twinboard_configuration::system::{all_listen_addresses, listen_address};
 use twinboard_messaging::broker::{Access, StoredState};
 use twinboard_messaging::net::{
     self, BrokerHandle, Clock, KnownNodes, Membership, StartOptions, Translator,
@@ -25,10 +29,6 @@ use super::process::admission::log_admission;
 use super::process::log::Log;
 use super::process::output::{self, errln};
 use super::process::signals::{Request, Requests};
-use crate::conf::environment;
-use crate::conf::mosquitto::log::LogType;
-use crate::conf::mosquitto::{Config, Listener};
-use crate::system::{all_listen_addresses, listen_address};
 use crate::world::live::seed;
 
 /// How often repeated problems are summarized in the log, and the newest time is saved.

@@ -12,13 +12,13 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::Args;
 use crossbeam_channel::{Receiver, bounded};
+use twinboard_configuration::conf::mosquitto::Config;
 use twinboard_messaging::net::{
     BrokerHandle, CableEvent, CableListener, Clock, ConnectionCounter, Observer, SharedCable,
     StartOptions, Target,
 };
 
 use super::open;
-use crate::conf::mosquitto::Config;
 
 /// The most events that wait for the observer, as in a running scenario.
 const QUEUE_SIZE: usize = 20_000;

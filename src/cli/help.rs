@@ -15,9 +15,8 @@ pub(super) fn lines(forms: &[(&str, &str)], before: &str, after: &str) -> String
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::conf::scenario;
     use twinboard_messaging::cable::fault;
-
-    use crate::conf::scenario;
 
     #[test]
     fn the_manual_has_all_steps_and_faults() {

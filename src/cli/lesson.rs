@@ -9,19 +9,19 @@ use anyhow::{anyhow, bail};
 use clap::Args;
 use crossbeam_channel::bounded;
 use time::UtcOffset;
+use twinboard_configuration::conf::nearest::suggestion;
+use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
+use twinboard_configuration::conf::{EngineOverride, Mistake, builtin};
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::System;
+use twinboard_configuration::system::consent::Code;
 use twinboard_messaging::text::visible;
 
 use super::process::output::{self, outln};
 use super::process::signals;
 use super::script::live_target::LiveTarget;
 use super::{open, windows};
-use crate::conf::nearest::suggestion;
-use crate::conf::scenario::lesson::LESSON_FILE;
-use crate::conf::{EngineOverride, Mistake, builtin};
-use crate::files::folder::Folder;
 use crate::run::lesson;
-use crate::system::System;
-use crate::system::consent::Code;
 use crate::world::live::data::Data;
 use crate::world::live::{self, Options};
 

@@ -11,22 +11,22 @@ use clap::{Args, ValueEnum};
 use crossbeam_channel::{Receiver, unbounded};
 use parking_lot::Mutex;
 use time::UtcOffset;
+use twinboard_configuration::conf::scenario::Step;
+use twinboard_configuration::conf::{Engine, EngineOverride};
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::System;
 
 use super::open;
 use super::process::terminal::progress_bar;
 use super::process::{output, signals};
 use super::script::live_target::{LiveTarget, is_stopped};
 use super::script::script_run::ScriptRun;
-use crate::conf::scenario::Step;
-use crate::conf::{Engine, EngineOverride};
 use crate::engine;
 use crate::engine::rumqttd::Purpose;
-use crate::files::folder::Folder;
 use crate::report::matrix::{MatrixReport, Outcome, TrialReport};
 use crate::report::{self, Report};
 use crate::run::matrix::{self, Trial};
 use crate::run::player::ScriptTarget;
-use crate::system::System;
 use crate::world::live::data::Data;
 use crate::world::live::{self, Options};
 

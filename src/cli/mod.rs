@@ -40,16 +40,16 @@ use clap::error::ErrorKind;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use time::UtcOffset;
 use tracing_subscriber::EnvFilter;
+use twinboard_configuration::conf::EngineOverride;
+use twinboard_configuration::conf::nearest::nearest;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::System;
 use twinboard_messaging::net;
 use twinboard_messaging::text::visible;
 
 use self::process::output::{self, errln};
-use crate::conf::EngineOverride;
-use crate::conf::nearest::nearest;
 use crate::engine::{die_with_parent, rumqttd};
-use crate::files::folder::Folder;
 use crate::gui;
-use crate::system::System;
 
 /// A desktop lab for systems with several MQTT brokers.
 ///

@@ -6,14 +6,14 @@ use std::process::ExitCode;
 use anyhow::{anyhow, bail};
 use clap::Args;
 use time::OffsetDateTime;
+use twinboard_configuration::conf::builtin;
+use twinboard_configuration::conf::nearest::suggestion;
+use twinboard_configuration::files::folder::Folder;
 use twinboard_messaging::program::KINDS;
 use twinboard_messaging::text::{path_argument, visible};
 
 use super::data::DataRoot;
 use super::process::output::{errln, outln};
-use crate::conf::builtin;
-use crate::conf::nearest::suggestion;
-use crate::files::folder::Folder;
 
 /// Write a small scenario with comments to a folder, for you to change.
 #[derive(Debug, Args)]

@@ -11,6 +11,17 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use time::{OffsetDateTime, UtcOffset};
+use twinboard_configuration::conf::mosquitto::address;
+use twinboard_configuration::conf::nearest::suggestion;
+use twinboard_configuration::conf::scenario::SCENARIO_FILE;
+use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
+use twinboard_configuration::conf::{EngineOverride, builtin};
+use twinboard_configuration::files::discover::{Choices, KnownAddress};
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::lint;
+use twinboard_configuration::lint::Severity;
+use twinboard_configuration::lint::losses::Losses;
+use twinboard_configuration::system;
 use twinboard_messaging::text::visible;
 
 use super::data::owner::Owner;
@@ -18,19 +29,11 @@ use super::data::saved_files::SavedFiles;
 use super::data::{DataRoot, drafts};
 use super::process::output::{self, errln};
 use super::{ScenarioArgs, recent};
-use crate::conf::mosquitto::address;
-use crate::conf::nearest::suggestion;
-use crate::conf::scenario::SCENARIO_FILE;
-use crate::conf::scenario::lesson::LESSON_FILE;
-use crate::conf::{EngineOverride, builtin};
-use crate::files::discover::{Choices, KnownAddress};
-use crate::files::folder::Folder;
-use crate::lint::Severity;
-use crate::lint::losses::Losses;
+use crate::gui;
+use crate::report;
 use crate::report::findings;
 use crate::world::live::data::{Data, FolderLock};
 use crate::world::stored_data::Unassigned;
-use crate::{gui, lint, report, system};
 
 /// A system that is ready to run in real time.
 pub(crate) struct Opened {

@@ -7,7 +7,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::files::folder::draft_time;
+use twinboard_configuration::files::folder::draft_time;
 
 const FOLDERS_FILE: &str = "recent-folders";
 const MAX_FOLDERS: usize = 5;

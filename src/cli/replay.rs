@@ -13,6 +13,9 @@ use anyhow::{Context, anyhow};
 use clap::Args;
 use indicatif::{HumanCount, ProgressBar};
 use time::UtcOffset;
+use twinboard_configuration::conf::text_file;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Command, System};
 
 use super::process::long_run::LongRun;
 use super::process::output::errln;
@@ -22,14 +25,11 @@ use super::script::report_args::ReportArgs;
 use super::script::script_run::{NotDone, ScriptRun, attempt_report};
 use super::script::trace_files::TraceSink;
 use super::windows::SimWindows;
-use crate::conf::text_file;
-use crate::files::folder::Folder;
 use crate::report::{Report, StepReport, Supplement};
 use crate::run::explore::{Attempt, FalseClaims, repair_and_judge};
 use crate::run::player::{ScriptTarget, VirtualTime, WaitFor};
 use crate::run::spec::{ManualStep, RunSpec};
 use crate::run::timeline::{SimRun, Timeline};
-use crate::system::{Command, System};
 use crate::world::Snapshot;
 
 /// How often the program checks whether all manual steps are done.
@@ -271,10 +271,10 @@ impl VirtualTime for RecordedRun {
 #[cfg(test)]
 mod tests {
     use clap::Parser;
+    use twinboard_configuration::conf::scenario::BreachKind;
+    use twinboard_configuration::files::folder::Folder;
 
     use super::*;
-    use crate::conf::scenario::BreachKind;
-    use crate::files::folder::Folder;
     use crate::report::VerdictReport;
     use crate::run::explore::{Failure, attempt, schedule};
 

@@ -11,6 +11,10 @@ use clap::Args;
 use crossbeam_channel::bounded;
 use indicatif::ProgressBar;
 use time::UtcOffset;
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::conf::mosquitto::without_passwords;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::System;
 use twinboard_messaging::text::visible;
 
 use super::data::owner::Owner;
@@ -23,13 +27,9 @@ use super::script::script_run::ScriptRun;
 use super::script::step_input::StepInput;
 use super::{ScenarioArgs, open};
 use crate::cli::open::Scenario;
-use crate::conf::Engine;
-use crate::conf::mosquitto::without_passwords;
 use crate::engine::mosquitto_conf::{Replacements, derive_conf};
 use crate::engine::{free_ports, mosquitto};
-use crate::files::folder::Folder;
 use crate::report::{Report, Supplement};
-use crate::system::System;
 use crate::world::live::data::last_use::LastUse;
 use crate::world::live::{self, LabOptions, Options};
 

@@ -13,6 +13,8 @@ use anyhow::{anyhow, bail};
 use clap::{Args, ValueEnum};
 use indicatif::{HumanCount, ProgressBar};
 use time::UtcOffset;
+use twinboard_configuration::conf::{Engine, EngineOverride};
+use twinboard_configuration::system::System;
 
 use super::process::long_run::LongRun;
 use super::process::output::{self, errln, outln};
@@ -22,13 +24,11 @@ use super::script::script_run::NotDone;
 use super::windows::SimWindows;
 use super::{open, replay};
 use crate::cli::open::Scenario;
-use crate::conf::{Engine, EngineOverride};
 use crate::report::VerdictReport;
 use crate::run::explore::exhaustive::Exhaustive;
 use crate::run::explore::search::{Options, Search, SearchReport};
 use crate::run::explore::{Attempt, shrink};
 use crate::run::spec::RunSpec;
-use crate::system::System;
 use crate::verdict::Verdict;
 use crate::world::sim::World;
 

@@ -6,11 +6,11 @@
 use std::sync::LazyLock;
 
 use serde::Deserialize;
+use twinboard_configuration::conf::{characters, toml_error};
 use twinboard_messaging::cable::fault::{FORMS, NAMES};
 use twinboard_messaging::cable::{CableCommand, Fault};
 
 use super::help;
-use crate::conf::{characters, toml_error};
 
 pub(crate) static HELP: LazyLock<String> = LazyLock::new(|| {
     let commands = [

@@ -4,8 +4,8 @@
 use std::{io, thread};
 
 use crossbeam_channel::{Sender, bounded};
+use twinboard_configuration::system::Command;
 
-use crate::system::Command;
 use crate::world::request::{MAX_WAITING_REQUESTS, Request};
 
 /// A channel whose commands are passed on as requests. The world is told to quit when its last sender is dropped.

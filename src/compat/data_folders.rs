@@ -18,18 +18,18 @@ use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 use time::OffsetDateTime;
+use twinboard_configuration::conf::builtin;
+use twinboard_configuration::conf::paths::name;
+use twinboard_configuration::conf::scenario::SCENARIO_FILE;
+use twinboard_configuration::files::folder::transaction::real;
+use twinboard_configuration::files::folder::{DRAFT, Folder};
+use twinboard_configuration::files::save::draft::{Draft, Status};
+use twinboard_configuration::files::save::in_place::forget;
 use twinboard_messaging::text::hex;
 
 use crate::cli::data::DataRoot;
 use crate::cli::data::owner::{Owner, Record};
 use crate::cli::recent;
-use crate::conf::builtin;
-use crate::conf::paths::name;
-use crate::conf::scenario::SCENARIO_FILE;
-use crate::files::folder::transaction::real;
-use crate::files::folder::{DRAFT, Folder};
-use crate::files::save::draft::{Draft, Status};
-use crate::files::save::in_place::forget;
 use crate::world::live::data::{
     Data, DataError, copy_folder, error, free_name, last_change, move_folder, subfolders,
 };

@@ -4,8 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use crate::conf::Engine;
-use crate::conf::paths::name;
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::conf::paths::name;
+
 use crate::world::live::data::{Data, json, subfolders};
 use crate::world::reading::lost_states::LastStates;
 

@@ -4,10 +4,10 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
+use twinboard_configuration::system::Command;
 use twinboard_messaging::program::SensorState;
 
 use crate::run::timeline::Controller;
-use crate::system::Command;
 use crate::world::Snapshot;
 use crate::world::snapshot::ProgramView;
 

@@ -9,14 +9,13 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::conf::mosquitto::{Config, HOST};
+use twinboard_configuration::conf::scenario::StepTarget;
+use twinboard_configuration::experiment::{Failure, InFlight, QUEUED};
+use twinboard_configuration::lint;
+use twinboard_configuration::system::{BridgeName, System};
 use twinboard_messaging::mqtt::{BridgeRule, QoS};
-
-use crate::conf::Engine;
-use crate::conf::mosquitto::{Config, HOST};
-use crate::conf::scenario::StepTarget;
-use crate::experiment::{Failure, InFlight, QUEUED};
-use crate::lint;
-use crate::system::{BridgeName, System};
 
 /// How many messages did not arrive, or arrived twice, because of a failure.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,8 +59,9 @@ impl Preview {
         let local = system.node(index);
         let broker = local.as_broker().ok_or_else(|| format!("{} is not a broker", local.name))?;
         let remote = broker.bridges[number].remote.as_ref().and_then(|name| system.find(name));
-        let is_simulated =
-            |broker: &crate::system::Broker| !matches!(broker.engine, Engine::Remote(_));
+        let is_simulated = |broker: &twinboard_configuration::system::Broker| {
+            !matches!(broker.engine, Engine::Remote(_))
+        };
         let Some(remote) = remote.filter(|node| node.as_broker().is_some_and(is_simulated)) else {
             return Err(format!("{bridge} leads to a broker that is not part of this scenario"));
         };
@@ -121,8 +121,9 @@ fn has_loop(system: &System) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::files::folder::Folder;
+
     use super::*;
-    use crate::files::folder::Folder;
 
     /// The result for the dual board, whose bridge has these rules.
     fn preview(rules: &str) -> Result<Preview, String> {
@@ -157,7 +158,9 @@ mod tests {
     fn a_bridge_to_an_unknown_broker_is_not_simulated() {
         let system = crate::world::fixtures::builtin_system("dual-board");
         let mut system = (*system).clone();
-        let crate::system::Role::Broker(broker) = &mut system.hosts[1].nodes[0].role else {
+        let twinboard_configuration::system::Role::Broker(broker) =
+            &mut system.hosts[1].nodes[0].role
+        else {
             panic!("a broker")
         };
         broker.bridges[0].remote = None;

@@ -1,6 +1,7 @@
 //! Turns a [released](super) [`Command`] into a [`Request`], and unpacks the private step that it may carry.
 
-use crate::system::Command;
+use twinboard_configuration::system::Command;
+
 use crate::world::request::Request;
 
 impl From<Command> for Request {
@@ -11,10 +12,11 @@ impl From<Command> for Request {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::conf::scenario::{PrivateStep, StepAction};
+    use twinboard_configuration::system::command::to_command;
+    use twinboard_configuration::system::{Action, NodeName};
+
     use super::*;
-    use crate::conf::scenario::{PrivateStep, StepAction};
-    use crate::system::command::to_command;
-    use crate::system::{Action, NodeName};
 
     fn start(name: &str) -> Command {
         Command::Node { node: NodeName::new(name), action: Action::Start }

@@ -6,10 +6,10 @@ use std::sync::{Arc, OnceLock};
 use std::thread;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
+use twinboard_configuration::system::Command;
+use twinboard_configuration::system::command::to_command;
 
 use crate::gui::{self, Choice, DisplayError, Options, Waker};
-use crate::system::Command;
-use crate::system::command::to_command;
 use crate::world::Snapshot;
 use crate::world::request::{MAX_WAITING_REQUESTS, Request};
 
@@ -60,8 +60,9 @@ fn pass_on(
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::conf::scenario::PrivateStep;
+
     use super::*;
-    use crate::conf::scenario::PrivateStep;
     use crate::world::request::LiveRequest;
 
     #[test]

@@ -15,7 +15,7 @@
 //! when this program ends ([`die_with_parent`]). The user's own programs run in the same way:
 //! `own_program`.
 //!
-//! [`conf::compatibility`](mod@crate::conf::compatibility) checks, before the start, what an engine
+//! [`conf::compatibility`](mod@twinboard_configuration::conf::compatibility) checks, before the start, what an engine
 //! cannot do of a conf. This module does not depend on worlds, windows and
 //! benchmarks.
 
@@ -40,9 +40,8 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use thiserror::Error;
+use twinboard_configuration::conf::Engine;
 use twinboard_messaging::os::ports;
-
-use crate::conf::Engine;
 
 /// Why a broker's process did not start, failed, or cannot do what was asked.
 #[derive(Debug, Error)]

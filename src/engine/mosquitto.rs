@@ -10,12 +10,13 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use twinboard_configuration::conf::ConfText;
+use twinboard_configuration::conf::mosquitto::Document;
+use twinboard_configuration::files::folder::transaction::{Contents, Transaction};
+
 use super::process::{Process, ProcessEventHandler, ProcessOptions};
 use super::{EngineError, find_program, free_ports, io_error, output_of};
-use crate::conf::ConfText;
-use crate::conf::mosquitto::Document;
 use crate::engine::mosquitto_conf::{Replacements, derive_conf};
-use crate::files::folder::transaction::{Contents, Transaction};
 
 /// Folders that may be missing in a user's `PATH`. Debian keeps daemons in `/usr/sbin`.
 const EXTRA_FOLDERS: &[&str] = &[
@@ -162,10 +163,10 @@ mod tests {
     fn saved_files_with_passwords_and_tls_run_in_mosquitto() {
         use std::process::{Command, Stdio};
 
-        use crate::conf::builtin;
-        use crate::files::edit::Template;
-        use crate::files::folder::Folder;
-        use crate::files::folder::security::{Security, Tls};
+        use twinboard_configuration::conf::builtin;
+        use twinboard_configuration::files::edit::Template;
+        use twinboard_configuration::files::folder::Folder;
+        use twinboard_configuration::files::folder::security::{Security, Tls};
 
         for program in [find().expect("mosquitto")]
             .into_iter()

@@ -16,8 +16,8 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
-use crate::conf::mosquitto::options::Section;
-use crate::conf::mosquitto::{Document, Entry, is_own_option};
+use twinboard_configuration::conf::mosquitto::options::Section;
+use twinboard_configuration::conf::mosquitto::{Document, Entry, is_own_option};
 
 /// Without this line, mosquitto 2.0 opens a WebSocket listener on all IPv6 addresses, whatever
 /// address it has.

@@ -3,11 +3,11 @@
 
 use std::net::SocketAddr;
 
+use twinboard_configuration::conf::Engine;
 use twinboard_messaging::broker::{Input, Status};
 use twinboard_messaging::net::{BrokerHandle, Target};
 
 use super::{EngineError, Process};
-use crate::conf::Engine;
 
 #[derive(Debug)]
 pub enum RunningBroker {

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use egui_kittest::{Harness, HarnessBuilder};
+use twinboard_configuration::system::run_control::{RunStatus, Speed};
 
 use super::context::view::ViewContext;
 use super::style::theme;
-use crate::system::run_control::{RunStatus, Speed};
 use crate::world::Snapshot;
 pub(crate) use crate::world::fixtures::*;
 

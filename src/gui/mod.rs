@@ -1,5 +1,5 @@
 //! The windows: they read a [`Snapshot`](crate::world::Snapshot) and send
-//! [`Command`](crate::system::Command)s. They open no socket. They use the disk only to save a system or an export.
+//! [`Command`](twinboard_configuration::system::Command)s. They open no socket. They use the disk only to save a system or an export.
 //!
 //! ```text
 //! world --- Arc<Snapshot> ---> App --- ProgramWindow ---> sensors, numbers

@@ -5,9 +5,9 @@
 use std::time::Duration;
 
 use serde::Serialize;
+use twinboard_configuration::system::{Host, Role, System};
 
 use crate::report::history::{Mark, NumbersReport, PathTimes, RunHistory};
-use crate::system::{Host, Role, System};
 use crate::trace::BridgeFacts;
 
 /// The system, the timeline and the delivery times of a run.

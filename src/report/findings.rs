@@ -6,9 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_configuration::lint::{Edit, Finding, Severity};
 use twinboard_messaging::text::{brief, counted, joined, listed, visible};
-
-use crate::lint::{Edit, Finding, Severity};
 
 /// More findings of one check are only counted, unless they are mistakes in lines.
 const MAX_OF_A_KIND: usize = 10;

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_configuration::system::{Action, CableName, DiskFault, HostName, NodeName};
 use twinboard_messaging::broker;
 use twinboard_messaging::broker::{Address, BridgeSettings, Settings};
 use twinboard_messaging::cable::fault::{Delay, Drop};
@@ -19,10 +21,8 @@ use twinboard_messaging::mqtt::{
 };
 use twinboard_messaging::program::{Event as ProgramEvent, SensorName};
 
-use crate::conf::scenario::BreachKind;
 use crate::report::verdict::BreachReport;
 use crate::report::{ExpectationReport, Report, StepReport, VerdictReport};
-use crate::system::{Action, CableName, DiskFault, HostName, NodeName};
 use crate::trace::{
     CableEnds, Endpoint, Entry, Event, ObservedPacket, PacketOutcome, TraceBuilder,
 };

@@ -5,11 +5,11 @@
 use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
+use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_messaging::text::is_control;
 
 use super::Report;
 use super::ladder;
-use crate::conf::scenario::BreachKind;
 use crate::verdict::account::Account;
 
 /// The promises that hold for every scenario.

@@ -6,12 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_configuration::experiment::{Failure, Outcome, QUEUED};
+use twinboard_configuration::lint::System;
+use twinboard_configuration::lint::losses::{Advice, Losses, Row};
 use twinboard_messaging::broker::MosquittoVersion;
 use twinboard_messaging::text::{joined, listed, table, visible};
-
-use crate::experiment::{Failure, Outcome, QUEUED};
-use crate::lint::System;
-use crate::lint::losses::{Advice, Losses, Row};
 
 /// In a longer table, rows with the same failure and outcome become one.
 const MAX_ROWS: usize = 16;

@@ -7,10 +7,10 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_configuration::system::Action;
 use twinboard_messaging::cable::{CableCommand, Fault};
 
 use super::history::{Mark, MarkEffect};
-use crate::system::Action;
 use crate::trace::action_text::ActionText;
 use crate::trace::{CableFaults, Event, PacketOutcome, remark};
 

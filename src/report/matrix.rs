@@ -2,10 +2,10 @@
 //! engine. Below the table, each failed trial has the ladder of its first breach.
 
 use serde::Serialize;
+use twinboard_configuration::conf::scenario::BreachKind::{Claims, Conduct, Disagree, Loop, Shows};
 use twinboard_messaging::text::{table, visible};
 
 use super::{VerdictReport, counts_text, ladder};
-use crate::conf::scenario::BreachKind::{Claims, Conduct, Disagree, Loop, Shows};
 use crate::verdict::{Counts, Ruling};
 
 #[derive(Debug, Clone, PartialEq, Serialize)]

@@ -28,13 +28,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use time::UtcOffset;
+use twinboard_configuration::system::name::HostName;
 use twinboard_messaging::broker::{Event as BrokerEvent, MessageId};
 use twinboard_messaging::mqtt::{ClientId, QoS, Topic};
 use twinboard_messaging::program::fence::is_internal;
 use twinboard_messaging::text::visible;
 
 use crate::report::entry_text::{clock, event_text};
-use crate::system::name::HostName;
 use crate::trace::wall_clock::WallClock;
 use crate::trace::{Entry, Event, payload_preview};
 use crate::verdict::journey::{Hop, HopState, Journey, Receiver, Visit, text::label};

@@ -35,9 +35,9 @@ pub mod verdict;
 use std::sync::Arc;
 
 use serde::Serialize;
+use twinboard_configuration::lint::Finding;
 use twinboard_messaging::text::{brief, counted, table, visible};
 
-use crate::lint::Finding;
 use crate::verdict::Ruling;
 use crate::verdict::account::{Account, Outcome};
 

@@ -3,10 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_configuration::conf::reach::COLUMNS;
+use twinboard_configuration::lint::Node;
 use twinboard_messaging::text::{joined, listed, table, visible};
-
-use crate::conf::reach::COLUMNS;
-use crate::lint::Node;
 
 /// A row for each port of these brokers; empty if there is none. A single config file gets a
 /// [`sentence`], unless nobody reaches one of its ports. `is_reported` says that a line has the warning

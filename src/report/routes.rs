@@ -3,9 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_configuration::lint::{Arrival, Route};
 use twinboard_messaging::text::visible;
-
-use crate::lint::{Arrival, Route};
 
 /// More bridges without a rule for the message are only counted.
 const MAX_OTHERS: usize = 3;

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, TestCaseStatus};
 use time::UtcOffset;
+use twinboard_configuration::compat::markers::cause_note;
 use twinboard_messaging::text::{brief, counted, visible};
 
 use super::junit::{case, clean, clean_lines, failure, suite};
 use super::{ExpectationReport, Report, html};
-use crate::compat::markers::cause_note;
 use crate::run::trials::{Grade, Outcome, Results, TestRuling, Trial};
 
 /// What the client does, and the outcomes so far. Later calls only add lines.

@@ -2,11 +2,11 @@
 //! expect breaches of some kinds.
 
 use serde::Serialize;
+use twinboard_configuration::compat::markers::cause_in;
+use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_messaging::text::visible;
 
 use super::{ExpectationReport, counts_text, ladder};
-use crate::compat::markers::cause_in;
-use crate::conf::scenario::BreachKind;
 use crate::verdict::account::{Account, Outcome};
 use crate::verdict::ladder::Ladder;
 use crate::verdict::{Counts, Ruling, Verdict};

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_configuration::system::{Action, CableName, Command, NodeName};
 use twinboard_messaging::cable::fault::Delay;
 use twinboard_messaging::cable::{CableCommand, Fault};
 use twinboard_messaging::defect::{Defect, plant};
 
 use super::explore::{attempt, schedule};
-use crate::conf::scenario::BreachKind;
-use crate::system::{Action, CableName, Command, NodeName};
 use crate::testing::sample;
 use crate::verdict::Breach;
 use crate::world::fixtures::builtin_system;

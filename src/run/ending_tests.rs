@@ -7,14 +7,16 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::command::to_command;
+use twinboard_configuration::system::{
+    Action, CableName, Command, DiskFault, HostName, NodeName, System,
+};
 use twinboard_messaging::cable::CableCommand;
 
 use super::explore::repair_and_judge;
 use super::player::ScriptPlayer;
-use crate::conf::scenario::PrivateStep;
-use crate::files::folder::Folder;
-use crate::system::command::to_command;
-use crate::system::{Action, CableName, Command, DiskFault, HostName, NodeName, System};
 use crate::testing::sample::is_full;
 use crate::verdict::Verdict;
 use crate::verdict::ledger::Ledger;

@@ -1,17 +1,17 @@
-//! Checks the losses that [`crate::experiment`] predicts, by playing the same failures in a
+//! Checks the losses that [`twinboard_configuration::experiment`] predicts, by playing the same failures in a
 //! simulated world with a counter and a tally.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::builder::{NewBoard, NewProgram, ScenarioBuilder};
+use twinboard_configuration::conf::scenario::{Condition, SCENARIO_FILE, StepAction, StepTarget};
+use twinboard_configuration::experiment::{Cause, Failure, QUEUED};
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::System;
 use twinboard_messaging::program::count::{COUNTER, TALLY};
 
 use super::player::ScriptPlayer;
-use crate::conf::scenario::builder::{NewBoard, NewProgram, ScenarioBuilder};
-use crate::conf::scenario::{Condition, SCENARIO_FILE, StepAction, StepTarget};
-use crate::experiment::{Cause, Failure, QUEUED};
-use crate::files::folder::Folder;
-use crate::system::System;
 use crate::world::sim::World;
 
 /// The values of `like_mosquitto`, which says whose behaviour the simulated brokers have.

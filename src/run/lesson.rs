@@ -4,22 +4,24 @@
 //! After the steps of a question, its right answer must hold and its wrong answers must not. The
 //! goal of an exercise must be reached with the author's solution, and not without it. Either kind
 //! of task may name the packet that decides it, which [`find`] looks up in the trace.
-//! [`crate::conf::scenario::lesson`] has the format.
+//! [`twinboard_configuration::conf::scenario::lesson`] has the format.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::lesson::{
+    Answer, DecisivePacket, LESSON_FILE, Lesson, Solution, Task,
+};
+use twinboard_configuration::conf::scenario::{Step, StepAction};
+use twinboard_configuration::conf::{ConfError, Engine, Mistake, MistakeKind};
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{BridgeName, System};
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::text::brief;
 
 use super::loaded_lesson::LoadedLesson;
 use super::player::{ScriptPlayer, ScriptTarget};
 use super::spec::{HOST, RunSpec};
-use crate::conf::scenario::lesson::{Answer, DecisivePacket, LESSON_FILE, Lesson, Solution, Task};
-use crate::conf::scenario::{Step, StepAction};
-use crate::conf::{ConfError, Engine, Mistake, MistakeKind};
-use crate::files::folder::Folder;
-use crate::system::{BridgeName, System};
 use crate::trace::{Entry, Event};
 use crate::world::Snapshot;
 use crate::world::condition::holds;

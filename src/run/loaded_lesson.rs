@@ -1,4 +1,4 @@
-//! Simulates the tasks of a [lesson](crate::conf::scenario::lesson), and returns each as a
+//! Simulates the tasks of a [lesson](twinboard_configuration::conf::scenario::lesson), and returns each as a
 //! [`Story`] that shows the answer.
 //!
 //! A *variant* is a question with one thing changed. The lesson's file describes that change under
@@ -10,16 +10,16 @@
 
 use std::ops::Range;
 
+use twinboard_configuration::conf::scenario::lesson::{
+    Answer, Extras, LESSON_FILE, Lesson, Otherwise, Solution, Task, replace_in_steps,
+};
+use twinboard_configuration::conf::scenario::{Condition, Step};
+use twinboard_configuration::files::folder::Folder;
 use twinboard_messaging::mqtt::PacketKind;
 
 use super::lesson::{self, system};
 use super::slices::finish;
 use super::story::{Focus, HANDSHAKE, Story};
-use crate::conf::scenario::lesson::{
-    Answer, Extras, LESSON_FILE, Lesson, Otherwise, Solution, Task, replace_in_steps,
-};
-use crate::conf::scenario::{Condition, Step};
-use crate::files::folder::Folder;
 
 /// A lesson with its files.
 #[derive(Debug, Clone)]
@@ -162,8 +162,9 @@ pub(crate) fn focus(task: &Task) -> Focus {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::conf::builtin;
+
     use super::*;
-    use crate::conf::builtin;
     use crate::run::story::{Scene, Tone};
 
     fn load(name: &str) -> LoadedLesson {

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, unbounded};
 use tempfile::TempDir;
+use twinboard_configuration::system::{CableName, Command, System};
 
 use crate::run::player::{COMMAND_TIMEOUT, ScriptTarget, WaitFor};
-use crate::system::{CableName, Command, System};
 use crate::trace::{Entry, Event};
 use crate::world::live::data::Data;
 use crate::world::live::{self, Options};

@@ -9,14 +9,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::{Condition, Step, StepAction};
+use twinboard_configuration::system::command::to_step_action;
+use twinboard_configuration::system::{Command, NodeName, Role, System};
 use twinboard_messaging::cable::{CableCommand, Fault, FaultKind};
 use twinboard_messaging::mqtt::{BridgeRule, BridgeRules, QoS};
 use twinboard_messaging::program::SensorName;
 
 use super::story::{Focus, Story};
-use crate::conf::scenario::{Condition, Step, StepAction};
-use crate::system::command::to_step_action;
-use crate::system::{Command, NodeName, Role, System};
 use crate::trace::action_text::MarkEffect;
 use crate::trace::{CableFaults, Entry, Event};
 use crate::world::Snapshot;
@@ -283,8 +283,9 @@ fn step_of(event: &Event, system: &System) -> Option<StepAction> {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::system::CableName;
+
     use super::*;
-    use crate::system::CableName;
     use crate::world::fixtures::SimLab;
 
     #[test]

@@ -3,11 +3,11 @@
 //!
 //! A default counts as a loss even if it equals the old state, because that is only luck.
 
+use twinboard_configuration::system::NodeName;
 use twinboard_messaging::program::{Origin, SensorName, SensorState};
 
 use super::restore_causes::{Restart, Support};
 use super::story::Story;
-use crate::system::NodeName;
 use crate::world::reading::recovery::{
     Recovery, RestoredTile, last_start, measuring_sensors, one_per_sensor,
 };

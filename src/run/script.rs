@@ -5,15 +5,15 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::{Condition, PrivateStep, Step, StepAction};
+use twinboard_configuration::system::command::{Command, to_command};
 use twinboard_messaging::program::ConnectionState;
 use twinboard_messaging::program::console::Work;
 
-use crate::conf::scenario::{Condition, PrivateStep, Step, StepAction};
-use crate::system::command::{Command, to_command};
 use crate::world::condition::{holds, unmet_in_titles, unmet_reason};
 use crate::world::snapshot::{RunState, Snapshot};
 
-pub use crate::system::command::to_step_action;
+pub use twinboard_configuration::system::command::to_step_action;
 
 /// A script, and the step that is next.
 #[derive(Debug, Clone)]
@@ -237,13 +237,15 @@ fn timeout_text(
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::conf::scenario::StepTarget;
+    use twinboard_configuration::system::{
+        Action, BridgeName, CableName, DiskFault, HostName, NodeName,
+    };
     use twinboard_messaging::cable;
     use twinboard_messaging::mqtt::{ClientId, Message, QoS, Topic};
     use twinboard_messaging::program::SensorName;
 
     use super::*;
-    use crate::conf::scenario::StepTarget;
-    use crate::system::{Action, BridgeName, CableName, DiskFault, HostName, NodeName};
     use crate::world::fixtures::{builtin_system, dual_board, program_mut};
 
     fn step(action: StepAction) -> Step {

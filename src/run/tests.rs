@@ -5,11 +5,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::conf::builtin;
+use twinboard_configuration::conf::scenario::{Condition, Step, StepAction};
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Command, System};
+
 use super::player::{ScriptPlayer, VirtualTime};
-use crate::conf::builtin;
-use crate::conf::scenario::{Condition, Step, StepAction};
-use crate::files::folder::Folder;
-use crate::system::{Command, System};
 use crate::world::Snapshot;
 use crate::world::fixtures::builtin_system;
 use crate::world::sim::World;
@@ -157,7 +158,7 @@ fn a_script_needs_snapshots_only_when_something_has_happened() {
 
 #[test]
 fn each_demo_ends_with_a_conclusion_and_with_all_parts_running() {
-    for name in crate::conf::builtin::NAMES {
+    for name in twinboard_configuration::conf::builtin::NAMES {
         let mut world = crate::world::fixtures::SimLab::builtin(name).0;
         let steps = world.system().steps.clone();
         assert!(steps.last().is_some_and(|step| step.say.is_some()), "{name}");

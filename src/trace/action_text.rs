@@ -3,11 +3,11 @@
 //! callers choose display names and colours.
 
 use serde::Serialize;
+use twinboard_configuration::system::command::{Action, DiskFault};
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::text::counted;
 
 use super::{Event, fault_text};
-use crate::system::command::{Action, DiskFault};
 
 /// How good or bad an event is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

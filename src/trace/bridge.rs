@@ -2,12 +2,12 @@
 //! bridge must forward, also when it reads a saved trace without the config files.
 
 use serde::{Deserialize, Serialize};
+use twinboard_configuration::system::System;
+use twinboard_configuration::system::name::{CableName, HostName};
 use twinboard_messaging::broker::BridgeSettings;
 use twinboard_messaging::mqtt::{BridgeRules, ClientId};
 
 use super::connection::Endpoint;
-use crate::system::System;
-use crate::system::name::{CableName, HostName};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_configuration::system::name::CableName;
 use twinboard_messaging::broker::inventory::PayloadDigest;
 use twinboard_messaging::cable::connection::DecodedPacket;
 use twinboard_messaging::cable::{ConnectionTracker, Direction, PacketOutcome, frame};
@@ -24,7 +25,6 @@ use twinboard_messaging::text::visible;
 use super::event::Event;
 use super::fact::Fact;
 use super::secrets;
-use crate::system::name::CableName;
 use crate::trace::connection::{Connection, Endpoint};
 use crate::trace::packet::PacketEvent;
 
@@ -295,11 +295,11 @@ impl TrackedConnection {
 #[cfg(test)]
 mod tests {
     use bytes::BytesMut;
+    use twinboard_configuration::system::name::{HostName, NodeName};
     use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel};
     use twinboard_messaging::mqtt::{ClientId, codec};
 
     use super::*;
-    use crate::system::name::{HostName, NodeName};
 
     fn encode(packet: &Packet) -> Bytes {
         let mut bytes = BytesMut::new();

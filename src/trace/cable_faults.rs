@@ -99,10 +99,10 @@ impl CableFaults {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::system::CableName;
     use twinboard_messaging::cable::CableCommand;
 
     use super::*;
-    use crate::system::CableName;
 
     fn set(fault: &str) -> CableCommand {
         CableCommand::Set(toml::from_str(fault).expect(fault))

@@ -4,10 +4,9 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use twinboard_configuration::system::name::{CableName, HostName, NodeName};
+use twinboard_configuration::system::{Node, Role, System, Target};
 use twinboard_messaging::mqtt::ClientId;
-
-use crate::system::name::{CableName, HostName, NodeName};
-use crate::system::{Node, Role, System, Target};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Connection {

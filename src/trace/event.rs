@@ -4,6 +4,8 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use twinboard_configuration::system::command::{Action, DiskFault};
+use twinboard_configuration::system::name::{BridgeName, CableName, HostName, NodeName};
 use twinboard_messaging::broker;
 use twinboard_messaging::broker::acl::Acl;
 use twinboard_messaging::broker::http;
@@ -13,8 +15,6 @@ use twinboard_messaging::program;
 use twinboard_messaging::program::fence::INTERNAL_TOPICS;
 use twinboard_messaging::text::visible;
 
-use crate::system::command::{Action, DiskFault};
-use crate::system::name::{BridgeName, CableName, HostName, NodeName};
 use crate::trace::bridge::BridgeFacts;
 use crate::trace::connection::Connection;
 use crate::trace::packet::PacketEvent;

@@ -10,16 +10,16 @@ use std::fmt;
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::conf::rumqttd::{MAX_RETAINED, Refusal};
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_configuration::system::{Broker, CableName, HostName, NodeName, System};
 use twinboard_messaging::broker::StateChange;
 use twinboard_messaging::broker::acl::Acl;
 use twinboard_messaging::broker::inventory::PayloadDigest;
 use twinboard_messaging::mqtt::{ClientId, Filter};
 
 use super::Endpoint;
-use crate::conf::Engine;
-use crate::conf::rumqttd::{MAX_RETAINED, Refusal};
-use crate::conf::scenario::BreachKind;
-use crate::system::{Broker, CableName, HostName, NodeName, System};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

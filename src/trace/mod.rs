@@ -79,10 +79,10 @@ impl Trace {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use twinboard_configuration::system::CableName;
     use twinboard_messaging::cable::Direction;
 
     use super::*;
-    use crate::system::CableName;
 
     fn packet() -> Event {
         let mut builder = TraceBuilder::default();

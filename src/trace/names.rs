@@ -10,10 +10,10 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_configuration::system::{Host, Node, Role, System};
 use twinboard_messaging::text::{capitalized, visible};
 
 use super::Endpoint;
-use crate::system::{Host, Node, Role, System};
 
 /// The name of a board. One that the system does not have keeps its id.
 pub(crate) fn board(system: &System, id: &str) -> String {

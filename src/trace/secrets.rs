@@ -106,10 +106,10 @@ fn overwritten(bytes: &[u8], from: usize) -> Bytes {
 mod tests {
     use std::time::Duration;
 
+    use twinboard_configuration::system::{CableName, HostName};
     use twinboard_messaging::cable::Direction;
     use twinboard_messaging::text::hex;
 
-    use crate::system::{CableName, HostName};
     use crate::trace::{CableEnds, Endpoint, Event, PacketEvent, TraceBuilder};
 
     const SECRET: &[u8] = b"Tr0ub4dor";

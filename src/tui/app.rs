@@ -10,11 +10,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
+use twinboard_configuration::system::Command;
 
 use super::menu::{Item, Menu};
 use crate::report::VerdictReport;
 use crate::run::timeline::{Timeline, TimelineEntry};
-use crate::system::Command;
 use crate::trace::Event;
 use crate::verdict::ladder::Columns;
 

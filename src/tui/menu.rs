@@ -1,11 +1,11 @@
 //! The menus with which the user of the terminal interface breaks and repairs cables, boards, nodes
 //! and bridges. They are built from a snapshot, and `app` carries out the chosen command.
 
+use twinboard_configuration::system::{Action, CableName, Command, DiskFault};
 use twinboard_messaging::cable::fault::{Delay, Drop, Hold};
 use twinboard_messaging::cable::{CableCommand, Fault, PacketSelector};
 use twinboard_messaging::mqtt::PacketKind;
 
-use crate::system::{Action, CableName, Command, DiskFault};
 use crate::world::Snapshot;
 use crate::world::snapshot::{CableState, HostView, NodeView, RunState};
 

@@ -16,10 +16,10 @@ use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::buffer::Cell;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
+use twinboard_configuration::files::folder::Folder;
 
 use super::app::Mode;
 use super::*;
-use crate::files::folder::Folder;
 use crate::run::spec::RunSpec;
 
 struct TestApp {
@@ -239,9 +239,12 @@ fn a_title_cannot_control_the_terminal() {
 fn a_broker_with_a_full_disk_does_not_look_healthy() {
     let mut test = TestApp::at("counting");
     test.go_to("1");
-    let board = crate::system::HostName::new("board1");
-    let fault = Some(crate::system::DiskFault::Full);
-    test.app.timeline.command(&crate::system::Command::Disk { board, fault }).expect("a step");
+    let board = twinboard_configuration::system::HostName::new("board1");
+    let fault = Some(twinboard_configuration::system::DiskFault::Full);
+    test.app
+        .timeline
+        .command(&twinboard_configuration::system::Command::Disk { board, fault })
+        .expect("a step");
     test.assert_shows("broker cannot save");
     test.assert_shows("disk: it is full");
 }

@@ -5,12 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_messaging::mqtt::{Packet, QoS, Topic};
 
 use super::ledger::{
     Anomaly, Delivery, Ledger, Loop, Message, MessageKey, SessionKey, WrongDeliveryKind,
 };
-use crate::conf::scenario::BreachKind;
 use crate::trace::{Endpoint, Entry, Event, PacketEvent, payload_preview};
 
 /// A *breach* is a broken promise, such as a lost or duplicated message. Texts for users call it a

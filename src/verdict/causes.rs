@@ -7,13 +7,13 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use twinboard_configuration::system::NodeName;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::broker::reasons::Refusal;
 use twinboard_messaging::mqtt::{Filter, Reason, Topic};
 
 use super::ledger::Message;
 use super::tracker::SessionKey;
-use crate::system::NodeName;
 use crate::trace::Endpoint;
 
 /// For how many sessions one cause is kept. More would not help the reader.

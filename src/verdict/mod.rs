@@ -41,12 +41,12 @@ pub use protocol::UnfinishedMessage;
 pub use retained::{RetainedTopics, disagreements, stale_retained};
 pub(crate) use tracker::{Subscriptions, TrackedConnection, Tracker, Transition};
 
+use twinboard_configuration::compat::markers::cause_note;
+use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::Topic;
 
 use self::ledger::{Delivery, DeliveryStatus, Ledger, Message, Transit};
-use crate::compat::markers::cause_note;
-use crate::conf::scenario::BreachKind;
 use crate::trace::Endpoint;
 
 /// If a broker could send an acknowledged message for this time, but does not, the message counts

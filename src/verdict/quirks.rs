@@ -14,7 +14,7 @@ pub(super) enum Quirk {
     NoDisk,
     /// It sends no retained messages for a filter that the session already has.
     RetainedOnlyOnce,
-    /// It sends at most [`MAX_RETAINED`](crate::conf::rumqttd::MAX_RETAINED) retained messages for
+    /// It sends at most [`MAX_RETAINED`](twinboard_configuration::conf::rumqttd::MAX_RETAINED) retained messages for
     /// a filter.
     LimitsRetained,
     /// It queues QoS 0 messages for a persistent session, whatever its config file says.

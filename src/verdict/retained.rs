@@ -13,6 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_configuration::conf::rumqttd;
+use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_messaging::mqtt::{
     BridgeRule, ClientId, Direction, QoS, Topic, TopicIndex, TopicSet,
 };
@@ -20,8 +22,6 @@ use twinboard_messaging::mqtt::{
 use super::breach::Breach;
 use super::ledger::{BrokerState, DeliveryProgress, Ledger, Message, Transit};
 use super::quirks::Quirk;
-use crate::conf::rumqttd;
-use crate::conf::scenario::BreachKind;
 use crate::trace::{BridgeFacts, Endpoint, Event, payload_preview};
 
 /// Messages that were acknowledged within this time may be missing in the brokers' answers.

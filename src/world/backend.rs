@@ -4,6 +4,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use twinboard_configuration::system::DiskFault;
+use twinboard_configuration::system::name::CableName;
+use twinboard_configuration::system::{NodeIndex, System};
 use twinboard_messaging::broker;
 use twinboard_messaging::cable::{CableCommand, CableState};
 use twinboard_messaging::mqtt::Message;
@@ -13,9 +16,6 @@ use twinboard_messaging::program::{ConnectionState, Input, ProgramState};
 use super::record::WorldRecord;
 use super::request::LiveRequest;
 use super::snapshot::RunState;
-use crate::system::DiskFault;
-use crate::system::name::CableName;
-use crate::system::{NodeIndex, System};
 use crate::trace::Event;
 use crate::trace::fact::Fact;
 

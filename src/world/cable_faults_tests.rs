@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::system::{CableName, Command, NodeName};
 use twinboard_messaging::cable::{CableCommand, Direction, Fault};
 use twinboard_messaging::random::Random;
 
 use super::fixtures::SimLab;
-use crate::system::{CableName, Command, NodeName};
 use crate::trace::CableFaults;
 
 /// The faults to choose from, in the TOML of a scenario.

@@ -6,12 +6,12 @@
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
+use twinboard_configuration::conf::scenario::{Condition, Counts};
 use twinboard_messaging::broker::status::Role;
 use twinboard_messaging::program::{SensorName, SensorState};
 
 use super::reading::truth::disagreement;
 use super::snapshot::{BridgeState, HostView, ProgramView, RunState, Snapshot};
-use crate::conf::scenario::{Condition, Counts};
 use crate::trace::names;
 
 /// Whether the condition holds.

@@ -10,6 +10,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use time::OffsetDateTime;
+use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::command::to_command;
+use twinboard_configuration::system::{
+    Action, BridgeName, CableName, Command, HostName, NodeName, System,
+};
 use twinboard_messaging::cable::{CableCommand, Fault};
 use twinboard_messaging::mqtt::Message;
 use twinboard_messaging::program::count::{COUNTER, TALLY};
@@ -26,10 +32,6 @@ use super::snapshot::{
     BridgeState, BridgeView, BrokerCounts, BrokerView, CableState, CableView, HostView, NodeView,
     ProgramView, RunState, SessionView,
 };
-use crate::conf::scenario::PrivateStep;
-use crate::files::folder::Folder;
-use crate::system::command::to_command;
-use crate::system::{Action, BridgeName, CableName, Command, HostName, NodeName, System};
 use crate::trace::{Endpoint, Entry, EntryLog, Event};
 
 /// The system of a built-in scenario.

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use twinboard_configuration::system::{CableName, HostName, NodeName};
 use twinboard_messaging::broker::status::TopicTable;
 use twinboard_messaging::mqtt::ClientId;
 use twinboard_messaging::text::{shortened, visible};
@@ -18,7 +19,6 @@ use super::reading::conduct::{Attempts, Conduct};
 use super::reading::lost_states::LastStates;
 use super::request::Launch;
 use super::stored_data::{StartNote, Unassigned};
-use crate::system::{CableName, HostName, NodeName};
 use crate::trace::wall_clock::WallClock;
 use crate::trace::{Connection, PacketEvent};
 use crate::verdict::account::Account;

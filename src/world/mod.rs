@@ -1,4 +1,4 @@
-//! A *world* runs a [`system`](crate::system): it takes commands, records a trace of what happens,
+//! A *world* runs a [`system`](twinboard_configuration::system): it takes commands, records a trace of what happens,
 //! and gives [`Snapshot`]s to the windows and the command line. There are two. The *live* world
 //! runs in real time, with real sockets and disks. The *simulated* world (`sim`) simulates all
 //! three.

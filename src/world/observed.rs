@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::{BridgeName, CableName, HostName};
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::Packet;
 
-use crate::system::{BridgeName, CableName, HostName};
 use crate::trace::{Connection, PacketEvent};
 
 /// The open connections that have had a successful CONNACK.
@@ -76,7 +76,7 @@ impl ObservedConnections {
 pub(super) fn add_topic(
     table: &mut twinboard_messaging::broker::status::TopicTable,
     board: &HostName,
-    broker: &crate::system::Broker,
+    broker: &twinboard_configuration::system::Broker,
     at: Duration,
     packet: &PacketEvent,
 ) {

@@ -10,6 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use time::OffsetDateTime;
+use twinboard_configuration::compat::markers::cause_note;
+use twinboard_configuration::system::System;
+use twinboard_configuration::system::name::{CableName, HostName};
 use twinboard_messaging::broker::status::Role;
 use twinboard_messaging::cable::CableCommand;
 
@@ -17,9 +20,6 @@ use super::commands::membership::Membership;
 use super::console::Transcript;
 use super::snapshot::{LabView, NodeView, Snapshot};
 use super::view::{self, HostInfo};
-use crate::compat::markers::cause_note;
-use crate::system::System;
-use crate::system::name::{CableName, HostName};
 use crate::trace::fact::{Conclusion, Fact, SystemFacts};
 use crate::trace::{Endpoint, Entry, Event, Trace, TraceBuilder};
 use crate::verdict::account::Account;

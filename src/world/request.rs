@@ -4,11 +4,11 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::system::consent::Code;
+use twinboard_configuration::system::{CableName, Command, HostName, NodeName, System};
 use twinboard_messaging::mqtt::Message;
 
-use crate::conf::scenario::PrivateStep;
-use crate::system::consent::Code;
-use crate::system::{CableName, Command, HostName, NodeName, System};
 use crate::verdict::ledger::SessionKey;
 
 /// So many requests may wait for a world.

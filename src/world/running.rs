@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 
 use crossbeam_channel::{Receiver, Sender};
+use twinboard_configuration::system::Command;
 
 use super::request::Request;
 use super::snapshot::Snapshot;
 use crate::compat;
-use crate::system::Command;
 
 /// The handle of a running world.
 #[derive(Debug)]

@@ -7,6 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use time::OffsetDateTime;
+use twinboard_configuration::system::System;
+use twinboard_configuration::system::command::DiskFault;
+use twinboard_configuration::system::name::{BridgeName, CableName, HostName, NodeName};
+use twinboard_configuration::system::run_control::RunStatus;
 use twinboard_messaging::broker::io::DISK_FULL;
 pub use twinboard_messaging::broker::status::BridgeState;
 use twinboard_messaging::broker::status::{Role, WaitingMessage};
@@ -15,10 +19,6 @@ use twinboard_messaging::cable::{Direction, Fault, FaultKind};
 use twinboard_messaging::mqtt::{Filter, Message, QoS};
 use twinboard_messaging::program::{ProgramState, Setup};
 
-use crate::system::System;
-use crate::system::command::DiskFault;
-use crate::system::name::{BridgeName, CableName, HostName, NodeName};
-use crate::system::run_control::RunStatus;
 use crate::trace::{Endpoint, Entry, EntryLog};
 use crate::verdict::{Breach, UnfinishedMessage, Verdict};
 pub use crate::world::lab_view::LabView;

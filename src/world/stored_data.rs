@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use crate::system::sensor_keys::RenamedSensor;
+use twinboard_configuration::system::sensor_keys::RenamedSensor;
 
 /// Why the states after a start may not be those that the user has left.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,6 +8,10 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::system::DiskFault;
+use twinboard_configuration::system::{Broker, Host, Node, NodeIndex, Role, System, Target};
+use twinboard_configuration::system::{CableName, HostName, NodeName};
 use twinboard_messaging::balancer::CHECK_CLIENT;
 use twinboard_messaging::broker::status::BridgeStatus;
 use twinboard_messaging::broker::status::{SessionStatus, Status, TopicTable};
@@ -19,10 +23,6 @@ use super::snapshot::{
     BalancerTargetView, BalancerView, BridgeState, BridgeView, BrokerCounts, BrokerView,
     CableState, CableView, HeldView, HostView, NodeView, ProgramView, RunState, SessionView,
 };
-use crate::conf::Engine;
-use crate::system::DiskFault;
-use crate::system::{Broker, Host, Node, NodeIndex, Role, System, Target};
-use crate::system::{CableName, HostName, NodeName};
 use crate::trace::{CableEnds, PacketEvent};
 use crate::verdict::UnfinishedMessage;
 use crate::world::observed::ObservedConnections;

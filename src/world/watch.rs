@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, unbounded};
 use tokio::runtime::Runtime;
+use twinboard_configuration::system::name::CableName;
 use twinboard_messaging::broker::Address;
 use twinboard_messaging::cable::{Cable, CableCommand, Direction, frame};
 use twinboard_messaging::net::{
@@ -23,7 +24,6 @@ use twinboard_messaging::net::{
     SharedCable, Target,
 };
 
-use crate::system::name::CableName;
 use crate::trace::fact::Fact;
 use crate::trace::{CableEnds, Endpoint, Entry, Event, TraceBuilder};
 

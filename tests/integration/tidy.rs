@@ -196,7 +196,7 @@ const MAP: &[(&str, &[&str])] = &[
 const FOR_ALL: [&str; 2] = ["text", "compat"];
 
 /// The file that keeps the public paths of the modules above `conf`.
-const RELEASED_PATHS: &str = "src/compat/paths.rs";
+const RELEASED_PATHS: &str = "src/configuration/compat/paths.rs";
 
 /// The parts of some modules. A part imports only parts that come after it.
 const PARTS: &[(&str, &[&str])] = &[

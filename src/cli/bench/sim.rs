@@ -8,15 +8,15 @@ use std::time::{Duration, Instant};
 use anyhow::anyhow;
 use clap::Args;
 use indicatif::HumanCount;
+use twinboard_configuration::files::discover::Choices;
+use twinboard_configuration::system::{Command, NodeName, System};
 use twinboard_messaging::program::SensorName;
 
 use crate::bench::process_usage;
 use crate::bench::results::to_f64;
 use crate::cli::open;
 use crate::cli::process::output::outln;
-use crate::files::discover::Choices;
 use crate::run::explore::search::{Options, Search};
-use crate::system::{Command, NodeName, System};
 use crate::world::sim::World;
 
 /// Copies of a world that are made; the result is the mean.
@@ -67,7 +67,7 @@ fn measure_check(boards: usize, rules: usize) {
     };
     let files = (0..boards).map(conf).collect();
     let started = Instant::now();
-    let found = crate::lint::check_confs(&files).len();
+    let found = twinboard_configuration::lint::check_confs(&files).len();
     outln!(
         "check of {boards} boards with {} rules each, {found} findings: {:.3} s",
         rules + 1,

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{anyhow, ensure};
+use twinboard_configuration::conf::scenario::SCENARIO_FILE;
+use twinboard_configuration::files::folder::Folder;
 
 use crate::cli::open;
 use crate::cli::process::output::outln;
 use crate::cli::script::script_run::ScriptRun;
-use crate::conf::scenario::SCENARIO_FILE;
-use crate::files::folder::Folder;
 use crate::world::sim::World;
 
 pub(super) fn run() -> anyhow::Result<()> {

@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_configuration::compat::markers::is_about_unreadable;
+use twinboard_configuration::lint::{Finding, Fix, Severity};
 use twinboard_messaging::text::{counted, visible};
 
 use super::read::Checked;
-use crate::compat::markers::is_about_unreadable;
-use crate::lint::{Finding, Fix, Severity};
 use crate::report::findings::Entry;
 
 pub(super) struct AbsentFiles {

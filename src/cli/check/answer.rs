@@ -14,17 +14,17 @@
 use std::collections::BTreeSet;
 
 use annotate_snippets::{AnnotationKind, Level, Origin, Renderer, Snippet};
+use twinboard_configuration::compat::markers::is_about_unreadable;
+use twinboard_configuration::conf::mosquitto::{Config, Document};
+use twinboard_configuration::conf::site::{Location, Site, Source};
+use twinboard_configuration::lint::losses::Losses;
+use twinboard_configuration::lint::{self, Advised, Finding, Fix, Harm, Node, Said, Severity};
 use twinboard_messaging::text::{SCREEN_LINE, brief, counted, listed, shortened, visible, wrapped};
 
 use super::absent_files::AbsentFiles;
 use super::read::Checked;
 use super::review::Review;
 use crate::cli::process::{output, terminal};
-use crate::compat::markers::is_about_unreadable;
-use crate::conf::mosquitto::{Config, Document};
-use crate::conf::site::{Location, Site, Source};
-use crate::lint::losses::Losses;
-use crate::lint::{self, Advised, Finding, Fix, Harm, Node, Said, Severity};
 use crate::report::findings::{self, Entry, Family, Likeness};
 use crate::report::{losses, ports};
 

@@ -7,16 +7,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use twinboard_configuration::conf::paths::parent;
+use twinboard_configuration::files::folder::transaction::{
+    self, Contents, Protection, Transaction, real,
+};
+use twinboard_configuration::lint::losses::Losses;
+use twinboard_configuration::lint::safety::{self, Decision, Risk};
+use twinboard_configuration::lint::{Edit, Fix, System};
 use twinboard_messaging::text::{brief, counted, listed, visible};
 
 use super::read::{Checked, Place, Text};
 use super::{Check, patch};
 use crate::cli::process::output::{self, errln, outln};
-use crate::conf::paths::parent;
-use crate::files::folder::transaction::{self, Contents, Protection, Transaction, real};
-use crate::lint::losses::Losses;
-use crate::lint::safety::{self, Decision, Risk};
-use crate::lint::{Edit, Fix, System};
 
 /// How often the files are checked and changed at most.
 const MAX_ROUNDS: usize = 30;

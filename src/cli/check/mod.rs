@@ -13,6 +13,10 @@ mod review;
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
+use twinboard_configuration::files::folder::transaction::Contents;
+use twinboard_configuration::lint::{
+    self, Advised, AllowComments, CHECKS, Depth, Finding, Fix, Said, Severity, System,
+};
 use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::text::visible;
 
@@ -20,10 +24,6 @@ use self::read::Checked;
 use self::review::Review;
 use super::open;
 use super::process::output::{self, errln, outln};
-use crate::files::folder::transaction::Contents;
-use crate::lint::{
-    self, Advised, AllowComments, CHECKS, Depth, Finding, Fix, Said, Severity, System,
-};
 use crate::report;
 
 /// Find problems in config files and scenarios before you run them.

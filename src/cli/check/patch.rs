@@ -5,10 +5,9 @@
 use std::path::{Path, PathBuf};
 
 use similar::{Algorithm, DiffTag, capture_diff_slices};
+use twinboard_configuration::files::folder::staged::encode;
+use twinboard_configuration::files::folder::transaction::{Contents, real};
 use twinboard_messaging::text::{is_control, visible, with_slashes};
-
-use crate::files::folder::staged::encode;
-use crate::files::folder::transaction::{Contents, real};
 
 /// The folder in which the patch applies: the working folder if all files are below it, because
 /// both tools refuse other paths. `folders` are those that the user has named.

@@ -9,24 +9,24 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use twinboard_configuration::conf::advice::allow::{AllowedLine, allowed_lines};
+use twinboard_configuration::conf::builtin;
+use twinboard_configuration::conf::mosquitto::{Config, without_passwords};
+use twinboard_configuration::conf::nearest::nearest;
+use twinboard_configuration::conf::paths::{is_conf, name};
+use twinboard_configuration::conf::scenario::SCENARIO_FILE;
+use twinboard_configuration::conf::{ConfError, Mistake, text_file};
+use twinboard_configuration::files::discover::compose::is_compose;
+use twinboard_configuration::files::discover::{Choices, Project};
+use twinboard_configuration::files::folder::home::has_secrets;
+use twinboard_configuration::files::folder::transaction::{Contents, real};
+use twinboard_configuration::files::folder::{Folder, is_scenario};
+use twinboard_configuration::lint::{self, Finding, Said, System};
 use twinboard_messaging::broker::transport::Certificate;
 use twinboard_messaging::net::tls;
 use twinboard_messaging::program::command;
 
 use crate::cli::open;
-use crate::conf::advice::allow::{AllowedLine, allowed_lines};
-use crate::conf::builtin;
-use crate::conf::mosquitto::{Config, without_passwords};
-use crate::conf::nearest::nearest;
-use crate::conf::paths::{is_conf, name};
-use crate::conf::scenario::SCENARIO_FILE;
-use crate::conf::{ConfError, Mistake, text_file};
-use crate::files::discover::compose::is_compose;
-use crate::files::discover::{Choices, Project};
-use crate::files::folder::home::has_secrets;
-use crate::files::folder::transaction::{Contents, real};
-use crate::files::folder::{Folder, is_scenario};
-use crate::lint::{self, Finding, Said, System};
 
 /// Everything that `check` has read.
 #[derive(Default)]
@@ -255,8 +255,9 @@ fn certificate_note(files: &Certificate, used_by: UsedBy) -> Option<Mistake> {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::lint::Severity;
+
     use super::*;
-    use crate::lint::Severity;
 
     #[test]
     fn no_secret_is_quoted() {

@@ -8,11 +8,14 @@
 
 use std::cell::{Cell, OnceCell};
 
+use twinboard_configuration::files::folder::transaction::Contents;
+use twinboard_configuration::lint::{
+    self, Counts, Depth, Edit, Finding, Fix, NewFindings, Proof, Severity,
+};
+
 use super::Check;
 use super::fix::file_risk;
 use super::read::Checked;
-use crate::files::folder::transaction::Contents;
-use crate::lint::{self, Counts, Depth, Edit, Finding, Fix, NewFindings, Proof, Severity};
 
 /// The budget for all tries together, in lines of config files.
 const MAX_WORK: usize = 10_000;

@@ -1,4 +1,4 @@
-//! Decides at a start whether a system's [draft](crate::files::save::draft) runs or is only offered.
+//! Decides at a start whether a system's [draft](twinboard_configuration::files::save::draft) runs or is only offered.
 //!
 //! Data belongs to the files that made it: other files would forward or overwrite its retained
 //! messages. So the draft that ran last runs again, and before any other files run, each draft gets
@@ -7,16 +7,16 @@
 use std::path::{Path, PathBuf};
 
 use time::OffsetDateTime;
+use twinboard_configuration::conf::EngineOverride;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::files::folder::transaction::real;
+use twinboard_configuration::files::save::draft::{Draft, Status};
+use twinboard_configuration::files::save::in_place::forget;
+use twinboard_configuration::files::save::origin::Origin;
+use twinboard_configuration::system::System;
 
 use super::saved_files::SavedFiles;
-use crate::conf::EngineOverride;
-use crate::files::folder::Folder;
-use crate::files::folder::transaction::real;
-use crate::files::save::draft::{Draft, Status};
-use crate::files::save::in_place::forget;
-use crate::files::save::origin::Origin;
 use crate::gui::{FoundDraft, NotStarted};
-use crate::system::System;
 use crate::world::live::data::{Data, DataError};
 
 /// A start of the saved files in real time.

@@ -6,17 +6,17 @@ use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 use time::{OffsetDateTime, UtcOffset};
+use twinboard_configuration::conf::paths::name;
+use twinboard_configuration::conf::{EngineOverride, builtin};
+use twinboard_configuration::files::folder::{Folder, draft_time};
+use twinboard_configuration::files::save::draft::Draft;
+use twinboard_configuration::files::save::in_place::forget;
 
 use super::last_work::LastWork;
 use super::owner::{Owner, Record};
 use super::saved_files::SavedFiles;
 use super::{DataRoot, unassigned};
 use crate::cli::recent;
-use crate::conf::paths::name;
-use crate::conf::{EngineOverride, builtin};
-use crate::files::folder::{Folder, draft_time};
-use crate::files::save::draft::Draft;
-use crate::files::save::in_place::forget;
 use crate::gui::{Choice, DataKeeper, FoundDraft, Mode};
 use crate::world::live::data::Data;
 

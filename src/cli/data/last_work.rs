@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
+use twinboard_configuration::conf::paths::name;
+use twinboard_configuration::conf::{Engine, EngineOverride};
+use twinboard_configuration::files::save::draft::{Draft, Status};
 
 use super::DataRoot;
 use super::owner::{Record, is_built_in};
-use crate::conf::paths::name;
-use crate::conf::{Engine, EngineOverride};
-use crate::files::save::draft::{Draft, Status};
 use crate::world::live::data::{Data, json};
 
 const FILE: &str = "last-work.json";

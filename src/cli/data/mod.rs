@@ -22,15 +22,15 @@ use std::path::{Path, PathBuf};
 use anyhow::anyhow;
 use sha2::{Digest, Sha256};
 use time::OffsetDateTime;
+use twinboard_configuration::conf::builtin;
+use twinboard_configuration::conf::paths::name;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::files::folder::transaction::real;
+use twinboard_configuration::files::save::draft::Draft;
 use twinboard_messaging::text::hex;
 
 use self::owner::{Owner, Record};
 use crate::compat;
-use crate::conf::builtin;
-use crate::conf::paths::name;
-use crate::files::folder::Folder;
-use crate::files::folder::transaction::real;
-use crate::files::save::draft::Draft;
 use crate::world::live::data::{
     Data, DataError, error, exact_time, free_name, last_change, move_folder, subfolders,
 };

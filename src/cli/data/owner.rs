@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
+use twinboard_configuration::conf::builtin;
+use twinboard_configuration::conf::paths::name;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::files::folder::transaction::real;
 
-use crate::conf::builtin;
-use crate::conf::paths::name;
-use crate::files::folder::Folder;
-use crate::files::folder::transaction::real;
 use crate::world::live::data::{Data, json};
 
 const FILE: &str = "owner.json";

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
+use twinboard_configuration::files::folder::transaction::real;
+use twinboard_configuration::files::folder::{Folder, is_scenario};
 use twinboard_messaging::text::hex;
 
 use super::owner::Record;
-use crate::files::folder::transaction::real;
-use crate::files::folder::{Folder, is_scenario};
 use crate::world::live::data::{Data, json};
 
 const FILE: &str = "saved-files.json";

@@ -3,12 +3,13 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use twinboard_configuration::conf::EngineOverride;
+use twinboard_configuration::conf::paths::{name, parent};
+use twinboard_configuration::files::save::draft::Draft;
+use twinboard_configuration::system::System;
+
 use super::DataRoot;
 use super::owner::{Record, is_built_in};
-use crate::conf::EngineOverride;
-use crate::conf::paths::{name, parent};
-use crate::files::save::draft::Draft;
-use crate::system::System;
 use crate::world::live::data::{Data, json, last_change};
 use crate::world::stored_data::Unassigned;
 

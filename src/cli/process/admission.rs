@@ -5,12 +5,12 @@
 //! port 1883 (MQTT without TLS, for the network) accepts only clients with a password
 //! ```
 
+use twinboard_configuration::conf::mosquitto::Config;
+use twinboard_configuration::conf::mosquitto::log::LogType;
+use twinboard_configuration::conf::reach::{Login, Reach};
 use twinboard_messaging::broker::transport::Protocol;
 
 use super::log::Log;
-use crate::conf::mosquitto::Config;
-use crate::conf::mosquitto::log::LogType;
-use crate::conf::reach::{Login, Reach};
 
 /// Writes a line for each listener, and a warning for each HTTP listener that is less protected
 /// than MQTT. `default_port` is the port of a configuration without a listener.

@@ -11,14 +11,14 @@ use std::net::SocketAddr;
 use anyhow::Context;
 use time::format_description::parse_strftime_owned;
 use time::{OffsetDateTime, UtcOffset};
+use twinboard_configuration::conf::mosquitto::LogOptions;
+use twinboard_configuration::conf::mosquitto::log::{Destination, LogType};
 use twinboard_messaging::broker::Event;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::ClientId;
 use twinboard_messaging::text::{visible, visible_lines};
 
 use super::output::{self, errln};
-use crate::conf::mosquitto::LogOptions;
-use crate::conf::mosquitto::log::{Destination, LogType};
 
 /// Writes the log lines of the enabled types to all destinations.
 pub(crate) struct Log {

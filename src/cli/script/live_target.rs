@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use crossbeam_channel::{Receiver, TryRecvError, never, select};
+use twinboard_configuration::system::Command;
 
 use crate::cli::process::signals::STOPPED;
 use crate::run::player::{COMMAND_TIMEOUT, ScriptTarget, WaitFor};
-use crate::system::Command;
 use crate::world::request::Request;
 use crate::world::{RunningWorld, Snapshot};
 

@@ -7,14 +7,14 @@
 
 use std::fmt::Display;
 
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::files::localize::cause;
+use twinboard_configuration::lint::{self, losses::Losses};
+use twinboard_configuration::system::System;
 use twinboard_messaging::text::{brief, counted, joined, listed};
 
-use crate::conf::Engine;
-use crate::files::folder::Folder;
-use crate::files::localize::cause;
-use crate::lint::{self, losses::Losses};
 use crate::report::{ExpectationReport, Report};
-use crate::system::System;
 
 /// The last line names so many brokers, and counts the others.
 const MAX_NAMES: usize = 3;

@@ -13,6 +13,7 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, ValueEnum};
 use time::UtcOffset;
+use twinboard_configuration::system::System;
 
 use super::real_system::RealSystem;
 use super::trace_files::{TraceFiles, TraceSink};
@@ -22,7 +23,6 @@ use crate::report::detail::{Detail, Topology};
 use crate::report::history::RunHistory;
 use crate::report::jsonl::Header;
 use crate::report::{Report, Supplement, html, junit, message_path};
-use crate::system::System;
 use crate::verdict::Ruling;
 
 /// Options for the report and the trace of a run.

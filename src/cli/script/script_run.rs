@@ -7,15 +7,15 @@
 use std::time::Duration;
 
 use indicatif::ProgressBar;
+use twinboard_configuration::conf::scenario::{BreachKind, Condition, Expectation, Step};
+use twinboard_configuration::system::{HostName, System};
 use twinboard_messaging::text::brief;
 
 use super::console_output::ConsoleOutput;
 use crate::cli::process::output::errln;
-use crate::conf::scenario::{BreachKind, Condition, Expectation, Step};
 use crate::report::{ExpectationReport, Report, StepReport, Supplement, VerdictReport};
 use crate::run::explore::Attempt;
 use crate::run::player::{Progress, ScriptPlayer, ScriptTarget};
-use crate::system::{HostName, System};
 use crate::world::reading::conduct::Standing;
 use crate::world::snapshot::{NodeView, RunState, Snapshot};
 

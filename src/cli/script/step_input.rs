@@ -8,6 +8,8 @@ use std::{io, thread};
 
 use anyhow::Context;
 use crossbeam_channel::{Receiver, bounded};
+use twinboard_configuration::conf::scenario;
+use twinboard_configuration::files::folder::CheckedScenario;
 use twinboard_messaging::cable::fault;
 use twinboard_messaging::text::{brief, visible};
 
@@ -15,8 +17,6 @@ use super::live_target::LiveTarget;
 use super::script_run::ScriptRun;
 use crate::cli::help;
 use crate::cli::process::output::errln;
-use crate::conf::scenario;
-use crate::files::folder::CheckedScenario;
 use crate::run::player::Progress;
 use crate::world::Snapshot;
 use crate::world::snapshot::{CableState, CableView, NodeView, RunState};
@@ -205,12 +205,12 @@ fn cable_lines(cable: &CableView) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::files::folder::Folder;
+    use twinboard_configuration::system::{CableName, DiskFault, HostName};
     use twinboard_messaging::cable::fault::Hold;
     use twinboard_messaging::cable::{Direction, Fault};
 
     use super::*;
-    use crate::files::folder::Folder;
-    use crate::system::{CableName, DiskFault, HostName};
     use crate::trace::Endpoint;
     use crate::world::fixtures;
     use crate::world::fixtures::broker_mut;
@@ -229,7 +229,7 @@ mod tests {
         }
         assert!(count > 12, "{count}");
         let page = include_str!("../../../assets/manual/scenario.md");
-        for word in crate::conf::scenario::STEP_ACTIONS
+        for word in twinboard_configuration::conf::scenario::STEP_ACTIONS
             .iter()
             .chain(twinboard_messaging::cable::fault::NAMES)
         {

@@ -17,6 +17,9 @@ use anyhow::{Context, anyhow, bail};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{ArgGroup, Args};
 use crossbeam_channel::bounded;
+use twinboard_configuration::conf::scenario::SCENARIO_FILE;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{HostName, NodeName};
 use twinboard_messaging::mqtt::{Message, QoS, Topic};
 use twinboard_messaging::net::{self, BindError};
 
@@ -30,12 +33,9 @@ use super::script::live_target::LiveTarget;
 use self::temp_folder::TempFolder;
 use super::script::report_args::{Format, ReportArgs};
 use super::script::script_run::{ScriptRun, print_output};
-use crate::conf::scenario::SCENARIO_FILE;
-use crate::files::folder::Folder;
 use crate::report::{self, Report, trials};
 use crate::run::player::{ScriptTarget, WaitFor};
 use crate::run::trials::{Next, PROGRAM, Plan, Subject, TestRuling, Tester, Trial, Who};
-use crate::system::{HostName, NodeName};
 use crate::world::live::data::Data;
 use crate::world::live::{self, LabOptions, Options};
 

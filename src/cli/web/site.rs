@@ -11,12 +11,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
+use twinboard_configuration::conf::builtin;
+use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
+use twinboard_configuration::files::folder::Folder;
 use twinboard_messaging::text::visible;
 
 use super::{FILES, gzip, handout_in, read, url_fragment, with_data};
-use crate::conf::builtin;
-use crate::conf::scenario::lesson::LESSON_FILE;
-use crate::files::folder::Folder;
 use crate::report::html::escape;
 
 /// The compressed WebAssembly program, which the page unpacks itself, because a plain server

@@ -9,6 +9,8 @@ use std::process::ExitCode;
 
 use anyhow::{Context, anyhow};
 use time::UtcOffset;
+use twinboard_configuration::conf::{Engine, EngineOverride};
+use twinboard_configuration::system::{NodeName, System};
 
 use super::sensor_pipe::SensorPipe;
 use super::status_log::StatusLog;
@@ -18,10 +20,8 @@ use crate::cli::open;
 use crate::cli::process::output::errln;
 use crate::cli::process::signals;
 use crate::compat;
-use crate::conf::{Engine, EngineOverride};
 use crate::gui::{self, DisplayError};
 use crate::report::jsonl::Header;
-use crate::system::{NodeName, System};
 use crate::trace::{Entry, names};
 use crate::world::RunningWorld;
 use crate::world::live::data::Data;

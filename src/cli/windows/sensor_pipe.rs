@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use crossbeam_channel::{Receiver, Sender, after, never, select, unbounded};
+use twinboard_configuration::system::{Action, Command, NodeName};
 use twinboard_messaging::program::sensors::Sensor;
 use twinboard_messaging::program::sensors::lines::SensorLines;
 use twinboard_messaging::program::{self, SensorName};
@@ -20,7 +21,6 @@ use twinboard_messaging::text::joined;
 
 use crate::cli::process::output::{self, errln};
 use crate::cli::script::step_input::read_lines;
-use crate::system::{Action, Command, NodeName};
 use crate::trace::{Entry, EntryHandler, Event};
 use crate::world::request::Request;
 

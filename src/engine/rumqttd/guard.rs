@@ -25,9 +25,10 @@ use bytes::{Bytes, BytesMut};
 use rumqttd::protocol::{
     ConnectReturnCode, Error, Packet, PingReq, Protocol, PubComp, PubCompReason, QoS,
 };
+use twinboard_configuration::conf::rumqttd::{
+    Refusal, check_client_id, check_subscription, check_topic,
+};
 use twinboard_messaging::mqtt::codec;
-
-use crate::conf::rumqttd::{Refusal, check_client_id, check_subscription, check_topic};
 
 /// A protocol with these checks. rumqttd makes a copy for each connection.
 #[derive(Debug, Clone, Default)]

@@ -25,11 +25,14 @@ use rumqttd::{ConnectionSettings, LinkType, Router, RouterConfig, Server, Server
 use tokio::runtime::Builder;
 
 pub(crate) use self::ack_order::AckOrder;
+use twinboard_configuration::conf::rumqttd::{
+    MAX_INFLIGHT, MAX_PACKET_BYTES, MAX_RETAINED, SEGMENT_BYTES, SEGMENTS,
+};
+
 use self::bridge_flag::WithBridgeFlag;
 use self::guard::Guarded;
 use super::process::{Process, ProcessEventHandler, ProcessOptions};
 use super::{EngineError, free_ports, io_error};
-use crate::conf::rumqttd::{MAX_INFLIGHT, MAX_PACKET_BYTES, MAX_RETAINED, SEGMENT_BYTES, SEGMENTS};
 
 pub const VERSION: &str = "rumqttd 0.20";
 

@@ -10,17 +10,17 @@ use std::time::Duration;
 use crossbeam_channel::{Receiver, Sender};
 use eframe::{AppCreator, CreationContext, Frame, Storage};
 use egui::{Context, ThemePreference, Ui, ViewportBuilder, ViewportId, Visuals};
+use twinboard_configuration::conf::scenario::lesson::Lesson;
+use twinboard_configuration::system::NodeName;
 use twinboard_messaging::program::kind::Window;
 
 use super::App;
 use super::feed::Feed;
 use super::platform::{self, Platform};
 use super::screen::{DisplayError, display_available};
-use crate::conf::scenario::lesson::Lesson;
 use crate::gui::editor::DataKeeper;
 use crate::gui::style::theme;
 use crate::gui::{Choice, Scenarios, Source, THEME, icon};
-use crate::system::NodeName;
 use crate::world::Snapshot;
 use crate::world::request::Request;
 

@@ -10,11 +10,11 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, TryRecvError};
 use egui::Context;
+use twinboard_configuration::system::NodeName;
 
 use super::geometries::viewport;
 use crate::gui::boards::program_window::ProgramWindow;
 use crate::gui::context::view::ViewContext;
-use crate::system::NodeName;
 use crate::world::Snapshot;
 
 /// More trace entries in a second than this are a flood: nobody can follow single packets then.
@@ -167,9 +167,10 @@ impl Feed {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::system::Command;
+
     use super::*;
     use crate::gui::fixtures::{SimLab, dual_board, program_mut};
-    use crate::system::Command;
 
     const LONG: Duration = Duration::from_mins(1);
 

@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use eframe::Storage;
 use egui::{Context, Vec2, ViewportCommand, ViewportId};
 use serde::{Deserialize, Serialize};
+use twinboard_configuration::system::NodeName;
 
 use super::arrangement::{self, Geometry, Screen};
 use super::monitors::Monitors;
-use crate::system::NodeName;
 use crate::world::Snapshot;
 use crate::world::snapshot::ProgramView;
 

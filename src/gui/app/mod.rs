@@ -38,6 +38,8 @@ use egui::{
     CentralPanel, Context, Id, Key, Ui, ViewportBuilder, ViewportClass, ViewportCommand,
     ViewportId, ViewportInfo, Visuals,
 };
+use twinboard_configuration::conf::scenario::lesson::Lesson;
+use twinboard_configuration::system::{Action, Command, NodeName};
 
 use self::feed::Feed;
 use self::geometries::{Geometries, viewport};
@@ -51,9 +53,7 @@ use super::editor::Source;
 use super::lab::{FrameContext, Lab, LabRequest};
 use super::style::theme;
 use super::widgets::IN_BROWSER;
-use crate::conf::scenario::lesson::Lesson;
 use crate::gui::context::view::ViewContext;
-use crate::system::{Action, Command, NodeName};
 use crate::world::Snapshot;
 use crate::world::request::Request;
 

@@ -5,9 +5,9 @@
 use std::sync::{Arc, OnceLock};
 
 use egui::{CentralPanel, ScrollArea, Ui, ViewportBuilder, ViewportCommand};
+use twinboard_configuration::files::discover::{Choices, KnownAddress, UnclearAddress};
 
 use super::screen::{DisplayError, display_available};
-use crate::files::discover::{Choices, KnownAddress, UnclearAddress};
 use crate::gui::dialogs::unclear_files::Question;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::space;
@@ -40,7 +40,7 @@ pub fn ask_for_brokers(
 /// `Some(Ok(None))` if the user closes the window.
 #[cfg(feature = "live")]
 pub(crate) fn ask(
-    folder: &crate::files::folder::Folder,
+    folder: &twinboard_configuration::files::folder::Folder,
     chosen: &Choices,
 ) -> Option<Result<Option<Choices>, DisplayError>> {
     Question::about(folder, chosen).map(show_question)

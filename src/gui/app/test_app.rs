@@ -11,10 +11,11 @@ use egui::accesskit::Role;
 use egui::{Context, Key, Modifiers, Pos2, Rect, Ui, UiBuilder, Vec2, vec2};
 use egui_kittest::kittest::{NodeT, Queryable};
 use egui_kittest::{Harness, Node};
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Command, NodeName};
 
 use super::arrangement::Screen;
 use super::{App, show_window};
-use crate::files::folder::Folder;
 use crate::gui::boards::program_window::ProgramWindow;
 use crate::gui::context::outbox::AppRequest;
 use crate::gui::editor::DataKeeper;
@@ -23,7 +24,6 @@ use crate::gui::{Choice, Options, Scenarios, Source, fixtures};
 use crate::run::lesson;
 use crate::run::spec::{HOST, RunSpec};
 use crate::run::timeline::{Controller, Timeline};
-use crate::system::{Command, NodeName};
 use crate::world::Snapshot;
 use crate::world::request::Request;
 

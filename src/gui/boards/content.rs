@@ -3,6 +3,7 @@
 
 use egui::{Label, RichText, Ui};
 use lucide_icons::Icon;
+use twinboard_configuration::system::{Action, Command};
 
 use super::program_window::{self, ProgramWindow};
 use super::{numbers, sensors};
@@ -11,7 +12,6 @@ use crate::gui::parts::queue::Queue;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::{radius, space};
 use crate::gui::widgets::button::Button;
-use crate::system::{Action, Command};
 use crate::world::snapshot::RunState;
 
 /// Shows a program's content, or why the program does not run.

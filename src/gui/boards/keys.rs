@@ -2,11 +2,11 @@
 //! bridge, and R restarts a part.
 
 use egui::{Event, Key, Ui};
+use twinboard_configuration::system::{Action, BridgeName, CableName, Command, NodeName};
 use twinboard_messaging::cable::CableCommand;
 
 use crate::gui::context::outbox::Outbox;
 use crate::gui::widgets::dialog;
-use crate::system::{Action, BridgeName, CableName, Command, NodeName};
 use crate::world::Snapshot;
 use crate::world::snapshot::{CableState, ProgramView, RunState};
 

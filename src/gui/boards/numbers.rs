@@ -3,6 +3,7 @@
 
 use egui::{Grid, Label, RichText, ScrollArea, Ui, vec2};
 use lucide_icons::Icon;
+use twinboard_configuration::system::Command;
 use twinboard_messaging::program::Level;
 use twinboard_messaging::program::fence::is_fence;
 use twinboard_messaging::program::state::{self, Count, Shown};
@@ -15,7 +16,6 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::system::Command;
 
 /// The least width of a number with its caption, in points.
 const MIN_TILE_WIDTH: f32 = 108.0;

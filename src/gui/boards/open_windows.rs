@@ -6,7 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::system::{HostName, NodeName};
+use twinboard_configuration::system::{HostName, NodeName};
+
 use crate::world::Snapshot;
 use crate::world::snapshot::RunState;
 

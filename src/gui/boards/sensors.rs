@@ -2,6 +2,7 @@
 //! has received, grouped by board. The captions and totals stay visible at every window size.
 
 use egui::{Align2, ScrollArea, Ui, pos2, vec2};
+use twinboard_configuration::system::Command;
 use twinboard_messaging::program::SensorState;
 
 use super::program_window::{self, ProgramWindow};
@@ -13,7 +14,6 @@ use crate::gui::style::tokens::{Sizes, space};
 use crate::gui::style::{text, theme};
 use crate::gui::texts::names;
 use crate::gui::widgets::controls;
-use crate::system::Command;
 use crate::world::snapshot::ProgramView;
 
 /// The greatest height of a sensor, in points.

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, SendTimeoutError, Sender, TrySendError};
 use egui::{Context, ViewportId};
+use twinboard_configuration::system::{Command, HostName, NodeName};
 
-use crate::system::{Command, HostName, NodeName};
 use crate::world::request::{LiveRequest, Request};
 
 /// How long to wait until a busy world takes the last command.
@@ -155,8 +155,9 @@ impl Outbox {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::conf::scenario::PrivateStep;
+
     use super::*;
-    use crate::conf::scenario::PrivateStep;
     use crate::world::request::LiveRequest;
 
     #[test]

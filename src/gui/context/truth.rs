@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use egui::{Id, Ui};
+use twinboard_configuration::system::NodeName;
 use twinboard_messaging::program::SensorName;
 
 use crate::gui::context::view::ViewContext;
-use crate::system::NodeName;
 use crate::world::Snapshot;
 use crate::world::reading::truth::Tile;
 

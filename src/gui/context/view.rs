@@ -8,11 +8,11 @@ use std::ops::Deref;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
+use twinboard_configuration::system::NodeName;
 use twinboard_messaging::program::{SensorName, SensorState};
 
 use super::clock::Clock;
 use super::truth::Accuracies;
-use crate::system::NodeName;
 use crate::trace::Entry;
 use crate::trace::names;
 use crate::world::Snapshot;

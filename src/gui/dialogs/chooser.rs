@@ -7,10 +7,10 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use egui::{ThemePreference, Ui};
+use twinboard_configuration::files::folder::Folder;
 
 use super::lessons::{LessonChoice, Lessons};
 use super::systems::{self, Systems};
-use crate::files::folder::Folder;
 use crate::gui::widgets::dialog;
 
 /// The scenarios that can be opened.

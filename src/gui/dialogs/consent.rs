@@ -4,6 +4,7 @@
 
 use egui::{Label, RichText, Ui};
 use lucide_icons::Icon;
+use twinboard_configuration::system::consent::Code;
 use twinboard_messaging::text::visible;
 
 use crate::gui::context::outbox::Outbox;
@@ -11,7 +12,6 @@ use crate::gui::style::theme;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{controls, dialog};
-use crate::system::consent::Code;
 use crate::world::Snapshot;
 use crate::world::request::LiveRequest;
 

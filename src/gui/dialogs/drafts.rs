@@ -4,8 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-
-use crate::files::folder::Folder;
+use twinboard_configuration::files::folder::Folder;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Drafts {
@@ -76,7 +75,7 @@ impl Drafts {
 fn label(folder: &Folder, time: &str) -> String {
     let scenario = folder.scenario().parse::<toml::Table>().unwrap_or_default();
     let boards = scenario.get("board").and_then(toml::Value::as_array).into_iter().flatten();
-    let boards = crate::files::discover::listed(
+    let boards = twinboard_configuration::files::discover::listed(
         boards.filter_map(|board| Some(board.get("title")?.as_str()?.to_owned())),
     );
     format!(
@@ -86,8 +85,14 @@ fn label(folder: &Folder, time: &str) -> String {
 }
 
 /// The label of a draft that knows its origin, so that the drafts of one system differ.
-pub(crate) fn label_with_edits(draft: &crate::files::save::draft::Draft, time: &str) -> String {
-    let system = draft.origin.path().map_or(draft.origin.name.as_str(), crate::conf::paths::name);
+pub(crate) fn label_with_edits(
+    draft: &twinboard_configuration::files::save::draft::Draft,
+    time: &str,
+) -> String {
+    let system = draft
+        .origin
+        .path()
+        .map_or(draft.origin.name.as_str(), twinboard_configuration::conf::paths::name);
     format!(
         "Unsaved, from {time}: {} ({})",
         twinboard_messaging::text::visible(system),

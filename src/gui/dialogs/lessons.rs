@@ -4,10 +4,10 @@
 
 use egui::Ui;
 use lucide_icons::Icon;
+use twinboard_configuration::conf::builtin;
+use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
 
 use super::chooser::Scenarios;
-use crate::conf::builtin;
-use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::{NARROW, space};
 use crate::gui::widgets::button::{self, Button};
@@ -175,8 +175,10 @@ mod tests {
         for (name, files) in builtin::LESSONS {
             half =
                 SUBJECTS.iter().find(|(.., first)| first == name).map(|(half, ..)| *half).or(half);
-            let brokers =
-                files.iter().filter(|(file, _)| crate::conf::paths::is_conf(file.as_ref())).count();
+            let brokers = files
+                .iter()
+                .filter(|(file, _)| twinboard_configuration::conf::paths::is_conf(file.as_ref()))
+                .count();
             assert_eq!(half, Some(usize::from(brokers > 1)), "{name}");
         }
     }

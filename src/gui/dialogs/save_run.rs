@@ -5,13 +5,13 @@
 use std::path::PathBuf;
 
 use egui::{Label, RichText, Ui};
+use twinboard_configuration::system::Command;
+use twinboard_configuration::system::run_control::{RunControl, RunStatus, Shared};
 
 use crate::gui::context::outbox::Outbox;
 use crate::gui::style::theme;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{IN_BROWSER, controls, dialog};
-use crate::system::Command;
-use crate::system::run_control::{RunControl, RunStatus, Shared};
 
 #[derive(Debug, Default)]
 pub(crate) struct SaveRun {

@@ -6,15 +6,16 @@ use std::sync::Arc;
 
 use egui::{Align2, Key, Rect, Role, Sense, Stroke, StrokeKind, Ui, WidgetInfo, vec2};
 use lucide_icons::Icon;
+use twinboard_configuration::conf::builtin;
+use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
+use twinboard_configuration::files::folder::{Folder, draft_time};
+use twinboard_configuration::files::save::draft::Draft;
+use twinboard_configuration::files::save::in_place;
+use twinboard_configuration::system::System;
 
 use super::chooser::{Mode, Scenarios};
 use super::drafts;
 use super::folder_picker::FolderPicker;
-use crate::conf::builtin;
-use crate::conf::scenario::lesson::LESSON_FILE;
-use crate::files::folder::{Folder, draft_time};
-use crate::files::save::draft::Draft;
-use crate::files::save::in_place;
 use crate::gui::map::Picture;
 use crate::gui::style::text::{how_many, times};
 use crate::gui::style::tokens::{radius, space};
@@ -26,7 +27,6 @@ use crate::gui::widgets::{IN_BROWSER, controls, dialog};
 use crate::run::lesson;
 use crate::run::slices::end_slice;
 use crate::run::spec::HOST;
-use crate::system::System;
 use crate::world::sim::World;
 
 /// The size of a picture, and the least width of a card; in points.

@@ -2,9 +2,9 @@
 //! and the web version both show this form.
 
 use egui::Ui;
+use twinboard_configuration::files::discover::{Choices, KnownAddress, UnclearAddress};
+use twinboard_configuration::files::folder::Folder;
 
-use crate::files::discover::{Choices, KnownAddress, UnclearAddress};
-use crate::files::folder::Folder;
 use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::dialog;

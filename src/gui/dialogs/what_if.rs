@@ -6,8 +6,11 @@
 use std::sync::Arc;
 
 use egui::{Label, RichText, Ui};
+use twinboard_configuration::experiment::{Failure, Outcome};
+use twinboard_configuration::system::command::to_command;
+use twinboard_configuration::system::run_control::{FailureOutcome, RunControl, RunStatus};
+use twinboard_configuration::system::{Command, System};
 
-use crate::experiment::{Failure, Outcome};
 use crate::gui::context::outbox::Outbox;
 use crate::gui::style::theme;
 use crate::gui::texts::part_text;
@@ -15,9 +18,6 @@ use crate::gui::widgets::button::Button;
 use crate::gui::widgets::dialog;
 use crate::gui::widgets::job::{self, Job};
 use crate::run::slices::end_slice;
-use crate::system::command::to_command;
-use crate::system::run_control::{FailureOutcome, RunControl, RunStatus};
-use crate::system::{Command, System};
 
 /// Each failure, with what it does to test messages.
 type GeneralOutcomes = Vec<(Failure, Option<Outcome>)>;

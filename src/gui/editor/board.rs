@@ -3,18 +3,18 @@
 
 use egui::{CollapsingHeader, Key, Role, Ui, WidgetInfo};
 use lucide_icons::Icon;
+use twinboard_configuration::files::edit::{SensorId, SensorText};
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{BridgeName, HostName};
 use twinboard_messaging::program::command;
 
 use super::{Files, program};
-use crate::files::edit::{SensorId, SensorText};
-use crate::files::folder::Folder;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::space;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::controls;
-use crate::system::{BridgeName, HostName};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 

@@ -4,6 +4,7 @@
 
 use egui::{Label, Sense, Ui, vec2};
 use lucide_icons::Icon;
+use twinboard_configuration::system::{BridgeName, HostName};
 use twinboard_messaging::mqtt::{BridgeRule, BridgeRules, Direction, Filter, QoS};
 
 use super::Files;
@@ -15,7 +16,6 @@ use crate::gui::style::{text, theme};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::begin_form;
 use crate::gui::widgets::rule_switch::{self, Switch};
-use crate::system::{BridgeName, HostName};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 

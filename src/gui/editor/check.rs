@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use egui::Ui;
+use twinboard_configuration::system::System;
 use twinboard_messaging::mqtt::Topic;
 
 use super::{Editor, effects};
@@ -12,7 +13,6 @@ use crate::gui::context::outbox::Outbox;
 use crate::gui::widgets::dialog;
 use crate::gui::widgets::findings::{self, show_findings};
 use crate::gui::widgets::job::{self, Job};
-use crate::system::System;
 
 /// How long after the last keystroke the system is built and simulated, in seconds. Building it may
 /// look up the host name of a listener.
@@ -83,7 +83,7 @@ impl Editor {
                 let text = file
                     .and_then(|file| folder.files.get_mut(&file.name))
                     .ok_or("the file is gone")?;
-                *text = crate::lint::Edit::apply_all(edits, text);
+                *text = twinboard_configuration::lint::Edit::apply_all(edits, text);
             }
             Ok(())
         });

@@ -2,13 +2,13 @@
 //! *Routes and losses*. The kind of the selected part decides which are shown.
 
 use egui::{Id, Ui, UiBuilder};
+use twinboard_configuration::system::BridgeName;
 
 use super::bridge;
 use super::{Editor, SystemEditor};
 use crate::gui::context::outbox::Outbox;
 use crate::gui::map::Selection;
 use crate::gui::widgets::controls;
-use crate::system::BridgeName;
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 

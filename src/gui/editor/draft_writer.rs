@@ -1,4 +1,4 @@
-//! Writes and removes [drafts](crate::files::save::draft) in a thread, so that no click and no
+//! Writes and removes [drafts](twinboard_configuration::files::save::draft) in a thread, so that no click and no
 //! keystroke waits for the disk. Of the changes that wait for one draft, only the last is written.
 
 use std::collections::BTreeMap;
@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 
 use crossbeam_channel::{Sender, bounded};
+use twinboard_configuration::files::save::draft::Draft;
 
 use super::Disk;
-use crate::files::save::draft::Draft;
 
 /// Dropping it waits until all is written.
 #[derive(Debug, Default)]
@@ -101,10 +101,11 @@ fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::files::folder::{DRAFT, Folder};
+    use twinboard_configuration::files::save::draft::Status;
+    use twinboard_configuration::files::save::origin::Origin;
+
     use super::*;
-    use crate::files::folder::{DRAFT, Folder};
-    use crate::files::save::draft::Status;
-    use crate::files::save::origin::Origin;
 
     fn draft(typed: &str) -> Draft {
         let folder = Folder::builtin("dual-board").expect("built in");

@@ -2,6 +2,8 @@
 //! forward each topic, and which messages a failure would lose. `reading` computes both.
 
 use egui::{Grid, Label, RichText, TextStyle, Ui};
+use twinboard_configuration::lint::Route;
+use twinboard_configuration::system::System;
 use twinboard_messaging::mqtt::Topic;
 
 use super::reading::Loss;
@@ -10,8 +12,6 @@ use crate::gui::style::tokens::space;
 use crate::gui::texts::names;
 use crate::gui::texts::part_text;
 use crate::gui::widgets::{controls, dialog};
-use crate::lint::Route;
-use crate::system::System;
 
 /// Shows a row for each board that a message reaches, and a field for a topic of the user's choice.
 /// Returns whether that topic was changed.

@@ -6,22 +6,22 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use twinboard_configuration::conf::EngineOverride;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::files::folder::home::Home;
+use twinboard_configuration::files::save::draft::Draft;
+use twinboard_configuration::files::save::origin::{Origin, Texts};
+use twinboard_configuration::lint;
+use twinboard_configuration::system::sensor_keys::SensorKeys;
+use twinboard_configuration::system::{Command, System};
 use twinboard_messaging::text::joined;
 
 use super::Suggestion;
 use super::draft_writer::DraftWriter;
 use super::keeper::DataKeeper;
-use crate::conf::EngineOverride;
-use crate::files::folder::Folder;
-use crate::files::folder::home::Home;
-use crate::files::save::draft::Draft;
-use crate::files::save::origin::{Origin, Texts};
 use crate::gui::context::outbox::Outbox;
 use crate::gui::texts::names;
-use crate::lint;
 use crate::run::spec::RunSpec;
-use crate::system::sensor_keys::SensorKeys;
-use crate::system::{Command, System};
 use crate::world::request::{LiveRequest, NextState, StateSwap};
 
 /// How many changes can be undone.

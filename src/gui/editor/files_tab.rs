@@ -4,6 +4,7 @@ use egui::{
     Align, CentralPanel, ComboBox, Frame, Label, Margin, Panel, RichText, Role, ScrollArea, Ui,
     WidgetInfo,
 };
+use twinboard_configuration::system::System;
 
 use super::files::APPLIED_TEXT;
 use super::reading::BridgeIndex;
@@ -13,7 +14,6 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::NARROW;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::findings::show_findings;
-use crate::system::System;
 
 /// If the width is more than this times the height, the effects are beside the text, not below it.
 const WIDE: f32 = 1.6;

@@ -3,8 +3,8 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::files::folder::Folder;
-use crate::files::save::draft::Draft;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::files::save::draft::Draft;
 
 pub(crate) trait DataKeeper: std::fmt::Debug + Send + Sync {
     /// Whether brokers run on the system's data. In simulated time, they do not.

@@ -49,6 +49,11 @@ use self::reading::{BridgeIndex, Reading};
 pub(crate) use self::saving::SaveAction;
 use self::saving::Saving;
 pub(crate) use self::suggestion::Suggestion;
+use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
+use twinboard_configuration::files::edit::NewTile;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::files::save::draft::{Draft, Status};
+use twinboard_configuration::system::{BridgeName, HostName, System};
 use twinboard_messaging::mqtt::BridgeRule;
 use twinboard_messaging::text::counted;
 
@@ -56,11 +61,6 @@ use super::context::outbox::Outbox;
 use super::map::Selection;
 use super::widgets::job::Job;
 use super::widgets::rule_switch::Switch;
-use crate::conf::scenario::lesson::LESSON_FILE;
-use crate::files::edit::NewTile;
-use crate::files::folder::Folder;
-use crate::files::save::draft::{Draft, Status};
-use crate::system::{BridgeName, HostName, System};
 use crate::world::Snapshot;
 
 /// How many frames scroll to a bridge: in the first one, the text may not have its final width.
@@ -261,7 +261,7 @@ impl SystemEditor {
         let Files { origin, source, .. } = self.files()?;
         match &source.folder.opened_file {
             Some(file) if origin.place.is_none() => Some(file),
-            _ => origin.path().map(crate::conf::paths::name),
+            _ => origin.path().map(twinboard_configuration::conf::paths::name),
         }
     }
 

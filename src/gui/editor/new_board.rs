@@ -2,15 +2,15 @@
 
 use egui::{Key, Ui, ViewportCommand};
 use lucide_icons::Icon;
+use twinboard_configuration::files::edit::Template;
+use twinboard_configuration::system::HostName;
 use twinboard_messaging::broker::service;
 
 use super::Files;
 use super::Suggestion;
-use crate::files::edit::Template;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::{IN_BROWSER, controls, dialog};
-use crate::system::HostName;
 
 /// The least width of a template's button, in points.
 const BUTTON_WIDTH: f32 = 124.0;

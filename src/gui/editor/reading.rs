@@ -3,17 +3,17 @@
 //! in the background after a pause: it adds the linter's findings, where each topic is forwarded,
 //! and what each failure would lose.
 
+use twinboard_configuration::conf::ConfError;
+use twinboard_configuration::conf::scenario::SCENARIO_FILE;
+use twinboard_configuration::experiment::{Failure, Outcome};
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::lint::losses::{Losses, Row};
+use twinboard_configuration::lint::{self, Finding, Route};
+use twinboard_configuration::system::BridgeName;
 use twinboard_messaging::mqtt::Topic;
 
-use crate::conf::ConfError;
-use crate::conf::scenario::SCENARIO_FILE;
-use crate::experiment::{Failure, Outcome};
-use crate::files::folder::Folder;
 use crate::gui::editor::Source;
-use crate::lint::losses::{Losses, Row};
-use crate::lint::{self, Finding, Route};
 use crate::run::slices::end_slice;
-use crate::system::BridgeName;
 
 /// All that the editor knows about the edited texts.
 #[derive(Debug, Clone, Default)]

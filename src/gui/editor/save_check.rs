@@ -7,12 +7,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::compat::markers::is_about_unreadable;
-use crate::files::folder::Folder;
-use crate::files::save::in_place::{line_in_original, merge};
-use crate::files::save::machines::FOLDER;
-use crate::files::save::origin::Texts;
-use crate::lint::{self, Finding, Fix, Severity};
+use twinboard_configuration::compat::markers::is_about_unreadable;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::files::save::in_place::{line_in_original, merge};
+use twinboard_configuration::files::save::machines::FOLDER;
+use twinboard_configuration::files::save::origin::Texts;
+use twinboard_configuration::lint::{self, Finding, Fix, Severity};
 
 /// A finding, moved to the user's file.
 #[derive(Debug)]

@@ -4,19 +4,19 @@
 
 use egui::{Key, Label, Ui};
 use lucide_icons::Icon;
+use twinboard_configuration::files::discover::listed;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::files::folder::security::{BOARD, Security, Tls};
+use twinboard_configuration::files::save::origin::Texts;
+use twinboard_configuration::lint::Severity;
 use twinboard_messaging::text::counted;
 
 use super::save_check::{self, Checked};
-use crate::files::discover::listed;
-use crate::files::folder::Folder;
-use crate::files::folder::security::{BOARD, Security, Tls};
-use crate::files::save::origin::Texts;
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::findings::{fix_button, show_findings};
 use crate::gui::widgets::job::{self, Job};
 use crate::gui::widgets::{IN_BROWSER, controls, dialog};
-use crate::lint::Severity;
 
 /// The user's answers so far.
 #[derive(Debug)]

@@ -8,16 +8,16 @@ use std::path::{Path, PathBuf};
 
 use egui::{Label, Ui};
 use lucide_icons::Icon;
+use twinboard_configuration::files::discover::listed;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::files::folder::transaction::Transaction;
+use twinboard_configuration::files::save::in_place::contents;
+use twinboard_configuration::files::save::machines::{README, is_earlier_readme};
+use twinboard_configuration::files::save::origin::Origin;
 use twinboard_messaging::text::{path_argument, shell_word};
 
 use super::files::{Files, Message};
 use super::save_dialog::Dialog;
-use crate::files::discover::listed;
-use crate::files::folder::Folder;
-use crate::files::folder::transaction::Transaction;
-use crate::files::save::in_place::contents;
-use crate::files::save::machines::{README, is_earlier_readme};
-use crate::files::save::origin::Origin;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::typed_path;
@@ -149,7 +149,7 @@ impl Saving {
             // A machine's file may be from an older release, or a text editor has changed it or its
             // board's file. Leaving it out of `old` makes it a conflict, and the user is asked.
             old.retain(|path, text| {
-                !path.starts_with(crate::files::save::machines::FOLDER)
+                !path.starts_with(twinboard_configuration::files::save::machines::FOLDER)
                     || std::fs::read_to_string(place.join(path))
                         .is_ok_and(|on_disk| on_disk == *text)
             });
@@ -349,10 +349,9 @@ fn with_readme(message: &str) -> String {
 
 /// A machine's file is made from its board's file. If they differ, either one may have been changed.
 fn conflict_text(names: &[String]) -> String {
-    let (generated, own): (Vec<_>, Vec<_>) = names
-        .iter()
-        .cloned()
-        .partition(|name| Path::new(name).starts_with(crate::files::save::machines::FOLDER));
+    let (generated, own): (Vec<_>, Vec<_>) = names.iter().cloned().partition(|name| {
+        Path::new(name).starts_with(twinboard_configuration::files::save::machines::FOLDER)
+    });
     let mut text = String::new();
     if !own.is_empty() {
         text += &format!("Another program has changed {}. ", listed(own));

@@ -7,14 +7,14 @@
 
 use std::path::{Path, PathBuf};
 
+use twinboard_configuration::conf::builtin;
+use twinboard_configuration::files::edit::{SensorText, Template};
+use twinboard_configuration::files::folder::security::Tls;
+use twinboard_configuration::files::folder::{DRAFT, Folder};
+use twinboard_configuration::files::save::in_place;
 use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS};
 
 use super::*;
-use crate::conf::builtin;
-use crate::files::edit::{SensorText, Template};
-use crate::files::folder::security::Tls;
-use crate::files::folder::{DRAFT, Folder};
-use crate::files::save::in_place;
 use crate::gui::context::outbox::Outbox;
 
 /// The user's `mosquitto.conf`. Its comment, line ends, TLS and passwords must survive a save.
@@ -402,7 +402,7 @@ fn a_display_follows_copies_prefixes_and_new_names() {
         builder.files.source.folder.files
     );
     assert!(crate::world::condition::holds(
-        &crate::conf::scenario::Condition::Agree,
+        &twinboard_configuration::conf::scenario::Condition::Agree,
         &world.snapshot()
     ));
     let mut dialog = save_dialog::Dialog::new(&builder.files.source.folder, true);
@@ -470,7 +470,8 @@ fn a_new_system_needs_no_fix() {
         let mut dialog = save_dialog::Dialog::new(&builder.files.source.folder, true);
         dialog.take_findings(&egui::Context::default());
         let serious = |checked: &&save_check::Checked| {
-            checked.fixed.is_some() || checked.finding.severity > crate::lint::Severity::Note
+            checked.fixed.is_some()
+                || checked.finding.severity > twinboard_configuration::lint::Severity::Note
         };
         let found: Vec<_> =
             dialog.findings.iter().filter(serious).map(|checked| &checked.finding).collect();
@@ -530,8 +531,9 @@ fn a_sensor_with_other_values_does_not_show_its_old_one() {
         builder.change(|folder| folder.edit_sensor("garden_sensors", 0, &sensor));
         let system = builder.files.system().expect("a system");
         let files = builder.files.source.folder.clone();
-        let snapshot =
-            lab.execute(crate::system::Command::ChangeSystem(system, files.into())).snapshot();
+        let snapshot = lab
+            .execute(twinboard_configuration::system::Command::ChangeSystem(system, files.into()))
+            .snapshot();
         let shown = snapshot.programs().flat_map(|(_, program)| program.state.sensors());
         let shown: Vec<_> = shown.map(twinboard_messaging::program::SensorState::words).collect();
         assert!(

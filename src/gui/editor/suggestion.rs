@@ -1,12 +1,12 @@
 //! Suggests a next edit after the user has made one, for the Lab's notice line. After a board was
 //! added, for example, it offers a tile for that board's sensor on a display.
 
+use twinboard_configuration::files::edit::NewTile;
+use twinboard_configuration::system::{BridgeName, HostName, System};
 use twinboard_messaging::mqtt::BridgeRule;
 
 use super::Files;
-use crate::files::edit::NewTile;
 use crate::gui::context::outbox::Outbox;
-use crate::system::{BridgeName, HostName, System};
 use crate::trace::names;
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,10 +6,10 @@ use egui::accesskit::Role;
 use egui::vec2;
 use egui_kittest::Harness;
 use egui_kittest::kittest::{NodeT, Queryable};
+use twinboard_configuration::system::{Command, NodeName};
 
 use super::*;
 use crate::gui::fixtures;
-use crate::system::{Command, NodeName};
 use crate::world::request::Request;
 
 /// The editor alone, in a narrow space.

@@ -11,10 +11,10 @@ use egui::{
     Align, Align2, Galley, InputState, Label, Layout, Margin, Rect, RichText, Role, ScrollArea,
     TextBuffer, TextEdit, TextStyle, Ui, UiBuilder, WidgetInfo, pos2,
 };
+use twinboard_configuration::lint::Finding;
 
 use crate::gui::style::theme;
 use crate::gui::widgets::findings;
-use crate::lint::Finding;
 
 /// The width of the line numbers, in points.
 const NUMBERS_WIDTH: i8 = 36;

@@ -1,15 +1,15 @@
-//! Keeps the [draft](crate::files::save::draft) of the edited files up to date, puts it away at a
+//! Keeps the [draft](twinboard_configuration::files::save::draft) of the edited files up to date, puts it away at a
 //! reset, and continues another one. In real time, the brokers' state goes with its draft.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use twinboard_configuration::files::folder::transaction::real;
+use twinboard_configuration::files::save::draft::{Draft, Status};
 use twinboard_messaging::text::joined;
 
 use super::files::{Files, Message};
 use super::keeper::DataKeeper;
-use crate::files::folder::transaction::real;
-use crate::files::save::draft::{Draft, Status};
 use crate::gui::context::outbox::Outbox;
 use crate::world::request::{NextState, StateSwap};
 

@@ -5,13 +5,13 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::System;
 use twinboard_messaging::text::{capitalized, listed};
 
 use super::notice::Notice;
 use super::notice_line::Action;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::system::System;
 use crate::verdict::account::{Account, Outcome};
 use crate::world::Snapshot;
 

@@ -8,22 +8,22 @@ use std::time::Duration;
 
 use egui::Ui;
 use lucide_icons::Icon;
+use twinboard_configuration::conf::scenario::{Condition, Step, StepAction};
+use twinboard_configuration::system::Command;
+use twinboard_configuration::system::command::to_command;
+use twinboard_configuration::system::run_control::{RunControl, Speed};
 use twinboard_messaging::text::counted;
 
 use super::FrameContext;
 use super::account;
 use super::notice::Notice;
 use super::notice_line::Action;
-use crate::conf::scenario::{Condition, Step, StepAction};
 use crate::gui::context::clock::Clock;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::context::view::ViewContext;
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::Button;
 use crate::run::script::{Script, ScriptAction, timeout_in_titles};
-use crate::system::Command;
-use crate::system::command::to_command;
-use crate::system::run_control::{RunControl, Speed};
 use crate::verdict::account::Outcome;
 use crate::world::Snapshot;
 use crate::world::condition::holds;
@@ -416,9 +416,10 @@ impl Demo {
 mod tests {
     use std::sync::Arc;
 
+    use twinboard_configuration::conf::builtin;
+    use twinboard_configuration::files::folder::Folder;
+
     use super::*;
-    use crate::conf::builtin;
-    use crate::files::folder::Folder;
     use crate::run::spec::RunSpec;
     use crate::run::timeline::{Controller, Timeline};
 
@@ -501,8 +502,9 @@ mod tests {
         let mut folder = Folder::builtin("counting").expect("built in");
         folder.files.get_mut("board1.conf").expect("a file").push_str("cleansession true\n");
         let (notice, snapshot) = play(folder);
-        let (_, tally) =
-            snapshot.program(&crate::system::NodeName::new("tally2")).expect("a tally");
+        let (_, tally) = snapshot
+            .program(&twinboard_configuration::system::NodeName::new("tally2"))
+            .expect("a tally");
         let missed = 150 - tally.state.shown.number("received").expect("a count");
         assert!(
             notice.text.contains(&format!("Tally 2 missed {missed} of 150")),

@@ -3,6 +3,7 @@
 
 use egui::{Align2, Key, Rect, ScrollArea, Ui, vec2};
 use lucide_icons::Icon;
+use twinboard_configuration::system::CableName;
 
 use super::tabs::Tab;
 use super::{FrameContext, Lab};
@@ -12,7 +13,6 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::system::CableName;
 
 /// The greatest width of the inspector's content, in points.
 const MAX_WIDTH: f32 = 720.0;

@@ -1,22 +1,22 @@
 //! Tells the user, after a start, what earlier starts have left: it names the edits of a
-//! [draft](crate::files::save::draft) that runs, or offers one, offers the system of the last work,
+//! [draft](twinboard_configuration::files::save::draft) that runs, or offers one, offers the system of the last work,
 //! and says what else has happened to the data. All of that ends when the user begins to work.
 
 use std::path::Path;
 
+use twinboard_configuration::files::folder::draft_time;
+use twinboard_configuration::files::save::draft::Draft;
+use twinboard_configuration::system::Command;
 use twinboard_messaging::text::{joined, visible};
 
 use super::notice::Notice;
 use super::notice_line::Action;
 use super::tabs::Tab;
 use super::{FrameContext, Lab};
-use crate::files::folder::draft_time;
-use crate::files::save::draft::Draft;
 use crate::gui::dialogs::chooser::{Choice, Mode, Scenarios};
 use crate::gui::editor::keeper::{DataKeeper, FoundDraft, NotStarted};
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::Button;
-use crate::system::Command;
 use crate::world::Snapshot;
 use crate::world::stored_data::{StartNote, Unassigned};
 

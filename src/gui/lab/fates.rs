@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use egui::Ui;
 use lucide_icons::Icon;
+use twinboard_configuration::system::{CableName, NodeName};
 use twinboard_messaging::program::Origin;
 
 use super::notice::Notice;
@@ -19,7 +20,6 @@ use crate::gui::texts::event_text::Level;
 use crate::gui::texts::scene_text;
 use crate::gui::widgets::button::Button;
 use crate::run::story::{Fate, Subject, Tone};
-use crate::system::{CableName, NodeName};
 use crate::trace::names;
 use crate::verdict::account::Account;
 use crate::verdict::journey::HopState;

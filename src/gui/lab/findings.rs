@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use egui::{Align2, Label, Rect, RichText, Ui};
+use twinboard_configuration::lint::{Finding, Severity};
 use twinboard_messaging::text::counted;
 
 use crate::gui::style::theme;
@@ -11,7 +12,6 @@ use crate::gui::style::tokens::{Palette, space};
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::findings::{colour, show_mistake};
-use crate::lint::{Finding, Severity};
 use crate::world::Snapshot;
 
 /// Shows the button at the left edge of `room`, if there are findings.

@@ -1,10 +1,10 @@
 //! The dialog that describes the system and lists the keys.
 
 use egui::{Label, Ui};
+use twinboard_configuration::system::System;
 
 use crate::gui::style::theme;
 use crate::gui::widgets::{IN_BROWSER, dialog};
-use crate::system::System;
 
 const KEYS: [(&str, &str); 10] = [
     ("1 to 6", "Click a sensor"),

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_configuration::conf::mosquitto::rule_line;
 use twinboard_messaging::text::{joined, shortened, visible};
 
 use super::notice::Notice;
 use super::notice_line::Action;
-use crate::conf::mosquitto::rule_line;
 use crate::gui::context::view::ViewContext;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;

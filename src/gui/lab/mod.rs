@@ -31,6 +31,7 @@ use std::collections::BTreeMap;
 use eframe::Storage;
 use egui::{Rect, Ui};
 use serde::{Deserialize, Serialize};
+use twinboard_configuration::system::{CableName, HostName, NodeName};
 
 use self::demo::Demos;
 use self::earlier_work::EarlierWork;
@@ -63,7 +64,6 @@ use super::panels::topics::Topics;
 use super::style::theme;
 use super::widgets::controls;
 use crate::gui::context::view::ViewContext;
-use crate::system::{CableName, HostName, NodeName};
 
 /// What the Lab remembers between frames.
 #[derive(Debug, Default)]

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use egui::{Event, Ui};
 use lucide_icons::Icon;
+use twinboard_configuration::system::{self, Command, NodeName};
 use twinboard_messaging::mqtt::BridgeRule;
 
 use super::account::{self, Dismissed};
@@ -31,7 +32,6 @@ use crate::gui::texts::restore_text::Restore;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::findings::mistake_text;
 use crate::run::story::Tone;
-use crate::system::{self, Command, NodeName};
 use crate::trace::Entry;
 use crate::verdict::account::Outcome;
 use crate::verdict::ledger::SessionKey;

@@ -8,6 +8,7 @@
 use std::path::PathBuf;
 
 use egui::Ui;
+use twinboard_configuration::system::Command;
 
 use super::demo::DemoAction;
 use super::{FrameContext, Lab};
@@ -15,7 +16,6 @@ use crate::gui::editor::{Files, Step};
 use crate::gui::map::Grid;
 use crate::gui::widgets::IN_BROWSER;
 use crate::run::timeline::MAX_ARCHIVED;
-use crate::system::Command;
 use crate::world::Snapshot;
 
 /// What the undo of a reset needs.

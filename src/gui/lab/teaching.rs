@@ -2,12 +2,12 @@
 //! asks of the map and the editor, and keeps the learner's answers for the next start.
 
 use egui::{Rect, Ui, vec2};
+use twinboard_configuration::conf::scenario::lesson::Lesson;
+use twinboard_configuration::files::folder::Folder;
 
 use super::regions::{Bars, MIN_MAP};
 use super::tabs::Tab;
 use super::{FrameContext, Lab};
-use crate::conf::scenario::lesson::Lesson;
-use crate::files::folder::Folder;
 use crate::gui::lesson::{Answers, LessonPage, PageRequest, Surroundings};
 use crate::gui::map::Selection;
 use crate::gui::style::theme;

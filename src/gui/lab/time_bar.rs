@@ -7,14 +7,14 @@ use egui::{
     Align, Layout, Rangef, Rect, RichText, Slider, Stroke, Ui, UiBuilder, WidgetInfo, vec2,
 };
 use lucide_icons::Icon;
+use twinboard_configuration::system::Command;
+use twinboard_configuration::system::run_control::{MarkKind, RunControl, RunStatus, Speed};
 
 use super::regions::paint_bar;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::{self, Button};
-use crate::system::Command;
-use crate::system::run_control::{MarkKind, RunControl, RunStatus, Speed};
 
 /// From this width on, the bar has the buttons that step; in points. A narrower one has them in a menu.
 const WIDTH_FOR_STEPS: f32 = 640.0;

@@ -4,8 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-
-use crate::conf::scenario::lesson::{Answer, Lesson, Part};
+use twinboard_configuration::conf::scenario::lesson::{Answer, Lesson, Part};
 
 /// A learner's progress in one lesson.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -25,6 +25,10 @@ use std::sync::Arc;
 
 use egui::{Align, Color32, FontId, Label, Layout, ScrollArea, TextStyle, Ui};
 use lucide_icons::Icon;
+use twinboard_configuration::conf::scenario::lesson::{Answer, Part, Solution, Task};
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::Command;
+use twinboard_configuration::system::run_control::RunControl;
 
 use self::answers::Tries;
 use self::playback::Playback;
@@ -38,13 +42,9 @@ use super::widgets::button::Button;
 use super::widgets::comparison::Comparison;
 use super::widgets::controls;
 use super::widgets::job::{self, Job};
-use crate::conf::scenario::lesson::{Answer, Part, Solution, Task};
-use crate::files::folder::Folder;
 use crate::run::lesson;
 use crate::run::loaded_lesson::{LoadedLesson, focus};
 use crate::run::story::{Scene, Story};
-use crate::system::Command;
-use crate::system::run_control::RunControl;
 use crate::world::Snapshot;
 
 pub(crate) use self::answers::Answers;

@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use egui::{Align, Color32, Label, RichText, Ui};
 use lucide_icons::Icon;
+use twinboard_configuration::conf::scenario::lesson::{Answer, Part, Solution, Task};
+use twinboard_configuration::files::folder::Folder;
 
 use super::answers::Tries;
 use super::text::{plain, show_text};
@@ -12,8 +14,6 @@ use super::{
     LessonPage, PageRequest, Purpose, Run, SCROLL_FRAMES, Surroundings, lesson_run, show_sentence,
     task,
 };
-use crate::conf::scenario::lesson::{Answer, Part, Solution, Task};
-use crate::files::folder::Folder;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::style::theme;
 use crate::gui::texts::scene_text;

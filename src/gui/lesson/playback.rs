@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use egui::Ui;
+use twinboard_configuration::system::Command;
+use twinboard_configuration::system::run_control::RunControl;
 
 use super::walkthrough::Walkthrough;
 use crate::gui::context::outbox::Outbox;
 use crate::run::story::{Scene, Story, Tone};
-use crate::system::Command;
-use crate::system::run_control::RunControl;
 
 /// How long a scene takes in a long story, in seconds.
 const QUICK_SCENE_TIME: f32 = 1.2;

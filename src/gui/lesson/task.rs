@@ -2,12 +2,12 @@
 //! lesson's own solution of a goal decides which fields are offered.
 
 use egui::{Key, Ui};
+use twinboard_configuration::conf::scenario::SCENARIO_FILE;
+use twinboard_configuration::conf::scenario::lesson::{Answer, Solution};
+use twinboard_configuration::files::folder::Folder;
 use twinboard_messaging::program::console::Line;
 
 use super::text::plain;
-use crate::conf::scenario::SCENARIO_FILE;
-use crate::conf::scenario::lesson::{Answer, Solution};
-use crate::files::folder::Folder;
 use crate::gui::editor::program;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;

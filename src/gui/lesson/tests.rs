@@ -5,10 +5,10 @@
 //! and *Skip*, most clicked names are answers from the lesson's text; Anna and Ben are clients.
 
 use egui_kittest::kittest::Queryable;
+use twinboard_configuration::conf::builtin;
+use twinboard_configuration::conf::scenario::lesson::Answer;
+use twinboard_configuration::files::folder::Folder;
 
-use crate::conf::builtin;
-use crate::conf::scenario::lesson::Answer;
-use crate::files::folder::Folder;
 use crate::gui::app::test_app::DESKTOP;
 use crate::gui::app::test_app::{LAPTOP, PHONE, TestApp};
 use crate::gui::fixtures::MemoryStorage;

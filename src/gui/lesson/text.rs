@@ -2,8 +2,8 @@
 
 use egui::text::LayoutJob;
 use egui::{FontFamily, FontId, Label, TextFormat, Ui};
+use twinboard_configuration::conf::scenario::markdown::{self, Block, Style};
 
-use crate::conf::scenario::markdown::{self, Block, Style};
 use crate::gui::style::theme;
 
 /// Shows a text of the lesson.

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use egui::Ui;
+use twinboard_configuration::system::CableName;
 
 use crate::gui::widgets::handshake::HandshakeDiagram;
 use crate::run::story::Story;
-use crate::system::CableName;
 use crate::world::Snapshot;
 use crate::world::reading::handshake::{Handshake, Passage, Reader};
 

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use egui::{Align2, Rect, Response, Sense, vec2};
 use lucide_icons::Icon;
+use twinboard_configuration::system::{Command, HostName};
 use twinboard_messaging::text::counted;
 
 use super::canvas::{Canvas, take_top};
@@ -24,7 +25,6 @@ use crate::gui::style::tokens::space;
 use crate::gui::texts::event_text::{self, Level};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::system::{Command, HostName};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use egui::{Rect, Sense, Vec2, vec2};
 use lucide_icons::Icon;
+use twinboard_configuration::system::{self, CableName, NodeName, Target};
 use twinboard_messaging::mqtt::{BridgeRule, Direction};
 use twinboard_messaging::text::counted;
 
@@ -30,7 +31,6 @@ use crate::gui::texts::part_text::pending_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::request_form;
 use crate::gui::widgets::rule_switch;
-use crate::system::{self, CableName, NodeName, Target};
 use crate::trace::{Endpoint, fault_text};
 use crate::world::Snapshot;
 use crate::world::reading::pending::Pending;

@@ -8,6 +8,7 @@ use egui::{
     pos2, vec2,
 };
 use lucide_icons::Icon;
+use twinboard_configuration::system::CableName;
 
 use super::Request;
 use super::Selection;
@@ -18,7 +19,6 @@ use crate::gui::style::text;
 use crate::gui::style::tokens::{Palette, radius, space};
 use crate::gui::texts::event_text::{self, Level};
 use crate::gui::widgets::controls;
-use crate::system::CableName;
 use std::collections::BTreeSet;
 
 /// One frame of the map.

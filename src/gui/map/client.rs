@@ -5,6 +5,7 @@
 //! The lab knows their sessions only from their packets. A card also counts the client's mistakes.
 
 use lucide_icons::Icon;
+use twinboard_configuration::system::{CableName, NodeName};
 use twinboard_messaging::program::{command, console};
 use twinboard_messaging::text::{counted, visible};
 
@@ -13,7 +14,6 @@ use super::line::Line;
 use super::node::{CardAction, NodeCard};
 use crate::gui::texts::clients::{self, OutsideClient};
 use crate::gui::texts::event_text::Level;
-use crate::system::{CableName, NodeName};
 use crate::trace::{Connection, Endpoint};
 use crate::verdict::Client;
 use crate::verdict::account::Outcome;

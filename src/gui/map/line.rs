@@ -5,6 +5,7 @@
 
 use egui::{Align2, Rect, Role as AccessRole, Sense, WidgetInfo, vec2};
 use lucide_icons::Icon;
+use twinboard_configuration::system::{CableName, Command, HostName, NodeName};
 
 use super::canvas::Canvas;
 use super::look::{Detail, Look};
@@ -14,7 +15,6 @@ use crate::gui::style::tokens::space;
 use crate::gui::style::{text, theme};
 use crate::gui::texts::event_text::{self, Level};
 use crate::gui::widgets::button::Button;
-use crate::system::{CableName, Command, HostName, NodeName};
 use crate::world::Snapshot;
 use crate::world::reading::recovery::is_start;
 

@@ -3,6 +3,7 @@
 
 use egui::Stroke;
 use lucide_icons::Icon;
+use twinboard_configuration::system::NodeName;
 use twinboard_messaging::mqtt::BridgeRule;
 use twinboard_messaging::text::counted;
 
@@ -13,7 +14,6 @@ use crate::gui::parts::{self, balancer};
 use crate::gui::style::tokens::Palette;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::part_text;
-use crate::system::NodeName;
 use crate::trace::Endpoint;
 use crate::world::Snapshot;
 use crate::world::reading::pending::Pending;

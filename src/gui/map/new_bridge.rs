@@ -5,13 +5,13 @@
 
 use egui::{Align2, Key, Pos2, Rect, Sense, Stroke};
 use lucide_icons::Icon;
+use twinboard_configuration::system::HostName;
 
 use super::Selection;
 use super::board::BoardCard;
 use super::canvas::Canvas;
 use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::Button;
-use crate::system::HostName;
 
 /// The state of the gesture between frames.
 #[derive(Debug, Default)]

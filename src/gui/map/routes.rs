@@ -7,13 +7,13 @@
 use std::collections::BTreeMap;
 
 use egui::{Color32, Painter, Pos2, Rect, Shape, Stroke, pos2};
+use twinboard_configuration::system::CableName;
 
 use super::cards::{Cards, Style};
 use super::layout::Places;
 use super::wires::Wire;
 use crate::gui::style::text::times;
 use crate::gui::style::tokens::space;
-use crate::system::CableName;
 
 /// With more cards than this, only a line between two neighbours is straight. The search for obstacles would be slow.
 const MAX_OBSTACLES: usize = 100;

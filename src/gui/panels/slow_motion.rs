@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use egui::{Frame, Margin, Panel, ScrollArea, Ui};
 use lucide_icons::Icon;
+use twinboard_configuration::system::{CableName, Command};
 use twinboard_messaging::cable::fault::CutBefore;
 use twinboard_messaging::cable::{CableCommand, Fault, FaultKind, PacketSelector};
 use twinboard_messaging::mqtt::PacketKind;
@@ -22,7 +23,6 @@ use crate::gui::texts::handshake_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 use crate::gui::widgets::handshake::HandshakeDiagram;
-use crate::system::{CableName, Command};
 use crate::trace::{EntryLog, Event, PacketEvent};
 use crate::world::Snapshot;
 use crate::world::reading::handshake::{Handshake, HandshakeKey, Passage, Reader};

@@ -2,11 +2,11 @@
 //! health, and the clients at each. The balancer checks each broker only at intervals, so the lab
 //! can know of a failure before the balancer does.
 
+use twinboard_configuration::system::{CableName, Role};
 use twinboard_messaging::text::counted;
 
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::system::{CableName, Role};
 use crate::world::Snapshot;
 use crate::world::snapshot::{BalancerView, BrokerView, CableState, HostView, RunState};
 

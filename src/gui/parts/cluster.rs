@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::system::CableName;
+use twinboard_configuration::system::{HostName, System};
 use twinboard_messaging::mqtt::{Filter, Topic};
 use twinboard_messaging::program::fence::is_fence;
 
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::system::CableName;
-use crate::system::{HostName, System};
 use crate::trace::Event;
 use crate::world::Snapshot;
 use crate::world::snapshot::CableState;

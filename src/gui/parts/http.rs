@@ -1,10 +1,10 @@
 //! Reads from a snapshot the HTTP listener of a board's broker, and puts its requests into words.
 
+use twinboard_configuration::system::{Broker, HostName};
 use twinboard_messaging::broker::transport::Protocol;
 use twinboard_messaging::text::visible;
 
 use crate::gui::texts::event_text::Level;
-use crate::system::{Broker, HostName};
 use crate::world::Snapshot;
 use crate::world::history::requests::HttpRequest;
 

@@ -9,8 +9,9 @@ pub(super) mod queue;
 pub(super) mod remote;
 pub(super) mod standby;
 
+use twinboard_configuration::system::{Broker, HostName, NodeName, Role, System, Target};
+
 use crate::gui::texts::event_text::Level;
-use crate::system::{Broker, HostName, NodeName, Role, System, Target};
 use crate::world::Snapshot;
 use crate::world::history::ChangeKind;
 use crate::world::snapshot::{ProgramView, RunState};

@@ -1,11 +1,11 @@
 //! Puts into words the state of a primary and its [`standby`](twinboard_messaging::standby). Texts "in ever fewer
 //! words" run from the longest form to the shortest; a view picks what fits.
 
+use twinboard_configuration::system::CableName;
 use twinboard_messaging::broker::status::Role;
 use twinboard_messaging::text::counted;
 
 use crate::gui::texts::event_text::Level;
-use crate::system::CableName;
 use crate::world::Snapshot;
 use crate::world::snapshot::{BrokerView, CableState, CableView, HostView, RunState};
 

@@ -58,7 +58,9 @@ fn a_click_in_a_silent_cable_is_on_its_way_until_the_connection_ends() {
         .open("host")
         .expect("valid files")
         .step("cut_silently = 'bridge_to_broker1'");
-    lab.execute(crate::system::command::to_command(&step.expect("a step").action));
+    lab.execute(twinboard_configuration::system::command::to_command(
+        &step.expect("a step").action,
+    ));
     let mut app = TestApp::new(&lab.click("card1_monitor", 1).click("card1_monitor", 2).snapshot());
     app.frames(30);
     assert!(

@@ -7,10 +7,10 @@ use std::path::PathBuf;
 use egui::accesskit::Role;
 use egui_kittest::Node;
 use egui_kittest::kittest::{NodeT, Queryable};
+use twinboard_configuration::lint::{Finding, Severity};
 use twinboard_messaging::mqtt::{Filter, QoS};
 
 use super::*;
-use crate::lint::{Finding, Severity};
 use crate::world::snapshot::{BridgeState, CableState, RunState};
 
 #[test]

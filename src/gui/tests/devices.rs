@@ -4,10 +4,10 @@
 //! In the system `greenhouse`, the bridge `to_greenhouse` brings the values to the display `panel`
 //! in the house.
 
+use twinboard_configuration::files::edit::NewTile;
 use twinboard_messaging::mqtt::Topic;
 
 use super::*;
-use crate::files::edit::NewTile;
 use crate::gui::context::truth::Accuracy;
 use crate::gui::context::view::ViewContext;
 use crate::verdict::ledger::Ledger;

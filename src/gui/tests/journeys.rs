@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ::time::UtcOffset;
+use twinboard_configuration::conf::builtin;
+use twinboard_configuration::system::System;
+use twinboard_configuration::system::command::to_command;
 
 use super::*;
-use crate::conf::builtin;
 use crate::gui::panels::ladder::message::MessagePackets;
 use crate::report::message_path;
 use crate::run::explore::schedule;
 use crate::run::story::{Fate, Subject};
-use crate::system::System;
-use crate::system::command::to_command;
 use crate::trace::Event;
 use crate::verdict::journey::{Hop, HopState, Journey, Loss, Origin};
 use crate::verdict::ledger::Ledger;

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use egui::{Pos2, Rect, Vec2};
 use egui_kittest::Harness;
+use twinboard_configuration::conf::builtin;
+use twinboard_configuration::conf::scenario::lesson::Answer;
+use twinboard_configuration::files::discover::Choices;
+use twinboard_configuration::files::edit::Template;
 
 use super::layout_faults::{FINGER, MOUSE, faults};
 use super::*;
-use crate::conf::builtin;
-use crate::conf::scenario::lesson::Answer;
-use crate::files::discover::Choices;
-use crate::files::edit::Template;
 use crate::gui::app::arrangement::{self, Screen};
 use crate::gui::dialogs::unclear_files::Question;
 use crate::gui::style::theme;

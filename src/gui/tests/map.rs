@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 
 use egui::Rect;
+use twinboard_configuration::files::edit::Template;
+use twinboard_configuration::files::folder::Folder;
 
 use super::*;
-use crate::files::edit::Template;
-use crate::files::folder::Folder;
 use crate::gui::fixtures::MemoryStorage;
 use crate::world::sim::World;
 use crate::world::snapshot::SessionView;
@@ -238,7 +238,7 @@ fn a_broker_that_cannot_save_says_why_on_its_card() {
     let mut snapshot = fixtures::dual_board();
     // The first disk is really full, and the second one has the fault.
     fixtures::broker_mut(&mut snapshot, 0).store_trouble = Some("the disk is full".to_owned());
-    snapshot.hosts[1].disk = Some(crate::system::DiskFault::Full);
+    snapshot.hosts[1].disk = Some(twinboard_configuration::system::DiskFault::Full);
     let app = TestApp::new(&snapshot);
     app.expect(&[
         "Select Board 1's broker: The disk is full",

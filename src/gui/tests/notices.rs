@@ -1,11 +1,11 @@
 //! Tests the line at the bottom of the Lab: when errors, hints and confirmations come and go. Also
 //! tests the demo, which plays a system's script, and the replay of packets.
 
+use twinboard_configuration::conf::scenario::{Step, StepAction};
+use twinboard_configuration::system::run_control::RunStatus;
 use twinboard_messaging::program::SensorName;
 
 use super::*;
-use crate::conf::scenario::{Step, StepAction};
-use crate::system::run_control::RunStatus;
 use crate::trace::{Entry, Event};
 use crate::world::snapshot::RunState;
 

@@ -49,7 +49,7 @@ fn a_laptop_shows_all_lessons_without_scrolling() {
     let mut app = TestApp::sized(&fixtures::dual_board(), LAPTOP);
     let next = app.offer(scenarios());
     app.click("Lessons");
-    let lessons = crate::conf::builtin::LESSONS;
+    let lessons = twinboard_configuration::conf::builtin::LESSONS;
     for number in 1..=lessons.len() {
         let start = format!("{number}. ");
         assert!(app.painted().iter().any(|text| text.starts_with(&start)), "{number}");

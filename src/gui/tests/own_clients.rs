@@ -8,10 +8,10 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Instant;
 
 use tempfile::TempDir;
+use twinboard_configuration::system::System;
 use twinboard_messaging::cable::CableState;
 
 use super::*;
-use crate::system::System;
 use crate::world::live::data::Data;
 use crate::world::live::{self, LabOptions, Options};
 use crate::world::running::RunningWorld;

@@ -2,12 +2,12 @@
 //! clients. A second live world stands for the other machines.
 #![cfg(all(feature = "live", target_os = "linux"))]
 
+use twinboard_configuration::conf::scenario::Condition;
+use twinboard_configuration::system::CableName;
 use twinboard_messaging::cable::CableCommand;
 
 use super::own_clients::{LiveLab, dual_board};
 use super::*;
-use crate::conf::scenario::Condition;
-use crate::system::CableName;
 use crate::world::condition::holds;
 
 /// The system for a laptop as earlier releases have saved it.

@@ -4,8 +4,9 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_configuration::conf::builtin;
+
 use super::*;
-use crate::conf::builtin;
 use egui_kittest::kittest::Queryable;
 
 /// The Lab beside the three windows on a laptop, alone there, and below them on a large screen.

@@ -2,9 +2,9 @@
 //! a standby broker, an HTTP listener, and the bridge rules of the dual board.
 
 use egui_kittest::kittest::Queryable;
+use twinboard_configuration::conf::builtin;
 
 use super::*;
-use crate::conf::builtin;
 use crate::run::spec::RunSpec;
 use crate::run::timeline::{Controller, Timeline};
 

@@ -7,9 +7,11 @@
 use std::path::PathBuf;
 
 use egui_kittest::kittest::Queryable;
+use twinboard_configuration::system::run_control::{
+    FailureOutcome, RunControl, RunStatus, Shared, Speed,
+};
 
 use super::*;
-use crate::system::run_control::{FailureOutcome, RunControl, RunStatus, Shared, Speed};
 use crate::world::snapshot::BridgeState;
 
 #[test]

@@ -5,10 +5,10 @@
 use std::time::Duration;
 
 use egui::Key;
+use twinboard_configuration::system::Action;
 
 use crate::gui::app::test_app::{LAPTOP, PHONE, TestApp};
 use crate::gui::fixtures::SimLab;
-use crate::system::Action;
 use crate::trace::{Event, PacketOutcome};
 use crate::world::reading::truth;
 

@@ -3,9 +3,10 @@
 
 use std::time::Instant;
 
+use twinboard_configuration::system::System;
+
 use super::table::other_engines::built_program;
 use super::*;
-use crate::system::System;
 use crate::world::live::data::Data;
 use crate::world::live::{self, Options};
 use crate::world::snapshot::BridgeState;

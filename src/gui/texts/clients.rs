@@ -6,12 +6,12 @@
 
 use std::net::IpAddr;
 
+use twinboard_configuration::system::{BridgeName, CableName};
 use twinboard_messaging::broker::http;
 use twinboard_messaging::mqtt::{ClientId, Filter};
 use twinboard_messaging::text::{counted, visible};
 
 use super::event_text::Level;
-use crate::system::{BridgeName, CableName};
 use crate::trace::Endpoint;
 use crate::verdict::ledger::SessionKey;
 use crate::verdict::{Client, Diagnosis};

@@ -3,6 +3,7 @@
 
 use egui::Color32;
 use lucide_icons::Icon;
+use twinboard_configuration::system::System;
 use twinboard_messaging::broker;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::program::Event as ProgramEvent;
@@ -12,7 +13,6 @@ use super::names;
 use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::Palette;
-use crate::system::System;
 use crate::trace::Entry;
 use crate::trace::Event;
 use crate::world::Snapshot;
@@ -198,6 +198,8 @@ pub(crate) fn icon(level: Level) -> Icon {
 mod tests {
     use std::time::Duration;
 
+    use twinboard_configuration::system::Action;
+    use twinboard_configuration::system::{CableName, HostName, NodeName};
     use twinboard_messaging::broker::event::{Cause, IncomingPacket, WaitReason};
     use twinboard_messaging::broker::{ConnId, MessageId};
     use twinboard_messaging::cable::CableCommand;
@@ -209,8 +211,6 @@ mod tests {
 
     use super::*;
     use crate::gui::fixtures;
-    use crate::system::Action;
-    use crate::system::{CableName, HostName, NodeName};
 
     /// Asserts the level of an event, and its "subject: text" in the system `dual-board`.
     fn check(event: &Event, expected: &str, level: Level) {

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_configuration::system::System;
 use twinboard_messaging::mqtt::{PacketKind, QoS};
 use twinboard_messaging::text::{capitalized, joined, listed, shortened, visible};
 
 use super::event_text::Level;
 use super::names;
 use crate::run::story::payload_text;
-use crate::system::System;
 use crate::trace::PacketEvent;
 use crate::world::reading::handshake::{
     Explanation, Handshake, Passage, ReceiverAction, Step, Summary,

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_configuration::experiment::Failure;
+use twinboard_configuration::system::System;
 use twinboard_messaging::broker::http::bridge_topic;
 use twinboard_messaging::mqtt::{BridgeRule, Direction, Filter, QoS};
 
 use super::names;
-use crate::experiment::Failure;
-use crate::system::System;
 use crate::world::reading::pending::Pending;
 
 /// "Board 1's broker is killed".

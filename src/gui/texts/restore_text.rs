@@ -9,13 +9,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use twinboard_configuration::system::System;
 use twinboard_messaging::broker::status::FromDisk;
 use twinboard_messaging::program::sensor::{Kept, list};
 use twinboard_messaging::program::{ConnectionState, SensorName};
 use twinboard_messaging::text::{capitalized, counted, joined};
 
 use super::names;
-use crate::system::System;
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::world::Snapshot;
 use crate::world::reading::recovery::{
@@ -301,9 +301,10 @@ pub(crate) fn kept_messages<'a>(
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::system::{Action, Command, NodeName};
+
     use super::*;
     use crate::gui::fixtures::SimLab;
-    use crate::system::{Action, Command, NodeName};
 
     fn sentence(lab: &mut SimLab) -> String {
         Restore::default().update(&lab.snapshot()).map(|(_, text)| text).unwrap_or_default()

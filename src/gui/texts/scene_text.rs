@@ -41,10 +41,11 @@ pub(crate) fn tint(palette: &Palette, tone: Tone) -> (Color32, Color32) {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::conf::builtin::LESSONS;
+    use twinboard_configuration::conf::scenario::lesson::Answer;
+    use twinboard_configuration::files::folder::Folder;
+
     use super::*;
-    use crate::conf::builtin::LESSONS;
-    use crate::conf::scenario::lesson::Answer;
-    use crate::files::folder::Folder;
     use crate::run::slices::finish;
     use crate::run::{lesson, loaded_lesson};
 

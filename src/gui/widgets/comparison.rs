@@ -175,8 +175,9 @@ fn show_scene(ui: &mut Ui, scene: &Scene, done: f32) {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::files::folder::Folder;
+
     use super::*;
-    use crate::files::folder::Folder;
 
     /// Both sides for a part of a lesson, which is counted from 1.
     fn sides(lesson: &str, part: usize) -> [Side; 2] {

@@ -9,13 +9,13 @@ use egui::{
     Ui, UiBuilder, WidgetInfo, vec2,
 };
 use lucide_icons::Icon;
+use twinboard_configuration::system::Action;
 
 use super::button::Button;
 use super::symbol;
 use crate::gui::style::tokens::space;
 use crate::gui::style::{text, theme};
 use crate::gui::texts::event_text::{self, Level};
-use crate::system::Action;
 use crate::world::snapshot::RunState;
 
 /// Shows `content` in `rect`, from the top down, and takes no room of `ui`.

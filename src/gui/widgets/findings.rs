@@ -4,6 +4,7 @@
 use egui::text::LayoutJob;
 use egui::{Color32, Label, TextFormat, Ui};
 use lucide_icons::Icon;
+use twinboard_configuration::lint::{Finding, Severity};
 use twinboard_messaging::text::capitalized;
 
 use super::button::Button;
@@ -12,7 +13,6 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::Palette;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::lint::{Finding, Severity};
 use crate::verdict::Diagnosis;
 use crate::world::Snapshot;
 
@@ -54,8 +54,9 @@ pub(crate) fn with_code(ui: &Ui, text: &str, colour: Color32) -> LayoutJob {
 /// One line about a finding, which unfolds. Returns whether it is open.
 pub(crate) fn show_folded(ui: &mut Ui, finding: &Finding) -> bool {
     let id = ui.scope_id().with((finding.id, &finding.file, finding.line));
-    let about =
-        crate::lint::explain(finding.id).map_or(finding.id, |check| check.about).replace('`', "");
+    let about = twinboard_configuration::lint::explain(finding.id)
+        .map_or(finding.id, |check| check.about)
+        .replace('`', "");
     let title = format!("{}: {}", capitalized(&finding.severity.to_string()), about);
     let font = theme::sizes(ui).font();
     let colour = colour(theme::palette(ui), finding.severity);

@@ -14,13 +14,13 @@ use egui::{
     Align, Align2, Color32, Galley, Rangef, Rect, ScrollArea, Shape, Stroke, TextFormat, Ui, pos2,
     vec2,
 };
+use twinboard_configuration::system::System;
 
 use super::{controls, symbol};
 use crate::gui::style::tokens::{Palette, Sizes, radius, space};
 use crate::gui::style::{text, theme};
 use crate::gui::texts::event_text::{self, Level};
 use crate::gui::texts::handshake_text::{self, Note};
-use crate::system::System;
 use crate::world::reading::handshake::{Explanation, Handshake, Passage, Step, goes_forward};
 
 /// The part of the width that the arrows have.

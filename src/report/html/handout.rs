@@ -1,9 +1,10 @@
 //! Makes a printable worksheet of a lesson, as HTML: its texts and questions, with room for the
 //! students' answers. The explanations are left out, because they give the answers away.
 
+use twinboard_configuration::conf::scenario::lesson::{Answer, Lesson};
+use twinboard_configuration::conf::scenario::markdown::{self, Block, Style};
+
 use super::svg::{escape, escape_lines};
-use crate::conf::scenario::lesson::{Answer, Lesson};
-use crate::conf::scenario::markdown::{self, Block, Style};
 
 const STYLE: &str = "body { max-width: 42rem; margin: 2rem auto; padding: 0 1rem; font: 1rem/1.5 sans-serif } \
                      section { break-inside: avoid } code { overflow-wrap: anywhere } \
@@ -60,8 +61,9 @@ fn styled(spans: Vec<(Style, String)>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use crate::conf::builtin;
-    use crate::files::folder::Folder;
+    use twinboard_configuration::conf::builtin;
+    use twinboard_configuration::files::folder::Folder;
+
     use crate::run::lesson;
 
     #[test]

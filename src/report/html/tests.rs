@@ -4,15 +4,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_configuration::system::{Action, CableName, NodeName};
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
 
 use super::*;
-use crate::conf::scenario::BreachKind;
 use crate::report::detail::{BoardReport, BridgeReport, Topology};
 use crate::report::history::RunHistory;
 use crate::report::{ExpectationReport, fixtures, junit};
-use crate::system::{Action, CableName, NodeName};
 use crate::trace::{Entry, Event};
 
 /// The report of a failed run with a lost message. Its texts have characters that HTML must escape.

@@ -109,7 +109,10 @@ fn a_trace_that_was_read_gives_the_same_verdict() {
     assert_eq!(from_file.counts, from_run.counts);
     assert_eq!(from_file.notes, from_run.notes);
     assert_eq!(again.bridges()[0].rules, ledger.bridges()[0].rules);
-    assert_eq!(again.bridges()[0].local, Endpoint::Board(crate::system::HostName::new("board2")));
+    assert_eq!(
+        again.bridges()[0].local,
+        Endpoint::Board(twinboard_configuration::system::HostName::new("board2"))
+    );
 }
 
 #[test]

@@ -28,13 +28,13 @@ use std::io::{self, Write};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use twinboard_configuration::system::name::CableName;
 use twinboard_messaging::cable::{self, Direction};
 
 use self::block::Block;
 use self::stream::{Flags, Stream};
 use super::format::Format;
 use crate::report::entry_text;
-use crate::system::name::CableName;
 use crate::trace::wall_clock::WallClock;
 use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent, PacketOutcome};
 

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::{BreachKind, Condition, Step};
+use twinboard_configuration::system::command::to_command;
+use twinboard_configuration::system::{Action, Command, Role, System, Target};
 use twinboard_messaging::cable;
 
-use crate::conf::scenario::{BreachKind, Condition, Step};
-use crate::system::command::to_command;
-use crate::system::{Action, Command, Role, System, Target};
 use crate::trace::Entry;
 use crate::verdict::{Breach, Verdict};
 use crate::world::condition::unmet_reason;

@@ -6,12 +6,12 @@
 
 use std::sync::Arc;
 
+use twinboard_configuration::conf::builtin;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::System;
 use twinboard_messaging::defect::{Defect, plant};
 
 use super::{attempt, schedule};
-use crate::conf::builtin;
-use crate::files::folder::Folder;
-use crate::system::System;
 use crate::testing::sample;
 use crate::world::fixtures::builtin_system;
 

@@ -9,11 +9,12 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use twinboard_configuration::system::System;
+use twinboard_configuration::system::command::to_command;
+
 use super::attempt::repair_and_judge;
 use super::parallel;
 use crate::run::player::ScriptPlayer;
-use crate::system::System;
-use crate::system::command::to_command;
 use crate::verdict::Verdict;
 use crate::world::sim::World;
 

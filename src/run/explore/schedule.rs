@@ -7,13 +7,12 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::{FailureKind, Step, StepAction, StepTarget};
+use twinboard_configuration::system::System;
 use twinboard_messaging::cable::fault::{CutAfter, CutBefore, Delay, Drop, FaultKind, Hold, Lose};
 use twinboard_messaging::cable::{CableCommand, Direction, Fault, PacketSelector};
 use twinboard_messaging::mqtt::{Message, PacketKind, QoS, Topic};
 use twinboard_messaging::random::Random;
-
-use crate::conf::scenario::{FailureKind, Step, StepAction, StepTarget};
-use crate::system::System;
 
 /// The earliest time of a step. Before this time, all programs connect.
 const FIRST_STEP_AT: Duration = Duration::from_secs(2);

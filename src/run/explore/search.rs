@@ -5,8 +5,9 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use twinboard_configuration::system::System;
+
 use super::{Attempt, attempt_unless, parallel, schedule};
-use crate::system::System;
 
 /// How many schedules each thread runs in one call of [`Search::advance`].
 const RUNS: usize = 16;

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::Step;
+use twinboard_configuration::system::System;
+
 use super::{Attempt, Failure, attempt_unless};
-use crate::conf::scenario::Step;
-use crate::system::System;
 
 /// The maximum number of runs.
 const MAX_RUNS: u32 = 2_000;

@@ -5,11 +5,12 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use twinboard_configuration::conf::scenario::{FailureKind, Step};
+use twinboard_configuration::system::System;
+
 use super::exhaustive::Exhaustive;
 use super::search::{Options, Search, SearchReport};
 use super::{Attempt, attempt_unless, schedule, shrink};
-use crate::conf::scenario::{FailureKind, Step};
-use crate::system::System;
 use crate::testing::sample;
 use crate::world::fixtures::builtin_system;
 

@@ -1,9 +1,10 @@
 //! Checks the built-in lessons. What they claim must also hold for mosquitto, both simulated and
 //! real.
 
+use twinboard_configuration::conf::builtin::LESSONS;
+use twinboard_configuration::conf::scenario::SCENARIO_FILE;
+
 use super::*;
-use crate::conf::builtin::LESSONS;
-use crate::conf::scenario::SCENARIO_FILE;
 
 /// The files of a built-in lesson, with mosquitto as each of its brokers.
 fn with_mosquitto(name: &str) -> Folder {
@@ -103,7 +104,7 @@ fn is_ready(snapshot: &Snapshot) -> bool {
 /// the notification of its bridge, in place of the state of that bridge.
 #[cfg(all(feature = "live", target_os = "linux"))]
 fn ask_for_notification(tasks: &mut [Task]) {
-    use crate::conf::scenario::{Condition, PrivateStep};
+    use twinboard_configuration::conf::scenario::{Condition, PrivateStep};
 
     let topic = "$SYS/broker/connection/board2/state";
     let subscribe = PrivateStep::Console(format!("mosquitto_sub -h board2 -R -t '{topic}'"));

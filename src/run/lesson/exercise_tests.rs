@@ -1,8 +1,9 @@
 //! Tries right and wrong solutions of the built-in exercises, as *Try it* does. Each right one must
 //! be accepted, and each wrong one rejected with one sentence that says what is missing.
 
+use twinboard_configuration::conf::builtin::LESSONS;
+
 use super::*;
-use crate::conf::builtin::LESSONS;
 use crate::run::loaded_lesson::play;
 use crate::run::slices::finish;
 use crate::run::story::Story;

@@ -4,6 +4,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::builder::{NewBoard, NewProgram, ScenarioBuilder};
+use twinboard_configuration::conf::scenario::{
+    Condition, Counts, DEFAULT_WITHIN, SCENARIO_FILE, StepAction,
+};
+use twinboard_configuration::experiment::Failure;
 use twinboard_messaging::cable::fault::{CutAfter, CutBefore};
 use twinboard_messaging::cable::{CableCommand, Direction, Fault, FaultKind, PacketSelector};
 use twinboard_messaging::mqtt::{Message, PacketKind, QoS, Topic};
@@ -11,9 +16,6 @@ use twinboard_messaging::program::count;
 use twinboard_messaging::program::sensors::{CARD2, DISPLAY};
 
 use super::Trial;
-use crate::conf::scenario::builder::{NewBoard, NewProgram, ScenarioBuilder};
-use crate::conf::scenario::{Condition, Counts, DEFAULT_WITHIN, SCENARIO_FILE, StepAction};
-use crate::experiment::Failure;
 
 /// The names of the programs, which are those of their cables, too, and the name of the bridge.
 pub(super) const COUNTER: &str = "counter";

@@ -9,14 +9,14 @@ mod builder;
 
 use std::collections::BTreeMap;
 
+use twinboard_configuration::conf::scenario::{StepAction, StepTarget};
+use twinboard_configuration::experiment::Failure;
 use twinboard_messaging::cable::Direction::{In, Out};
 use twinboard_messaging::cable::fault::{CutBefore, Drop, Repeat, Slice};
 use twinboard_messaging::cable::{Fault, PacketSelector};
 use twinboard_messaging::mqtt::PacketKind;
 
 use self::builder::{BRIDGE, COUNTER, TALLY, TrialBuilder, bridge_cuts, client_cuts};
-use crate::conf::scenario::{StepAction, StepTarget};
-use crate::experiment::Failure;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Trial {
@@ -175,8 +175,9 @@ fn bridges() -> Vec<Trial> {
 mod tests {
     use std::collections::BTreeSet;
 
+    use twinboard_configuration::files::folder::Folder;
+
     use super::*;
-    use crate::files::folder::Folder;
 
     #[test]
     fn every_trial_is_valid_and_has_a_unique_name() {

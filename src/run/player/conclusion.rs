@@ -4,9 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::{BreachKind, Expectation};
+use twinboard_configuration::system::command::Command;
+
 use super::{COMMAND_TIMEOUT, ScriptPlayer, ScriptTarget, WaitFor};
-use crate::conf::scenario::{BreachKind, Expectation};
-use crate::system::command::Command;
 use crate::verdict::Verdict;
 use crate::world::condition::unmet_reasons;
 use crate::world::snapshot::Snapshot;

@@ -14,11 +14,11 @@ use std::time::Duration;
 
 pub use self::conclusion::Outcome;
 pub use self::virtual_time::{SNAPSHOT_EVERY, VirtualTime};
+use twinboard_configuration::conf::scenario::Step;
+use twinboard_configuration::system::command::Command;
 use twinboard_messaging::text::visible;
 
 use super::script::{Script, ScriptAction};
-use crate::conf::scenario::Step;
-use crate::system::command::Command;
 use crate::world::snapshot::{NodeView, RunState, Snapshot};
 
 /// The time limit for one command, and for a new snapshot.

@@ -5,8 +5,9 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::command::Command;
+
 use super::{ScriptTarget, WaitFor};
-use crate::system::command::Command;
 use crate::world::sim::World;
 use crate::world::snapshot::Snapshot;
 

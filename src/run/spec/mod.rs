@@ -19,13 +19,13 @@ use std::time::Duration;
 
 use flate2::Crc;
 use thiserror::Error;
+use twinboard_configuration::conf::scenario::SCENARIO_FILE;
+use twinboard_configuration::conf::scenario::{Step, StepAction};
+use twinboard_configuration::conf::{ConfError, Engine, EngineOverride, builtin};
+use twinboard_configuration::files::folder::{CheckedScenario, Folder};
+use twinboard_configuration::system::System;
 
 use super::timeline::Moment;
-use crate::conf::scenario::SCENARIO_FILE;
-use crate::conf::scenario::{Step, StepAction};
-use crate::conf::{ConfError, Engine, EngineOverride, builtin};
-use crate::files::folder::{CheckedScenario, Folder};
-use crate::system::System;
 
 /// The host name of simulated brokers. With the real one, the client id of a bridge without
 /// `remote_clientid` would depend on the machine.
@@ -99,7 +99,7 @@ pub enum RunSpecError {
         what: String,
     },
     #[error(transparent)]
-    Unwritable(#[from] crate::conf::scenario::write::WriteError),
+    Unwritable(#[from] twinboard_configuration::conf::scenario::write::WriteError),
     #[error("{0}")]
     System(String),
 }

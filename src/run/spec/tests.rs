@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::conf::scenario::StepTarget;
 use twinboard_messaging::cable;
 
 use super::*;
-use crate::conf::scenario::PrivateStep;
-use crate::conf::scenario::StepTarget;
 use crate::run::explore;
 use crate::run::timeline::Timeline;
 
@@ -196,13 +196,16 @@ fn a_scenario_with_other_comments_has_not_changed() {
     for (saved, present) in crate::compat::digests::EQUIVALENT {
         let has_digest =
             |name: &&&str| digest(&Folder::builtin(name).expect("built in")) == present;
-        let name = crate::conf::builtin::NAMES.iter().find(has_digest).unwrap_or_else(|| {
-            let all: Vec<_> = crate::conf::builtin::NAMES
-                .iter()
-                .map(|name| (name, digest(&Folder::builtin(name).expect("built in"))))
-                .collect();
-            panic!("{present} is none of {all:?}")
-        });
+        let name = twinboard_configuration::conf::builtin::NAMES
+            .iter()
+            .find(has_digest)
+            .unwrap_or_else(|| {
+                let all: Vec<_> = twinboard_configuration::conf::builtin::NAMES
+                    .iter()
+                    .map(|name| (name, digest(&Folder::builtin(name).expect("built in"))))
+                    .collect();
+                panic!("{present} is none of {all:?}")
+            });
         let run = format!("run = 1\nscenario = '{name}'\ndigest = '{saved}'\n");
         assert!(!RunSpec::read(&run).expect("a run").is_changed, "{name}");
     }

@@ -36,16 +36,16 @@ use flate2::read::ZlibDecoder;
 use flate2::write::ZlibEncoder;
 use serde::Deserialize;
 use toml::Table;
+use twinboard_configuration::conf::scenario::Step;
+use twinboard_configuration::conf::scenario::write::quoted;
+use twinboard_configuration::conf::{text_file, toml_error};
+use twinboard_configuration::files::folder::{CheckedScenario, Folder};
 use twinboard_messaging::program::console::Line;
 use twinboard_messaging::random::Random;
 use twinboard_messaging::text::brief;
 
 use super::{ManualStep, RunSpec, RunSpecError, Source, digest, open};
 use crate::compat::digests;
-use crate::conf::scenario::Step;
-use crate::conf::scenario::write::quoted;
-use crate::conf::{text_file, toml_error};
-use crate::files::folder::{CheckedScenario, Folder};
 use crate::run::timeline::Moment;
 
 /// The format version that this module writes and reads.

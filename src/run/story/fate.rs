@@ -8,12 +8,12 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::system::NodeName;
 use twinboard_messaging::program::{Origin, SensorName, SensorState};
 use twinboard_messaging::text::capitalized;
 
 use super::scene::{self, Caption, Tone};
 use super::way::{Position, Way, next_message};
-use crate::system::NodeName;
 use crate::trace::{Endpoint, Event, names};
 use crate::verdict::journey::{self, HopState, JourneyKey};
 use crate::world::Snapshot;

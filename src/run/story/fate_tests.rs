@@ -5,16 +5,16 @@
 //! `card1_monitor` on board 1, which publishes `sensors/card1`. Board 2 fetches that with the rule
 //! `sensors/card1 in 2`, for its own monitor and the display.
 
+use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::command::to_command;
+use twinboard_configuration::system::{Action, CableName, Command, HostName, NodeName};
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::cable::fault::Hold;
 use twinboard_messaging::cable::{CableCommand, Fault};
 use twinboard_messaging::mqtt::{Direction, Message, QoS, Topic};
 
 use super::{Fate, Subject, Tone};
-use crate::conf::scenario::PrivateStep;
-use crate::files::folder::Folder;
-use crate::system::command::to_command;
-use crate::system::{Action, CableName, Command, HostName, NodeName};
 use crate::trace::{Endpoint, Event};
 use crate::verdict::journey::{HopState, Loss};
 use crate::verdict::ledger::Ledger;

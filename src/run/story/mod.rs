@@ -27,12 +27,13 @@ pub(crate) use fate::{Fate, Subject};
 pub(crate) use scene::{Place, Scene, Tone, payload_text};
 pub(crate) use teller::{Focus, HANDSHAKE, tell_part};
 
+use twinboard_configuration::conf::scenario::{Expectation, Step, StepAction};
+use twinboard_configuration::system::System;
+
 use super::lesson::{SEED, SETTLE};
 use super::player::{Progress, ScriptPlayer};
 use super::script::Script;
 use super::slices::end_slice;
-use crate::conf::scenario::{Expectation, Step, StepAction};
-use crate::system::System;
 use crate::trace::names;
 use crate::world::Snapshot;
 use crate::world::sim::World;

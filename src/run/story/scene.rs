@@ -9,11 +9,11 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_configuration::system::{CableName, System};
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::{ClientId, Topic};
 use twinboard_messaging::program::count::CountMessage;
 
-use crate::system::{CableName, System};
 use crate::trace::{Endpoint, payload_preview};
 use crate::verdict::journey::text::{self, Words};
 use crate::verdict::journey::{Hop, HopState, Journey, JourneyKey, Loss};

@@ -8,10 +8,11 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_configuration::system::CableName;
+
 use super::scene::{Detail, Scene, SceneMessage, Stop, Tone};
 use super::teller::Focus;
-use crate::conf::scenario::BreachKind;
-use crate::system::CableName;
 use crate::trace::names;
 use crate::world::Snapshot;
 

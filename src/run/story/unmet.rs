@@ -2,12 +2,12 @@
 //! has missed 10 messages". A condition without a wording of its own here gets the general one from
 //! `world::condition`.
 
+use twinboard_configuration::conf::scenario::{Condition, Counts};
+use twinboard_configuration::system::NodeName;
 use twinboard_messaging::cable::CableState;
 use twinboard_messaging::program::Shown;
 use twinboard_messaging::text::counted;
 
-use crate::conf::scenario::{Condition, Counts};
-use crate::system::NodeName;
 use crate::trace::names;
 use crate::world::Snapshot;
 use crate::world::condition::unmet_in_titles;

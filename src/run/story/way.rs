@@ -9,11 +9,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use twinboard_configuration::system::HostName;
 use twinboard_messaging::mqtt::BridgeRule;
 use twinboard_messaging::text::capitalized;
 
 use super::scene::{Caption, Tone};
-use crate::system::HostName;
 use crate::trace::{Endpoint, names};
 use crate::verdict::account::{Exception, Outcome, SubscriberAccount, SubscriberName, Via};
 use crate::verdict::journey::{

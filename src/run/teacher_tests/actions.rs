@@ -3,12 +3,11 @@
 
 use std::sync::Arc;
 
+use twinboard_configuration::conf::{Engine, EngineOverride};
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Action, CableName, Command, NodeName, System};
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::random::Random;
-
-use crate::conf::{Engine, EngineOverride};
-use crate::files::folder::Folder;
-use crate::system::{Action, CableName, Command, NodeName, System};
 
 pub(super) const BRIDGE: &str = "bridge_to_broker1";
 pub(super) const NODES: [&str; 5] =

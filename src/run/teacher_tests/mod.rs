@@ -16,15 +16,15 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::system::command::to_command;
+use twinboard_configuration::system::{Command, NodeName};
 use twinboard_messaging::cable::CableState;
 
 use self::actions::{Act, BRIDGE, Files, NODES, sequence};
 use super::player::{ScriptPlayer, ScriptTarget, WaitFor};
 use super::story::{Fate, Subject};
-use crate::conf::Engine;
-use crate::conf::scenario::PrivateStep;
-use crate::system::command::to_command;
-use crate::system::{Command, NodeName};
 use crate::trace::Event;
 use crate::world::Snapshot;
 use crate::world::reading::lost_states::{LossReason, lost_states};

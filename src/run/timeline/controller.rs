@@ -12,16 +12,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::StepAction;
+use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::command::to_step_action;
+use twinboard_configuration::system::run_control::{
+    FailureOutcome, RunControl, RunStatus, Shared, Speed,
+};
+use twinboard_configuration::system::{Command, System};
+
 use super::marks::Marks;
 use super::what_if::WhatIf;
 use super::{Moment, Timeline};
-use crate::conf::scenario::StepAction;
-use crate::conf::scenario::lesson::LESSON_FILE;
-use crate::files::folder::Folder;
 use crate::run::spec::{HOST, ManualStep, RunSpec};
-use crate::system::command::to_step_action;
-use crate::system::run_control::{FailureOutcome, RunControl, RunStatus, Shared, Speed};
-use crate::system::{Command, System};
 use crate::world::Snapshot;
 use crate::world::request::{LiveRequest, Request};
 
@@ -386,11 +389,11 @@ fn save(spec: &RunSpec, path: &Path) -> Result<PathBuf, String> {
 
 #[cfg(test)]
 pub(super) mod tests {
+    use twinboard_configuration::files::edit::Template;
+    use twinboard_configuration::system::NodeName;
     use twinboard_messaging::program::SensorName;
 
     use super::*;
-    use crate::files::edit::Template;
-    use crate::system::NodeName;
 
     fn ms(ms: u64) -> Duration {
         Duration::from_millis(ms)

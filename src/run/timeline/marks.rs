@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use twinboard_configuration::system::run_control::{Mark, MarkKind};
 use twinboard_messaging::program;
 
 use super::{Timeline, TimelineEntry};
-use crate::system::run_control::{Mark, MarkKind};
 use crate::trace::Event;
 use crate::verdict::Verdict;
 

@@ -29,13 +29,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use flate2::CrcWriter;
+use twinboard_configuration::conf::scenario::StepAction;
+use twinboard_configuration::system::command::to_step_action;
+use twinboard_configuration::system::{Command, System};
 
 use super::explore::repair_and_judge;
 use super::spec::RunSpec;
 use crate::compat::facts::without_facts;
-use crate::conf::scenario::StepAction;
-use crate::system::command::to_step_action;
-use crate::system::{Command, System};
 use crate::trace::Entry;
 use crate::verdict::Verdict;
 use crate::world::Snapshot;

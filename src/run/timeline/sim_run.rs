@@ -20,12 +20,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::conf::scenario::{Step, StepAction};
+use twinboard_configuration::conf::scenario::{Step, StepAction};
+use twinboard_configuration::system::command::to_command;
+use twinboard_configuration::system::{Command, System};
+
 use crate::run::player::SNAPSHOT_EVERY;
 use crate::run::script::{Script, ScriptAction};
 use crate::run::spec::{ManualStep, RunSpec};
-use crate::system::command::to_command;
-use crate::system::{Command, System};
 use crate::trace::Entry;
 use crate::world::Snapshot;
 use crate::world::sim::World;

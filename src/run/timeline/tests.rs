@@ -4,19 +4,19 @@
 
 use std::fmt::Write as _;
 
+use twinboard_configuration::conf::scenario::StepAction;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::command::to_command;
+use twinboard_configuration::system::run_control::{MarkKind, RunControl};
+use twinboard_configuration::system::{Action, CableName, HostName, NodeName};
 use twinboard_messaging::cable::fault::Drop;
 use twinboard_messaging::cable::{CableCommand, Fault, PacketSelector};
 use twinboard_messaging::mqtt::PacketKind;
 use twinboard_messaging::program::SensorName;
 
 use super::*;
-use crate::conf::scenario::StepAction;
-use crate::files::folder::Folder;
 use crate::run::explore;
 use crate::run::player::ScriptPlayer;
-use crate::system::command::to_command;
-use crate::system::run_control::{MarkKind, RunControl};
-use crate::system::{Action, CableName, HostName, NodeName};
 use crate::trace::Event;
 use crate::world::sim::World;
 

@@ -1,11 +1,12 @@
 //! Answers *What if*: what each failure of a broker, a balancer or a bridge would lose at the present
 //! moment of a timeline. Each call simulates only one failure, so that the work can be abandoned.
 
+use twinboard_configuration::conf::scenario::StepTarget;
+use twinboard_configuration::experiment::Failure;
+use twinboard_configuration::system::command::to_command;
+use twinboard_configuration::system::run_control::FailureOutcome;
+
 use super::Timeline;
-use crate::conf::scenario::StepTarget;
-use crate::experiment::Failure;
-use crate::system::command::to_command;
-use crate::system::run_control::FailureOutcome;
 use crate::verdict::Counts;
 
 pub(super) struct WhatIf {

@@ -88,10 +88,11 @@ fn run(mut controller: Controller, requests: &Receiver<Request>, snapshot_sender
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::system::Command;
+    use twinboard_configuration::system::run_control::RunControl;
+
     use super::*;
     use crate::run::timeline::controller::tests::timeline;
-    use crate::system::Command;
-    use crate::system::run_control::RunControl;
 
     #[test]
     fn the_thread_plays_pauses_and_ends() {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_configuration::system::Action;
 use twinboard_messaging::broker::inventory::PayloadDigest;
 use twinboard_messaging::broker::{self, StateChange};
 use twinboard_messaging::cable::Direction;
@@ -17,7 +18,6 @@ use twinboard_messaging::mqtt::{ClientId, Filter, Packet, PacketId, Topic};
 
 use super::Subject;
 use super::series::{BEAT, CHANGING_TOPICS, Series, differing_ids};
-use crate::system::Action;
 use crate::trace::fact::Fact;
 use crate::trace::{Entry, Event, PacketEvent};
 use crate::verdict::{Subscriptions, TrackedConnection, Tracker, Transition};

@@ -3,13 +3,13 @@
 
 use std::fmt;
 
+use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::system::{Action, Command, NodeName};
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::mqtt::{ClientId, Message};
 use twinboard_messaging::text::listed;
 
 use super::Subject;
-use crate::conf::scenario::PrivateStep;
-use crate::system::{Action, Command, NodeName};
 use crate::world::request::{Request, TrialRequest};
 
 #[derive(Debug, Clone, PartialEq)]

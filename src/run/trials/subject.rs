@@ -2,9 +2,9 @@
 //! in the trace. It is a program that Twinboard starts, or a client from outside, such as a device.
 //! Either may have several connections.
 
+use twinboard_configuration::system::{CableName, HostName, NodeName};
 use twinboard_messaging::mqtt::ClientId;
 
-use crate::system::{CableName, HostName, NodeName};
 use crate::trace::{Connection, Endpoint};
 use crate::world::request::TrialRequest;
 

@@ -1,9 +1,9 @@
 //! The reasons why a subscriber has not got a message exactly once. `text.rs` has their words.
 
 use serde::Serialize;
+use twinboard_configuration::system::CableName;
 use twinboard_messaging::broker::event::DropReason;
 
-use crate::system::CableName;
 use crate::trace::Endpoint;
 use crate::verdict::journey::Refusal;
 

@@ -11,11 +11,11 @@ mod cause;
 mod text;
 
 pub(crate) use self::cause::{Cause, Doubt, Miss, Outcome, Reason, Repeat, Via, Wait};
+use twinboard_configuration::system::NodeName;
 use twinboard_messaging::mqtt::{ClientId, Filter};
 
 use super::journey::JourneyKey;
 use super::tracker::SessionKey;
-use crate::system::NodeName;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Account {

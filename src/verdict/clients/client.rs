@@ -7,11 +7,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::{CableName, HostName, NodeName};
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::packet::{Connect, Publish};
 use twinboard_messaging::mqtt::{Filter, Packet, PacketId, QoS, Topic};
 
-use crate::system::{CableName, HostName, NodeName};
 use crate::trace::{Endpoint, PacketEvent, payload_preview};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::tracker::{SessionKey, Subscriptions, TrackedConnection};

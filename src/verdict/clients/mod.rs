@@ -28,6 +28,8 @@ use std::time::Duration;
 
 pub(crate) use self::client::Client;
 
+use twinboard_configuration::conf::rumqttd;
+use twinboard_configuration::system::{Action, NodeName};
 use twinboard_messaging::broker::reasons::Ending;
 use twinboard_messaging::broker::{self, http};
 use twinboard_messaging::cable::{self, Direction};
@@ -45,8 +47,6 @@ use self::twins::Twins;
 use super::LOST_AFTER;
 use super::causes::{Cause, Causes};
 use super::tracker::{SessionKey, TrackedConnection, Tracker, Transition, granted};
-use crate::conf::rumqttd;
-use crate::system::{Action, NodeName};
 use crate::trace::fact::{Fact, SystemFacts};
 use crate::trace::{CableFaults, Connection, Endpoint, Entry, Event, PacketEvent};
 
@@ -324,7 +324,7 @@ impl Clients {
             return;
         }
         self.frozen.remove(node.as_str());
-        let broker = Endpoint::Board(crate::system::HostName::new(node.as_str()));
+        let broker = Endpoint::Board(twinboard_configuration::system::HostName::new(node.as_str()));
         match action {
             Action::Stop | Action::Kill | Action::Restart => self.restart(at, broker, system),
             Action::Start | Action::Freeze | Action::Thaw => {}

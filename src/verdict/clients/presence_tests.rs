@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use twinboard_configuration::system::{Action, HostName, NodeName};
 use twinboard_messaging::broker;
 use twinboard_messaging::cable::{CLOSED_BY_BOTH, CLOSED_BY_TARGET};
 use twinboard_messaging::mqtt::packet::{Connect, Notice, Will};
@@ -11,7 +12,6 @@ use twinboard_messaging::mqtt::{ClientId, Message, Packet, QoS, Topic};
 
 use super::tests::{NOT_RETAINED, RETAINED};
 
-use crate::system::{Action, HostName, NodeName};
 use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Event};
 use crate::verdict::causes::Cause;

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde_json::Value;
+use twinboard_configuration::conf::rumqttd;
 use twinboard_messaging::mqtt::packet::{Publish, RetainHandling, SubscribeOptions};
 use twinboard_messaging::mqtt::{Filter, QoS, Topic};
 use twinboard_messaging::program::state::group_digits;
@@ -18,7 +19,6 @@ use twinboard_messaging::text::counted;
 
 use super::presence::is_presence;
 use super::{Accepted, Client};
-use crate::conf::rumqttd;
 use crate::trace::{Endpoint, Entry, Event, payload_preview};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::causes::{Cause, Causes, RumqttdLimit};

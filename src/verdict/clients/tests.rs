@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::{Action, CableName, HostName, NodeName};
 use twinboard_messaging::broker;
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::mqtt::packet::{
@@ -11,7 +12,6 @@ use twinboard_messaging::mqtt::packet::{
 };
 use twinboard_messaging::mqtt::{ClientId, Filter, Message, Packet, QoS, Reason, Topic};
 
-use crate::system::{Action, CableName, HostName, NodeName};
 use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Event};
 use crate::verdict::causes::Cause;

@@ -9,9 +9,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use twinboard_configuration::system::CableName;
 use twinboard_messaging::mqtt::Packet;
 
-use crate::system::CableName;
 use crate::trace::fact::{Fact, SystemFacts};
 use crate::trace::{Connection, Endpoint, Entry, Event};
 use crate::verdict::causes::{Cause, Causes, MIN_TAKEOVERS};
@@ -155,10 +155,10 @@ fn session_of(connection: &Connection) -> Option<SessionKey> {
 mod tests {
     use std::sync::Arc;
 
+    use twinboard_configuration::system::{Action, HostName, NodeName};
     use twinboard_messaging::cable::CLOSED_BY_BOTH;
 
     use super::*;
-    use crate::system::{Action, HostName, NodeName};
     use crate::trace::fact::Attempts;
     use crate::verdict::tests::{TestTrace, board};
 

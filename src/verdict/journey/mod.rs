@@ -20,11 +20,11 @@ use bytes::Bytes;
 
 use super::ledger::Message;
 pub(crate) use super::ledger::journeys::{Beginning, Journeys};
+use twinboard_configuration::conf::advice::bugs::Cure;
+use twinboard_configuration::system::name::{CableName, NodeName};
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::{ClientId, Direction, Filter, QoS, Reason, Topic};
 
-use crate::conf::advice::bugs::Cure;
-use crate::system::name::{CableName, NodeName};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 
 /// The number of the first trace entry of a message.

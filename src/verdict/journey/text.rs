@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::system::{Broker, NodeName, System};
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::{ClientId, Filter, QoS};
 use twinboard_messaging::text::{capitalized, joined, listed};
 
 use super::{Hop, HopState, InMosquitto, Journey, Loss, Origin, Receiver, Refusal, Visit};
-use crate::system::{Broker, NodeName, System};
 use crate::trace::{Endpoint, names};
 
 /// At most this many receivers are named in one sentence.

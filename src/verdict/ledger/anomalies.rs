@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::name::NodeName;
 use twinboard_messaging::mqtt::Topic;
 
 use super::message::{Message, MessageKey};
 use super::outgoing::wrong_delivery::WrongDeliveryKind;
-use crate::system::name::NodeName;
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::tracker::SessionKey;
 

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use twinboard_configuration::system::HostName;
 use twinboard_messaging::broker::acl::{Acl, Action};
 use twinboard_messaging::broker::http;
 use twinboard_messaging::mqtt::{ClientId, Filter, PacketId, Topic};
@@ -11,7 +12,6 @@ use twinboard_messaging::mqtt::{ClientId, Filter, PacketId, Topic};
 use super::session::{Content, Subscription};
 use super::subscribers::Subscribers;
 use super::{BrokerState, Session, SessionKey};
-use crate::system::HostName;
 use crate::trace::Endpoint;
 
 /// The wills of at most so many clients are remembered.

@@ -8,6 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::HostName;
 use twinboard_messaging::broker::Event as BrokerEvent;
 use twinboard_messaging::broker::peer;
 use twinboard_messaging::cable::Direction;
@@ -19,7 +20,6 @@ use super::journey_log::Recorder;
 use super::message::DeliveryProgress;
 use super::outgoing::PublishPacket;
 use super::session::{Content, DeliveryKey, Session};
-use crate::system::HostName;
 use crate::trace::{BridgeFacts, Connection, Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::causes::Cause;
 use crate::verdict::journey::Loss;

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use twinboard_configuration::system::{CableName, HostName, NodeName};
 use twinboard_messaging::broker::StateChange;
 use twinboard_messaging::mqtt::ClientId;
 use twinboard_messaging::text::counted;
 
 use super::{Ledger, SessionKey};
-use crate::system::{CableName, HostName, NodeName};
 use crate::trace::fact::{Attempts, Conclusion, Fact, RelayGap};
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::account::Account;

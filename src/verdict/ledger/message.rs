@@ -9,13 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_configuration::system::HostName;
 use twinboard_messaging::broker::MessageId;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::broker::inventory::{Inventory, PayloadDigest};
 use twinboard_messaging::mqtt::{ClientId, Packet, PacketId, QoS, Reason, Topic};
 
 use super::session::{Content, DeliveryKey, OrderKey, Session};
-use crate::system::HostName;
 use crate::trace::{Endpoint, Entry};
 use crate::trace::{Event, PacketEvent};
 use crate::verdict::shared_map::SharedMap;

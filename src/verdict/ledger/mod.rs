@@ -63,6 +63,7 @@ pub(crate) use self::facts::Totals;
 pub(crate) use self::journeys::Publication;
 pub(crate) use self::transit::Transit;
 
+use twinboard_configuration::system::name::{CableName, NodeName};
 use twinboard_messaging::broker::acl::Action;
 use twinboard_messaging::broker::http::is_for_bridge;
 use twinboard_messaging::mqtt::{ClientId, Topic};
@@ -84,7 +85,6 @@ use self::restarts::log::RestartLog;
 use self::rumqttd::RumqttdLog;
 use self::session::OutgoingRules;
 use self::unread::UnreadPackets;
-use crate::system::name::{CableName, NodeName};
 use crate::trace::fact::{Fact, SystemFacts};
 use crate::trace::wall_clock::WallClock;
 use crate::trace::{BridgeFacts, Endpoint, Entry, EntryLog, Event};

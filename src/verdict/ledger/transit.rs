@@ -8,11 +8,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use twinboard_configuration::system::CableName;
 use twinboard_messaging::cable::FaultKind;
 use twinboard_messaging::mqtt::QoS;
 
 use super::{Delivery, DeliveryProgress, DeliveryStatus, Ledger, Message, Session};
-use crate::system::CableName;
 use crate::trace::{BridgeFacts, Connection, Endpoint, Event};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::tracker::TrackedConnection;

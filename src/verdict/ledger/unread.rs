@@ -10,12 +10,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use twinboard_configuration::system::{Action, NodeName};
 use twinboard_messaging::broker::cluster::all_retained;
 use twinboard_messaging::cable::PacketOutcome;
 use twinboard_messaging::mqtt::{Filter, Topic};
 
 use super::{Session, SessionKey};
-use crate::system::{Action, NodeName};
 use crate::trace::{Entry, Event};
 
 #[derive(Debug, Clone, Default)]

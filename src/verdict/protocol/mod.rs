@@ -16,15 +16,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_configuration::system::command::{Action, DiskFault};
+use twinboard_configuration::system::name::{CableName, HostName};
 use twinboard_messaging::broker;
 use twinboard_messaging::cable::Direction;
 
 use self::remaining_delays::RemainingDelays;
 use super::breach::Breach;
 use super::tracker::{FirstConnAck, TrackedConnection, Tracker, Transition, Violation};
-use crate::conf::scenario::BreachKind;
-use crate::system::command::{Action, DiskFault};
-use crate::system::name::{CableName, HostName};
 use crate::trace::{CableFaults, Connection, Endpoint, Entry, Event, PacketEvent};
 
 pub use super::tracker::{ProtocolRule, UnfinishedMessage};

@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::system::{CableName, DiskFault, HostName};
+use twinboard_configuration::system::{CableName, DiskFault, HostName};
+
 use crate::trace::{CableFaults, Connection, Entry, Event};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

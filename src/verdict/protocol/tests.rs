@@ -8,14 +8,14 @@
 
 use Direction::{In, Out};
 use Step::{Broker, Client, Lost, NewSession, ResumedSession};
+use twinboard_configuration::system::DiskFault;
+use twinboard_configuration::system::name::{HostName, NodeName};
 use twinboard_messaging::mqtt::packet::{
     ConnAck, Connect, FilterAck, ProtocolLevel, Publish, Subscribe,
 };
 use twinboard_messaging::mqtt::{Filter, Message, Packet, Property, QoS, Reason, Topic};
 
 use super::*;
-use crate::system::DiskFault;
-use crate::system::name::{HostName, NodeName};
 use crate::trace::PacketOutcome;
 use crate::verdict::tests::{ConnectionNumber, TestTrace, board, id};
 

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::{CableName, HostName};
 use twinboard_messaging::broker;
 use twinboard_messaging::broker::reasons::{Ending, Refusal};
 use twinboard_messaging::cable::Direction;
@@ -22,7 +23,6 @@ use self::waiting_machines::WaitingMachines;
 use super::causes::{Cause, Causes};
 use super::protocol::ProtocolChecker;
 use super::tracker::SessionKey;
-use crate::system::{CableName, HostName};
 use crate::trace::fact::SystemFacts;
 use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
 

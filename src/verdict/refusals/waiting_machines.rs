@@ -5,10 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use twinboard_configuration::system::HostName;
 use twinboard_messaging::broker::StateChange;
 
 use super::REFUSAL_TIME;
-use crate::system::HostName;
 use crate::trace::Connection;
 use crate::verdict::causes::{Cause, Causes};
 use crate::verdict::protocol::ProtocolChecker;

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use twinboard_configuration::system::name::{CableName, HostName};
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::packet::{
     ConnAck, Connect, FilterAck, ProtocolLevel, Publish, Subscribe, Unsubscribe,
@@ -22,7 +23,6 @@ use twinboard_messaging::mqtt::{
 use twinboard_messaging::mqtt::{Properties, Property};
 
 use super::*;
-use crate::system::name::{CableName, HostName};
 use crate::trace::{
     BridgeFacts, CableEnds, Entry, Event, ObservedPacket, PacketOutcome, TraceBuilder,
 };

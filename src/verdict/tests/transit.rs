@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::system::{Action, CableName, DiskFault, HostName, NodeName};
 use twinboard_messaging::cable::{CableCommand, Direction};
 use twinboard_messaging::mqtt::packet::Publish;
 use twinboard_messaging::mqtt::{self, Packet, QoS};
 
 use super::{ConnectionNumber, TestTrace, board, id, qos2_publish};
-use crate::system::{Action, CableName, DiskFault, HostName, NodeName};
 use crate::trace::{Event, PacketOutcome};
 use crate::verdict::*;
 

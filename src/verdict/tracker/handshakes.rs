@@ -9,12 +9,12 @@ use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use twinboard_configuration::system::name::CableName;
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::packet::Publish;
 use twinboard_messaging::mqtt::{Packet, PacketId, PacketKind, QoS, Topic};
 
 use super::rule::ProtocolRule;
-use crate::system::name::CableName;
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 
 /// The handshakes of a session, as both its broker and its client should know them; by direction.

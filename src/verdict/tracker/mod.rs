@@ -26,6 +26,7 @@ pub(super) use self::handshakes::Violation;
 pub use self::rule::ProtocolRule;
 pub use self::session_key::{SameBrokers, SessionKey};
 
+use twinboard_configuration::system::name::CableName;
 use twinboard_messaging::broker;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::cable::Direction;
@@ -33,7 +34,6 @@ use twinboard_messaging::mqtt::Packet;
 use twinboard_messaging::mqtt::packet::{ConnAck, Connect};
 
 use self::handshakes::Handshakes;
-use crate::system::name::CableName;
 use crate::trace::{Endpoint, Entry, Event, PacketEvent, PacketOutcome};
 
 /// The state of all connections and sessions. See the module.

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_configuration::system::name::HostName;
 use twinboard_messaging::mqtt::ClientId;
 
-use crate::system::name::HostName;
 use crate::trace::{Connection, Endpoint};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -5,11 +5,11 @@
 //! goal already holds, and it passes some on to a node that then ignores them. Nothing here is
 //! recorded, so the checksums of saved runs do not depend on it.
 
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::system::{Action, BridgeName, Command, HostName, NodeName, Role};
 use twinboard_messaging::broker::status::Role as PairRole;
 use twinboard_messaging::mqtt::ClientId;
 
-use crate::conf::Engine;
-use crate::system::{Action, BridgeName, Command, HostName, NodeName, Role};
 use crate::world::backend::WorldBackend;
 use crate::world::request::Request;
 use crate::world::snapshot::RunState;

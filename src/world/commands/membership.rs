@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::{Action, BridgeName, NodeIndex, NodeName, System};
 use twinboard_messaging::broker::BridgeCommand;
 use twinboard_messaging::broker::status::BridgeState;
 
 use super::command_bridge_at;
-use crate::system::{Action, BridgeName, NodeIndex, NodeName, System};
 use crate::trace::Event;
 use crate::world::backend::WorldBackend;
 use crate::world::snapshot::RunState;

@@ -15,6 +15,12 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
+use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::conf::{Engine, compatibility};
+use twinboard_configuration::system::{
+    Action, BridgeName, CableName, Command, DiskFault, HostName, NodeName,
+};
+use twinboard_configuration::system::{Broker, Host, NodeIndex, Role, System};
 use twinboard_messaging::broker::{self, BridgeCommand, BridgeNumber};
 use twinboard_messaging::cable::{CableCommand, CableState};
 use twinboard_messaging::mqtt::{ClientId, Message};
@@ -24,10 +30,6 @@ use self::membership::announce_members;
 use super::console;
 use super::request::Request;
 use super::snapshot::RunState;
-use crate::conf::scenario::PrivateStep;
-use crate::conf::{Engine, compatibility};
-use crate::system::{Action, BridgeName, CableName, Command, DiskFault, HostName, NodeName};
-use crate::system::{Broker, Host, NodeIndex, Role, System};
 use crate::trace::Event;
 use crate::trace::fact::Fact;
 use crate::world::backend::WorldBackend;

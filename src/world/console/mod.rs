@@ -14,11 +14,11 @@ use std::sync::Arc;
 
 pub(super) use self::transcript::Transcript;
 pub(crate) use self::transcript::{Printed, Run};
+use twinboard_configuration::system::{Node, NodeIndex, NodeName, Program, Role, System, Target};
 use twinboard_messaging::program::console::Line;
 
 use super::backend::WorldBackend;
 use super::snapshot::RunState;
-use crate::system::{Node, NodeIndex, NodeName, Program, Role, System, Target};
 
 /// So many clients of the console can run at once.
 const MAX_RUNNING: usize = 10;

@@ -4,11 +4,11 @@
 //! Most tests run the dual board in a [`SimLab`]. Its brokers have the ports 1883 and 1884, and its
 //! bridge forwards `sensors/card1` from the first to the second.
 
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Action, CableName, Command, NodeName, System};
 use twinboard_messaging::mqtt::{Direction, Message, QoS, Topic};
 
 use super::Printed;
-use crate::files::folder::Folder;
-use crate::system::{Action, CableName, Command, NodeName, System};
 use crate::verdict::journey::{Hop, HopState, Journey, Loss};
 use crate::world::fixtures::SimLab;
 

@@ -5,11 +5,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use twinboard_configuration::system::{Action, NodeName};
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::{Packet, QoS};
 use twinboard_messaging::program::console::{Line, SubscriberProgress, Work};
 
-use crate::system::{Action, NodeName};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::journey::{Journey, JourneyKey, text};
 use crate::verdict::ledger::Ledger;

@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 
+use twinboard_configuration::system::name::NodeName;
 use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::program::sensor::Kept;
 use twinboard_messaging::program::{ProgramState, SensorState};
 
 use super::{Change, ChangeKind, History, Lane, MAX_CHANGES};
-use crate::system::name::NodeName;
 use crate::trace::{Endpoint, Entry, PacketEvent};
 use crate::verdict::ledger::Ledger;
 

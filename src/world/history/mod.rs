@@ -19,6 +19,8 @@ use std::time::Duration;
 
 use self::attempts::AttemptLog;
 pub(crate) use self::numbers::{Numbers, NumbersByProgram};
+use twinboard_configuration::system::System;
+use twinboard_configuration::system::name::{CableName, HostName, NodeName};
 use twinboard_messaging::broker::Event as BrokerEvent;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::cable::CableCommand;
@@ -31,8 +33,6 @@ use twinboard_messaging::text::shortened;
 use self::old_subscriptions::OldSubscriptions;
 use self::readings::Readings;
 use self::requests::Requests;
-use crate::system::System;
-use crate::system::name::{CableName, HostName, NodeName};
 use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::ledger::Ledger;
 
@@ -348,10 +348,10 @@ fn is_problem(event: &BrokerEvent) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::system::{Action, CableName};
     use twinboard_messaging::cable::Direction;
 
     use super::*;
-    use crate::system::{Action, CableName};
     use crate::trace::{CableEnds, ObservedPacket, TraceBuilder};
 
     #[test]

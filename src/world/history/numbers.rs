@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::{HostName, NodeName};
 use twinboard_messaging::mqtt::{QoS, Topic};
 use twinboard_messaging::program::count::{CountMessage, CounterRun};
 
 use super::course::Course;
-use crate::system::{HostName, NodeName};
 use crate::trace::{Endpoint, PacketEvent};
 
 /// How many batches are kept for a program.

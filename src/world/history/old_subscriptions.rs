@@ -6,9 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_configuration::system::{CableName, System};
 use twinboard_messaging::mqtt::{BridgeRule, Direction, Filter, Topic};
-
-use crate::system::{CableName, System};
 
 /// The bridges by the names of their cables, which are their own names.
 #[derive(Debug, Clone, Default)]
@@ -76,8 +75,9 @@ impl OldSubscriptions {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::files::folder::Folder;
+
     use super::*;
-    use crate::files::folder::Folder;
 
     /// See `bridge_attempt_unsubscribe` in mosquitto.conf(5).
     #[test]

@@ -7,12 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use twinboard_configuration::system::{HostName, NodeName, System, Target};
 use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::program::sensors::TileReader;
 use twinboard_messaging::program::{SensorName, SensorState, Setup};
 
 use super::{ChangeKind, Lane, push};
-use crate::system::{HostName, NodeName, System, Target};
 use crate::trace::Entry;
 use crate::verdict::journey::JourneyKey;
 use crate::verdict::ledger::{Ledger, Publication, SessionKey};

@@ -9,11 +9,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use twinboard_configuration::system::HostName;
 use twinboard_messaging::broker::http;
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::{Packet, Reason};
 
-use crate::system::HostName;
 use crate::trace::{Connection, Endpoint, Entry, PacketEvent, payload_preview};
 
 /// How many requests are kept.

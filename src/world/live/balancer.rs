@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use tokio::runtime::Handle;
 use tokio::sync::watch;
+use twinboard_configuration::system::{Balancer, HostName, NodeName};
 use twinboard_messaging::net::{self, CableConnector, Target};
 
 use super::cables::{FrontCable, NamedCable, ObserverFactory};
 use super::ports::{PortChoice, PublicPorts};
 use super::reports::WorldReport;
-use crate::system::{Balancer, HostName, NodeName};
 use crate::trace::Endpoint;
 use crate::world::snapshot::RunState;
 

@@ -10,6 +10,9 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 
 use tokio::runtime::Handle;
+use twinboard_configuration::conf::{Engine, relay};
+use twinboard_configuration::system::HostName;
+use twinboard_configuration::system::{Broker, Host, System};
 use twinboard_messaging::broker::StateChange;
 use twinboard_messaging::broker::inventory::Inventory;
 use twinboard_messaging::broker::status::TopicTable;
@@ -28,13 +31,10 @@ use super::cables::{DialledCable, FrontCable, ObserverFactory};
 use super::ends::ENDED_BY_BUG;
 use super::ports::{PortChoice, PublicPorts};
 use super::rumqttd_relay::{LocalBroker, Relays};
-use crate::conf::{Engine, relay};
 use crate::engine::{
     EngineError, Process, ProcessEvent, ProcessEventHandler, RunningBroker, free_ports, mosquitto,
     nats, rumqttd,
 };
-use crate::system::HostName;
-use crate::system::{Broker, Host, System};
 use crate::trace::Endpoint;
 use crate::trace::fact::Fact;
 use crate::world::live::reports::WorldReport;

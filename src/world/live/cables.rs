@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
+use twinboard_configuration::system::{CableName, HostName, Node, NodeName, System, Target};
 use twinboard_messaging::broker::Transport;
 use twinboard_messaging::broker::transport::{BridgeTls, Protocol};
 use twinboard_messaging::mqtt::ClientId;
@@ -25,7 +26,6 @@ use twinboard_messaging::net::{
 use twinboard_messaging::text::shortened;
 
 use crate::engine::free_ports;
-use crate::system::{CableName, HostName, Node, NodeName, System, Target};
 use crate::trace::{CableEnds, Endpoint};
 use crate::world::live::reports::{ReportSender, WorldReport};
 

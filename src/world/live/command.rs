@@ -9,6 +9,7 @@ use std::io;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use twinboard_configuration::system::{NodeName, Program, System};
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::{ClientId, Packet};
 use twinboard_messaging::net::{Ownership, Target, Translator};
@@ -20,7 +21,6 @@ use super::broker::seed;
 use super::cables::{DialledCable, ObserverFactory};
 use super::environment;
 use crate::engine::own_program::{Output, OwnProgram, OwnProgramOptions};
-use crate::system::{NodeName, Program, System};
 use crate::trace::{Endpoint, Event, PacketEvent};
 use crate::world::lab_view::CommandView;
 use crate::world::printed_error::last_error;

@@ -4,11 +4,11 @@
 //!
 //! The end of a user's program is handled in `own_programs`.
 
+use twinboard_configuration::system::NodeIndex;
 use twinboard_messaging::net::Target;
 
 use super::World;
 use super::host::LiveNode;
-use crate::system::NodeIndex;
 use crate::trace::Event;
 use crate::trace::fact::Fact;
 use crate::world::snapshot::RunState;

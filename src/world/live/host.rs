@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use tokio::runtime::Handle;
+use twinboard_configuration::system::{self, HostName, NodeName, Role, System};
 use twinboard_messaging::net::{Disk, Target};
 
 use super::balancer::BalancerNode;
@@ -14,7 +15,6 @@ use super::command::CommandNode;
 use super::host_thread::HostThread;
 use super::ports::{PortChoice, PublicPorts};
 use super::program::ProgramNode;
-use crate::system::{self, HostName, NodeName, Role, System};
 use crate::world::snapshot::RunState;
 
 pub(crate) struct Host {

@@ -8,6 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
+use twinboard_configuration::system::{
+    Action, CableName, HostName, NodeIndex, NodeName, Role, Target,
+};
 use twinboard_messaging::broker::{Input, StateChange};
 use twinboard_messaging::mqtt::ClientId;
 use twinboard_messaging::net::RetainedQuery;
@@ -15,7 +18,6 @@ use twinboard_messaging::net::RetainedQuery;
 use super::World;
 use super::host::LiveNode;
 use crate::engine::RunningBroker;
-use crate::system::{Action, CableName, HostName, NodeIndex, NodeName, Role, Target};
 use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Entry, Event};
 use crate::world::backend::WorldBackend;

@@ -4,6 +4,8 @@
 use std::io;
 
 use tokio::sync::watch;
+use twinboard_configuration::system::NodeName;
+use twinboard_configuration::system::{Program, System, Target};
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::program::driver::ClientKind;
 use twinboard_messaging::program::{ConnectionState, ProgramState, driver};
@@ -14,8 +16,6 @@ use super::broker::seed;
 use super::cables::{DialledCable, ObserverFactory};
 use super::remote_client::RemoteClient;
 use super::waiting_counter::{TallyState, WaitingCounter};
-use crate::system::NodeName;
-use crate::system::{Program, System, Target};
 use crate::trace::Endpoint;
 use crate::world::live::reports::WorldReport;
 use crate::world::snapshot::RunState;

@@ -13,12 +13,12 @@ use bytes::Bytes;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::sleep;
+use twinboard_configuration::system::{HostName, NodeName};
 use twinboard_messaging::broker;
 use twinboard_messaging::cable::frame;
 use twinboard_messaging::net::{CableEvent, CableEventKind};
 use twinboard_messaging::program;
 
-use crate::system::{HostName, NodeName};
 use crate::trace::CableEnds;
 use crate::trace::fact::Fact;
 

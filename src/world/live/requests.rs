@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::timeout;
+use twinboard_configuration::system::{CableName, HostName, NodeIndex, NodeName};
 use twinboard_messaging::broker::transport::Protocol;
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::program::driver::http;
@@ -15,7 +16,6 @@ use twinboard_messaging::program::driver::http;
 use super::World;
 use super::data::Data;
 use super::host::LiveNode;
-use crate::system::{CableName, HostName, NodeIndex, NodeName};
 use crate::trace::Event;
 use crate::verdict::ledger::SessionKey;
 use crate::world::backend::WorldBackend;

@@ -6,13 +6,13 @@
 
 use std::net::{TcpListener, TcpStream};
 
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Action, CableName, HostName, NodeName};
 use twinboard_messaging::cable::fault::Hold;
 use twinboard_messaging::cable::{CableCommand, Direction, Fault};
 use twinboard_messaging::program::ConnectionState;
 
 use super::*;
-use crate::files::folder::Folder;
-use crate::system::{Action, CableName, HostName, NodeName};
 use crate::world::reading::lost_states::{LossReason, lost_states};
 use crate::world::snapshot::{ProgramView, RunState};
 

@@ -1,6 +1,7 @@
 //! Carries out a [`TrialRequest`] of `twinboard test` in the live world.
 
 use tokio::sync::watch;
+use twinboard_configuration::system::NodeName;
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::mqtt::Message;
 use twinboard_messaging::net::{CableConnector, ClosedPorts, SharedCable, Target};
@@ -10,7 +11,6 @@ use super::broker::BrokerNode;
 use super::command::CommandNode;
 use super::host::LiveNode;
 use crate::engine::RunningBroker;
-use crate::system::NodeName;
 use crate::trace::Event;
 use crate::world::request::TrialRequest;
 

@@ -7,6 +7,9 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::system::DiskFault;
+use twinboard_configuration::system::{Broker, HostName, NodeIndex, Role};
 use twinboard_messaging::broker::Input;
 use twinboard_messaging::broker::status::Status;
 use twinboard_messaging::mqtt::ClientId;
@@ -17,11 +20,8 @@ use twinboard_messaging::net::{CableEvent, CableEventKind, DiskState};
 use super::World;
 use super::broker::BrokerNode;
 use super::host::{Host, LiveNode};
-use crate::conf::Engine;
 use crate::engine;
 use crate::engine::{RunningBroker, mosquitto};
-use crate::system::DiskFault;
-use crate::system::{Broker, HostName, NodeIndex, Role};
 use crate::trace::fact::Fact;
 use crate::trace::{CableEnds, Endpoint, Event};
 use crate::verdict::LOST_AFTER;

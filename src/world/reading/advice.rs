@@ -3,13 +3,13 @@
 
 use std::cell::LazyCell;
 
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::conf::mosquitto::rule_line;
+use twinboard_configuration::system::{Broker, CableName, HostName};
 use twinboard_messaging::broker::settings::differences::Difference;
 use twinboard_messaging::mqtt::{Direction, Filter, QoS, Topic};
 
 use super::crossing::Crossing;
-use crate::conf::Engine;
-use crate::conf::mosquitto::rule_line;
-use crate::system::{Broker, CableName, HostName};
 use crate::trace::Endpoint;
 use crate::verdict::journey::{Hop, HopState, InMosquitto, Journey, Loss, Receiver, Visit};
 use crate::world::Snapshot;
@@ -159,7 +159,8 @@ fn has_publisher(snapshot: &Snapshot, broker: &HostName, topic: &Topic) -> bool 
 
 #[cfg(test)]
 mod tests {
-    use crate::files::folder::Folder;
+    use twinboard_configuration::files::folder::Folder;
+
     use crate::world::fixtures::SimLab;
 
     /// The rules that are advised for the message of a line of the console, after these other

@@ -8,11 +8,10 @@
 use std::fmt;
 use std::time::Duration;
 
-use twinboard_messaging::program::Origin;
-
-use crate::system::NodeName;
 pub(crate) use crate::trace::fact::Attempts;
 use crate::world::snapshot::{ProgramView, RunState, Snapshot};
+use twinboard_configuration::system::NodeName;
+use twinboard_messaging::program::Origin;
 
 /// With more attempts to connect in one second, a client makes no pause between them.
 pub(crate) const MAX_ATTEMPTS_PER_SECOND: u32 = 20;

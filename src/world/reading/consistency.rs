@@ -4,11 +4,11 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_configuration::system::name::NodeName;
 use twinboard_messaging::program::{Origin, ProgramState, SensorName};
 
 use super::truth::disagreement;
-use crate::conf::scenario::BreachKind;
-use crate::system::name::NodeName;
 use crate::verdict::Breach;
 use crate::verdict::ledger::{Ledger, Transit};
 use crate::world::condition::unsettled_reason;

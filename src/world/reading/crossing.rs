@@ -4,13 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use twinboard_configuration::conf::advice::new_rule::{BridgeEnds, NewRule};
+use twinboard_configuration::system::{HostName, System};
 use twinboard_messaging::broker::BridgeSettings;
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS, Topic};
 
 use super::advice::is_mosquitto;
-use crate::conf::advice::new_rule::{BridgeEnds, NewRule};
-use crate::system::{HostName, System};
 use crate::world::snapshot::{BridgeState, CableState, RunState, Snapshot};
 
 /// Prefixes in a loop of bridges can make topics without end, so a search stops after so many.

@@ -7,14 +7,14 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::system::{Node, NodeName, Role, Target};
 use twinboard_messaging::broker;
 use twinboard_messaging::broker::settings::StartType;
 use twinboard_messaging::broker::status::Role as PairRole;
 use twinboard_messaging::mqtt::{ClientId, Reason};
 use twinboard_messaging::text::joined;
 
-use crate::conf::Engine;
-use crate::system::{Node, NodeName, Role, Target};
 use crate::trace::{Endpoint, Event};
 use crate::verdict::{Cause, Diagnosis};
 use crate::world::history::attempts::FailureReason;

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::compat::markers::cause_in;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Action, Command, NodeName, System};
 use twinboard_messaging::cable::CableCommand;
 
-use crate::compat::markers::cause_in;
-use crate::files::folder::Folder;
-use crate::system::{Action, Command, NodeName, System};
 use crate::world::fixtures::SimLab;
 use crate::world::sim::World;
 

@@ -4,11 +4,11 @@
 //! shows: subscribers that missed the message because they had no session, and cables that hold its
 //! packet or are cut silently.
 
+use twinboard_configuration::system::{CableName, HostName};
 use twinboard_messaging::cable::CableState;
 use twinboard_messaging::mqtt::{ClientId, Filter, QoS};
 
 use super::advice::add_advice;
-use crate::system::{CableName, HostName};
 use crate::trace::{BridgeFacts, CableFaults, Endpoint, Entry};
 use crate::verdict::journey::{Hop, HopState, Journey, JourneyKey, Loss, Receiver, Visit};
 use crate::world::history::ChangeKind;

@@ -12,10 +12,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use twinboard_configuration::system::{Action, HostName, NodeName};
 use twinboard_messaging::program::{Origin, SensorName, SensorState};
 
 use super::advice::is_bridge_of_mosquitto;
-use crate::system::{Action, HostName, NodeName};
 use crate::trace::{Endpoint, Event};
 use crate::verdict::journey::{self, Journey};
 use crate::world::Snapshot;
@@ -310,8 +310,9 @@ fn words(change: &Change) -> String {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::files::folder::Folder;
+
     use super::*;
-    use crate::files::folder::Folder;
     use crate::world::fixtures::SimLab;
 
     /// "card1_monitor 3: KO to OK, NeverSent".

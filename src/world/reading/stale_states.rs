@@ -141,8 +141,9 @@ impl Crossings<'_> {
 
 #[cfg(test)]
 mod tests {
-    use crate::files::folder::Folder;
-    use crate::system::Action;
+    use twinboard_configuration::files::folder::Folder;
+    use twinboard_configuration::system::Action;
+
     use crate::world::fixtures::SimLab;
 
     /// The sensors that a program shows as old.

@@ -1,7 +1,8 @@
 //! Tells how many messages a worker has received and never processed. Its broker has delivered
 //! them, so they are neither lost nor queued.
 
-use crate::system::NodeName;
+use twinboard_configuration::system::NodeName;
+
 use crate::world::snapshot::Snapshot;
 
 impl Snapshot {
@@ -16,9 +17,10 @@ impl Snapshot {
 mod tests {
     use std::time::Duration;
 
+    use twinboard_configuration::files::folder::Folder;
+    use twinboard_configuration::system::{Action, Command};
+
     use super::*;
-    use crate::files::folder::Folder;
-    use crate::system::{Action, Command};
     use crate::world::fixtures::SimLab;
 
     #[test]

@@ -1,9 +1,9 @@
 //! Finds the gaps in a test subscriber's numbers that no message explains: a program has dropped
 //! those numbers, or has published them where no rule leads to this subscriber.
 
+use twinboard_configuration::system::NodeName;
 use twinboard_messaging::text::counted;
 
-use crate::system::NodeName;
 use crate::verdict::account::{Account, Outcome};
 use crate::world::snapshot::Snapshot;
 

@@ -4,6 +4,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use twinboard_configuration::system::DiskFault;
+use twinboard_configuration::system::name::CableName;
+use twinboard_configuration::system::{NodeIndex, Role, System};
 use twinboard_messaging::broker;
 use twinboard_messaging::cable::{CableCommand, CableState};
 use twinboard_messaging::mqtt::Message;
@@ -11,9 +14,6 @@ use twinboard_messaging::program::{ConnectionState, Input, ProgramState, command
 
 use super::world::{NodeKind, NodeState, World};
 use super::{ClientNumber, NodeNumber, Sim};
-use crate::system::DiskFault;
-use crate::system::name::CableName;
-use crate::system::{NodeIndex, Role, System};
 use crate::trace::{Endpoint, Event};
 use crate::verdict::RetainedTopics;
 use crate::world::backend::WorldBackend;

@@ -5,14 +5,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use twinboard_configuration::system;
+use twinboard_configuration::system::name::{CableName, HostName, NodeName};
 use twinboard_messaging::balancer::{Check, Health, Selection};
 use twinboard_messaging::broker::{ConnId, Input, Settings};
 use twinboard_messaging::cable::{CableCommand, CableState};
 
 use super::connections::ConnectionEnd;
 use super::{NodeNumber, Sim, SimEvent};
-use crate::system;
-use crate::system::name::{CableName, HostName, NodeName};
 use crate::trace::Event;
 
 #[derive(Debug, Clone)]

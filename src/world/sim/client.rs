@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 
+use twinboard_configuration::system::name::CableName;
 use twinboard_messaging::broker::http;
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::mqtt::{ClientId, Filter, Message, Packet, QoS};
@@ -12,7 +13,6 @@ use twinboard_messaging::program::session::Session;
 use twinboard_messaging::program::{ConnectOptions, Link};
 
 use super::NodeNumber;
-use crate::system::name::CableName;
 use crate::trace::Endpoint;
 use crate::world::sim::reconnect::ReconnectPolicy;
 

@@ -6,11 +6,10 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::system::DiskFault;
 use twinboard_messaging::broker::io::DISK_FULL;
 use twinboard_messaging::broker::{Commit, Record, StoredState};
 use twinboard_messaging::defect::{self, Defect};
-
-use crate::system::DiskFault;
 
 /// The disk of a simulated broker.
 #[derive(Debug, Clone, Default)]

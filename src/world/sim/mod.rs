@@ -65,6 +65,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use twinboard_configuration::system::name::HostName;
 use twinboard_messaging::broker::{Address, BridgeNumber, Broker, Input, Settings, Status};
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::Packet;
@@ -72,7 +73,6 @@ use twinboard_messaging::program::Program;
 use twinboard_messaging::program::session::Session;
 use twinboard_messaging::standby::Replica;
 
-use crate::system::name::HostName;
 use client::Client;
 use connections::SimConnections;
 use disk::Disk;

@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::DiskFault;
+use twinboard_configuration::system::name::{CableName, HostName, NodeName};
 use twinboard_messaging::broker::StateChange;
 use twinboard_messaging::broker::reasons::ConnectFailure;
 use twinboard_messaging::broker::{Address, BridgeNumber, ConnId, Input, Output, Settings};
@@ -18,8 +20,6 @@ use twinboard_messaging::standby::{LINK, Replica};
 use super::balancer::Balancer;
 use super::disk::Disk;
 use super::{NodeNumber, Sim, SimEvent};
-use crate::system::DiskFault;
-use crate::system::name::{CableName, HostName, NodeName};
 use crate::trace::Event;
 use crate::trace::fact::Fact;
 use crate::world::sim::connections::ConnectionEnd;

@@ -2,11 +2,11 @@
 //! answers. They have no session and no protocol logic. The bytes are decoded as in the live world.
 
 use bytes::BytesMut;
+use twinboard_configuration::system::name::CableName;
 use twinboard_messaging::broker::{ConnId, Input};
 use twinboard_messaging::mqtt::{Packet, codec};
 
 use super::{NodeNumber, Sim, SimEvent};
-use crate::system::name::CableName;
 use crate::world::sim::connections::ConnectionEnd;
 
 /// The number of a raw client in a [`Sim`].

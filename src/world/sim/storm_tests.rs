@@ -6,6 +6,9 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_configuration::system::name::CableName;
+use twinboard_configuration::system::{Command, NodeName};
 use twinboard_messaging::broker::{Address, BridgeSettings, Limits, Settings};
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
@@ -16,9 +19,6 @@ use twinboard_messaging::random::Random;
 
 use super::client::Client;
 use super::{ClientNumber, NodeNumber, PacketFault, Sim, World};
-use crate::conf::scenario::BreachKind;
-use crate::system::name::CableName;
-use crate::system::{Command, NodeName};
 use crate::trace::Endpoint;
 use crate::verdict::{Breach, RetainedTopics, disagreements, judge, stale_retained};
 use crate::world::fixtures::builtin_system;

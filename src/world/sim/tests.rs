@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::{CableName, Command, NodeName};
 use twinboard_messaging::broker::{self, Limits, Settings};
 use twinboard_messaging::mqtt::packet::{Ack, ConnAck, ProtocolLevel, Publish};
 use twinboard_messaging::mqtt::{Message, Packet, QoS, Reason, Topic};
@@ -13,7 +14,6 @@ use twinboard_messaging::program::limits::MAX_IN_FLIGHT;
 
 use super::client::Client;
 use super::{NodeNumber, Sim, World};
-use crate::system::{CableName, Command, NodeName};
 use crate::trace::{Endpoint, Event};
 use crate::world::Snapshot;
 use crate::world::fixtures::builtin_system;

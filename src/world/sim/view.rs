@@ -1,10 +1,10 @@
 //! Collects the present state of the simulated hosts and cables for a snapshot. `world/view.rs`,
 //! which the live world uses too, turns it into the views that windows and scripts read.
 
+use twinboard_configuration::system::Role;
 use twinboard_messaging::broker::status::TopicTable;
 
 use super::world::{NodeKind, NodeState, World};
-use crate::system::Role;
 use crate::world::snapshot::BrokerCounts;
 use crate::world::view::{self, BrokerInfo, HostInfo, NodeInfo};
 

@@ -6,11 +6,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use twinboard_configuration::system::name::{CableName, NodeName};
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::program;
 
 use super::{ClientNumber, NodeNumber, Sim};
-use crate::system::name::{CableName, NodeName};
 use crate::trace::fact::Fact;
 use crate::trace::{BridgeFacts, CableEnds, Endpoint, Entry, Event, ObservedPacket, PacketOutcome};
 use crate::verdict::ledger::Ledger;

@@ -4,8 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::system::name::{CableName, HostName, NodeName};
-use crate::system::{Node, NodeIndex, Role, System, Target};
+use twinboard_configuration::system::name::{CableName, HostName, NodeName};
+use twinboard_configuration::system::{Node, NodeIndex, Role, System, Target};
+
 use crate::trace::{BridgeFacts, CableEnds, Endpoint};
 
 #[derive(Default)]

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_configuration::system::{CableName, HostName, NodeName};
 use twinboard_messaging::broker::status::{Role, SessionStatus};
 use twinboard_messaging::broker::{Broker, Input, Output, StoredState};
 use twinboard_messaging::mqtt::packet::Publish;
@@ -18,7 +19,6 @@ use super::client::Client;
 use super::latency::LatencyModel;
 use super::world::ready;
 use super::{ClientNumber, ConnectionEnd, NodeNumber, Sim, SimEvent, World};
-use crate::system::{CableName, HostName, NodeName};
 use crate::trace::Endpoint;
 use crate::world::commands::stop_everything;
 

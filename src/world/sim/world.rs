@@ -14,6 +14,10 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::system::Command;
+use twinboard_configuration::system::name::{CableName, NodeName};
+use twinboard_configuration::system::{self, NodeIndex, Program, Role, System, Target};
 use twinboard_messaging::program::ProgramState;
 
 use super::client::Client;
@@ -21,10 +25,6 @@ use super::latency::LatencyModel;
 use super::watch::Recorded;
 use super::wiring::Wiring;
 use super::{ClientNumber, NodeNumber, Sim, SimEvent};
-use crate::conf::Engine;
-use crate::system::Command;
-use crate::system::name::{CableName, NodeName};
-use crate::system::{self, NodeIndex, Program, Role, System, Target};
 use crate::trace::{BridgeFacts, Endpoint, Entry, Event};
 use crate::verdict::Verdict;
 use crate::verdict::ledger::Ledger;

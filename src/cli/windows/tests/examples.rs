@@ -189,7 +189,7 @@ fn a_note_about_lost_states_does_not_hide_the_edit() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_click_that_a_full_disk_has_lost_is_named() {
-    use crate::system::{Command, DiskFault, HostName};
+    use twinboard_configuration::system::{Command, DiskFault, HostName};
 
     let mut user = play(&[start(BUILT_IN)]);
     let lab = user.lab();
@@ -229,6 +229,9 @@ fn the_first_attempt_to_quit_is_refused_if_the_draft_cannot_be_written() {
         window.events.push(egui::ViewportEvent::Close);
         app.frames(2);
         app.expect(&["your changes cannot be written"]);
-        assert_eq!(app.take_commands().contains(&crate::system::Command::Quit), quits);
+        assert_eq!(
+            app.take_commands().contains(&twinboard_configuration::system::Command::Quit),
+            quits
+        );
     }
 }

@@ -53,7 +53,8 @@ fn a_migration_goes_on_after_each_step_that_has_failed() {
     for obstacle in ["data/_unassigned", "data/dual-board/aside", "data/dual-board/unsaved"] {
         let mut user = user_of_release("system");
         fs::write(user.path(obstacle), "").expect("a file");
-        let mut files = crate::files::folder::Folder::builtin(BUILT_IN).expect("built in");
+        let mut files =
+            twinboard_configuration::files::folder::Folder::builtin(BUILT_IN).expect("built in");
         user.data_root().find(&mut files, time::OffsetDateTime::now_utc()).expect_err(obstacle);
         fs::remove_file(user.path(obstacle)).expect("removed");
         expect_both_states(&mut user, "1 2 3", "");

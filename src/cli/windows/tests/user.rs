@@ -13,14 +13,14 @@ use clap::Parser;
 use egui::{Event, Key, Modifiers};
 use tempfile::TempDir;
 use time::UtcOffset;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Action, Command};
 
 use super::model::{BUILT_IN, Design, Rule, Sensor, Step, View};
 use crate::cli::Cli;
 use crate::cli::data::DataRoot;
 use crate::cli::windows::{RunningLab, next_arguments};
-use crate::files::folder::Folder;
 use crate::gui::{Choice, TestApp};
-use crate::system::{Action, Command};
 use crate::world::Snapshot;
 use crate::world::request::Request;
 use crate::world::snapshot::BridgeState;

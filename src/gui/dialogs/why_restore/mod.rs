@@ -7,15 +7,15 @@ mod rows;
 mod table;
 
 use egui::{Key, Label, Ui, vec2};
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::system::System;
 use twinboard_messaging::text::{counted, joined};
 
 use self::table::Table;
-use crate::conf::Engine;
 use crate::gui::context::clock::Clock;
 use crate::gui::style::theme;
 use crate::gui::texts::restore_text;
 use crate::gui::widgets::dialog;
-use crate::system::System;
 use crate::world::Snapshot;
 use crate::world::reading::recovery::Recovery;
 

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_configuration::system::System;
 use twinboard_messaging::program::SensorState;
 use twinboard_messaging::text::{capitalized, counted};
 
 use crate::gui::texts::{names, restore_text};
-use crate::system::System;
 use crate::world::reading::recovery::{KeptAs, Recovery, RestoredTile, Source};
 
 #[derive(Debug)]

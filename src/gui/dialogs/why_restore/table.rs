@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use egui::{Color32, Label, Rect, Stroke, Ui, Vec2, vec2};
+use twinboard_configuration::system::System;
 use twinboard_messaging::program::sensor::list;
 use twinboard_messaging::text::{capitalized, counted, joined};
 
@@ -15,7 +16,6 @@ use crate::gui::widgets::job::{self, Job};
 use crate::gui::widgets::{controls, dialog};
 use crate::run::restore_causes::{Restart, Support};
 use crate::run::restore_losses::{self, Conclusion, Replacement, UnrestoredState, Variant};
-use crate::system::System;
 use crate::trace::Entry;
 use crate::world::Snapshot;
 

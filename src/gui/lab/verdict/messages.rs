@@ -1,9 +1,9 @@
 //! The header's verdict about messages, when no promise is broken and no display is wrong.
 
+use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_messaging::text::{capitalized, counted};
 
 use super::{Evidence, Verdict};
-use crate::conf::scenario::BreachKind;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 use crate::verdict::Counts;

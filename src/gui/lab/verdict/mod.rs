@@ -9,12 +9,15 @@ mod messages;
 
 use std::collections::BTreeSet;
 
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_configuration::system::CableName;
+use twinboard_configuration::system::NodeName;
+use twinboard_configuration::system::Target;
 use twinboard_messaging::program::SensorState;
 use twinboard_messaging::text::{counted, shortened, visible};
 
 use self::messages::unfinished;
 use super::lost_state;
-use crate::conf::scenario::BreachKind;
 use crate::gui::context::view::ViewContext;
 use crate::gui::parts::remote;
 use crate::gui::parts::standby::Replication;
@@ -22,9 +25,6 @@ use crate::gui::style::text;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 use crate::run::story::Subject;
-use crate::system::CableName;
-use crate::system::NodeName;
-use crate::system::Target;
 use crate::verdict::Breach;
 use crate::verdict::account::{Account, Doubt, Outcome, Reason, Wait};
 use crate::verdict::{Cause, Counts};

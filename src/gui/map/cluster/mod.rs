@@ -5,6 +5,7 @@ pub(super) mod network;
 
 use egui::{Rect, Ui, Vec2, vec2};
 use lucide_icons::Icon;
+use twinboard_configuration::system::{Action, Command, NodeName};
 
 use crate::gui::context::outbox::Outbox;
 use crate::gui::parts::cluster;
@@ -12,7 +13,6 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::{NARROW, space};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::system::{Action, Command, NodeName};
 use crate::world::Snapshot;
 use crate::world::snapshot::HostView;
 

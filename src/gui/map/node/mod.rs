@@ -6,6 +6,7 @@ mod paint;
 use std::time::Duration;
 
 use lucide_icons::Icon;
+use twinboard_configuration::system::{Action, CableName, NodeName};
 use twinboard_messaging::mqtt::Filter;
 use twinboard_messaging::program::fence::{is_fence, is_internal};
 use twinboard_messaging::program::state::{DOUBLED, MISSING, Shown};
@@ -21,7 +22,6 @@ use crate::gui::parts::{self, balancer, cluster, http, remote, standby};
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::{clients, names};
 use crate::gui::widgets::controls;
-use crate::system::{Action, CableName, NodeName};
 use crate::verdict::account::{Account, Outcome};
 use crate::world::Snapshot;
 use crate::world::reading::pending::Pending;

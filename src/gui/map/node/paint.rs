@@ -7,9 +7,10 @@
 
 use egui::{Rect, Sense, pos2, vec2};
 use lucide_icons::Icon;
+use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::system::{Action, Command};
 
 use super::{CardAction, Holdings, NodeCard, ShownSensor};
-use crate::conf::scenario::PrivateStep;
 use crate::gui::boards::sensor::SensorFace;
 use crate::gui::context::outbox::AppRequest;
 use crate::gui::context::truth::Accuracy;
@@ -21,7 +22,6 @@ use crate::gui::style::text::{how_many, times};
 use crate::gui::style::tokens::space;
 use crate::gui::texts::event_text::{self, Level};
 use crate::gui::widgets::button::Button;
-use crate::system::{Action, Command};
 use crate::world::request::LiveRequest;
 use crate::world::request::Request;
 

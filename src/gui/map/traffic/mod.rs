@@ -18,6 +18,7 @@ use egui::{Stroke, Ui};
 use lucide_icons::Icon;
 
 pub(crate) use self::replay::can_replay;
+use twinboard_configuration::system::{Action, CableName, NodeName, System};
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::packet::Packet;
 use twinboard_messaging::mqtt::{PacketKind, Topic};
@@ -37,7 +38,6 @@ use crate::gui::style::theme::packet_colour;
 use crate::gui::widgets::button::Button;
 use crate::run::story::Tone;
 use crate::run::story::payload_text;
-use crate::system::{Action, CableName, NodeName, System};
 use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::journey::HopState;
 use crate::world::Snapshot;

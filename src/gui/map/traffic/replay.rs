@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use egui::Ui;
 use lucide_icons::Icon;
+use twinboard_configuration::system::{Action, CableName, NodeName};
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::{Packet, PacketKind};
 use twinboard_messaging::program;
@@ -22,7 +23,6 @@ use crate::gui::texts::names;
 use crate::gui::texts::restore_text;
 use crate::gui::widgets::button::Button;
 use crate::run::story::{Tone, payload_text};
-use crate::system::{Action, CableName, NodeName};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::world::Snapshot;
 use crate::world::reading::lost_states::{REORDERED_ENTRIES, REORDERED_TIME};

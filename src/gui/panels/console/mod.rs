@@ -9,19 +9,19 @@ mod tests;
 use egui::text::{CCursor, CCursorRange};
 use egui::{Align2, Event, Key, Modifiers, Rect, Role, TextEdit, TextStyle, Ui, WidgetInfo};
 use lucide_icons::Icon;
+use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::system::run_control::RunControl;
+use twinboard_configuration::system::{Action, Command, NodeName};
 use twinboard_messaging::program::console::{self, Line, Work};
 use twinboard_messaging::text::{shortened, visible};
 
 use self::rows::Notes;
-use crate::conf::scenario::PrivateStep;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::{controls, dialog};
-use crate::system::run_control::RunControl;
-use crate::system::{Action, Command, NodeName};
 use crate::trace::payload_preview;
 use crate::world::Snapshot;
 

@@ -3,12 +3,12 @@
 
 use egui::Ui;
 use lucide_icons::Icon;
+use twinboard_configuration::system::Role;
 use twinboard_messaging::text::{joined, visible};
 
 use crate::gui::parts::balancer::{self, Behind};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::system::Role;
 use crate::world::Snapshot;
 use crate::world::snapshot::{BalancerView, HostView};
 

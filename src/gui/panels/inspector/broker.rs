@@ -6,13 +6,14 @@
 use std::sync::Arc;
 
 use egui::{Grid, Label, RichText, ScrollArea, Ui};
+use twinboard_configuration::conf::mosquitto::without_passwords;
+use twinboard_configuration::conf::reach::{COLUMNS, Reach};
+use twinboard_configuration::system::Command;
 use twinboard_messaging::broker::transport::Protocol;
 use twinboard_messaging::mqtt::ClientId;
 use twinboard_messaging::program::fence::is_fence;
 use twinboard_messaging::text::counted;
 
-use crate::conf::mosquitto::without_passwords;
-use crate::conf::reach::{COLUMNS, Reach};
 use crate::gui::context::outbox::{AppRequest, Outbox};
 use crate::gui::context::view::ViewContext;
 use crate::gui::parts;
@@ -20,7 +21,6 @@ use crate::gui::texts::event_text::{self, Level};
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{controls, dialog};
-use crate::system::Command;
 use crate::trace::{Entry, Event};
 use crate::world::Snapshot;
 use crate::world::reading::pending::Pending;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use egui::{ComboBox, Label, RichText, Ui, vec2};
 use lucide_icons::Icon;
+use twinboard_configuration::system::{CableName, Command};
 use twinboard_messaging::cable::fault::{CutBefore, Delay, Drop, Hold};
 use twinboard_messaging::cable::{CableCommand, Direction, Fault, PacketSelector};
 use twinboard_messaging::mqtt::BridgeRule;
@@ -22,7 +23,6 @@ use crate::gui::texts::names;
 use crate::gui::texts::part_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::system::{CableName, Command};
 use crate::trace::Endpoint;
 use crate::trace::{Event, PacketEvent, fault_text};
 use crate::verdict::UnfinishedMessage;

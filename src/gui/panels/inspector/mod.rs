@@ -14,6 +14,7 @@ mod standby;
 
 use egui::{Align, Label, Layout, RichText, Ui, vec2};
 use lucide_icons::Icon;
+use twinboard_configuration::system::{Action, BridgeName, CableName, Command, NodeName};
 
 use crate::gui::boards::content::show_body;
 use crate::gui::boards::program_window::{self, ProgramWindow};
@@ -30,7 +31,6 @@ use crate::gui::texts::event_text::Level;
 use crate::gui::texts::part_text::pending_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{IN_BROWSER, controls};
-use crate::system::{Action, BridgeName, CableName, Command, NodeName};
 use crate::world::Snapshot;
 use crate::world::reading::pending::Pending;
 use crate::world::snapshot::{HostView, NodeView, ProgramView, RunState, SessionView};

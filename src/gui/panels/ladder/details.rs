@@ -4,6 +4,7 @@
 use egui::text::LayoutJob;
 use egui::{Id, Label, RichText, ScrollArea, TextFormat, Ui};
 use lucide_icons::Icon;
+use twinboard_configuration::system::System;
 use twinboard_messaging::text::visible;
 
 use super::fields;
@@ -13,7 +14,6 @@ use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
-use crate::system::System;
 use crate::trace::{Entry, Event, fault_text};
 use crate::verdict::journey::{self, Journey};
 use crate::world::reading::handshake::Handshake;

@@ -5,6 +5,7 @@
 use egui::{
     Align2, Color32, FontId, Label, Painter, Pos2, Rangef, Rect, Stroke, Ui, UiBuilder, pos2, vec2,
 };
+use twinboard_configuration::system::System;
 use twinboard_messaging::mqtt::Packet;
 use twinboard_messaging::text::visible;
 
@@ -18,7 +19,6 @@ use crate::gui::style::{text, theme};
 use crate::gui::texts::event_text::{self, EventText, Level};
 use crate::gui::texts::names;
 use crate::gui::widgets::symbol;
-use crate::system::System;
 use crate::trace::{Endpoint, Entry, Event, PacketEvent, fault_text};
 use crate::verdict::ladder::{Row, RowContent};
 use crate::world::Snapshot;

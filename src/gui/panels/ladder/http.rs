@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_configuration::system::System;
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::Packet;
 use twinboard_messaging::text::visible;
@@ -16,7 +17,6 @@ use twinboard_messaging::text::visible;
 use crate::gui::parts::http;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::system::System;
 use crate::trace::{Endpoint, Entry, Event, payload_preview};
 use crate::world::Snapshot;
 use crate::world::history::requests::{Carries, PUBLISH, caller, status_of};

@@ -6,10 +6,10 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_configuration::system::CableName;
 use twinboard_messaging::mqtt::{Packet, PacketId};
 
 use crate::gui::context::view::ViewContext;
-use crate::system::CableName;
 use crate::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
 use crate::verdict::journey::{Journey, JourneyKey};
 use crate::world::reading::handshake::Reader;

@@ -38,6 +38,8 @@ use self::filter::RowFilter;
 use self::message::MessagePackets;
 use self::rows::RowList;
 pub(crate) use self::wording::payload;
+use twinboard_configuration::system::CableName;
+
 use self::wording::row_text;
 use crate::gui::context::view::ViewContext;
 use crate::gui::parts::http::Listener;
@@ -46,7 +48,6 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::{NARROW, Palette, Sizes, space};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::system::CableName;
 use crate::trace::{Endpoint, Entry, Event};
 use crate::world::Snapshot;
 use crate::world::reading::handshake::{Handshake, Reader};

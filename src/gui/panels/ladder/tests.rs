@@ -9,6 +9,7 @@ use bytes::{Bytes, BytesMut};
 use egui::{Key, Vec2, vec2};
 use egui_kittest::Harness;
 use egui_kittest::kittest::{NodeT, Queryable};
+use twinboard_configuration::system::{CableName, HostName, NodeName};
 use twinboard_messaging::broker;
 use twinboard_messaging::cable::{CableCommand, Direction};
 use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel, Publish};
@@ -17,7 +18,6 @@ use twinboard_messaging::mqtt::{ClientId, Packet, PacketId, Properties, QoS, Top
 use super::details::heading;
 use super::*;
 use crate::gui::fixtures::{self, SimLab};
-use crate::system::{CableName, HostName, NodeName};
 use crate::trace::{CableEnds, ObservedPacket, PacketOutcome, TraceBuilder};
 
 use Direction::{In, Out};

@@ -6,12 +6,12 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::system::{Action, HostName, NodeName};
 use twinboard_messaging::broker;
 use twinboard_messaging::cable::{Fault, FaultKind};
 
 use super::lanes::{Span, SpanKind};
 use crate::gui::parts;
-use crate::system::{Action, HostName, NodeName};
 use crate::trace::fault_text;
 use crate::trace::{CableFaults, Event};
 use crate::world::Snapshot;
@@ -183,10 +183,10 @@ pub(super) fn conditions(
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::system::{CableName, Command};
     use twinboard_messaging::cable::CableCommand;
 
     use super::*;
-    use crate::system::{CableName, Command};
     use crate::world::fixtures::SimLab;
 
     #[test]

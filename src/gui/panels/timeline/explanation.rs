@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use egui::{Label, RichText, ScrollArea, Ui};
 use lucide_icons::Icon;
+use twinboard_configuration::system::run_control::RunControl;
+use twinboard_configuration::system::{Action, Command};
 use twinboard_messaging::cable::{CableCommand, FaultKind};
 use twinboard_messaging::program::SensorState;
 use twinboard_messaging::text::brief;
@@ -20,8 +22,6 @@ use crate::gui::texts::scene_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 use crate::run::story::{Focus, Scene, tell_part};
-use crate::system::run_control::RunControl;
-use crate::system::{Action, Command};
 use crate::trace::Event;
 use crate::world::Snapshot;
 use crate::world::history::{Change, ChangeKind, Problem};

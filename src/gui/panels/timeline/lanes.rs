@@ -8,6 +8,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use twinboard_configuration::system::{Action, BridgeName};
 use twinboard_messaging::program::sensor::Liveness;
 use twinboard_messaging::program::{SensorName, SensorState};
 use twinboard_messaging::text::counted;
@@ -19,7 +20,6 @@ use crate::gui::parts::{self, http::Listener};
 use crate::gui::style::text;
 use crate::gui::texts::names;
 use crate::run::story::Subject;
-use crate::system::{Action, BridgeName};
 use crate::trace::Event;
 use crate::world::Snapshot;
 use crate::world::history::{Change, ChangeKind, Problem};

@@ -16,6 +16,8 @@ use egui::{
     Align2, CursorIcon, Rangef, Rect, Response, Role, ScrollArea, Sense, Stroke, Ui, WidgetInfo,
     pos2, vec2,
 };
+use twinboard_configuration::system::Command;
+use twinboard_configuration::system::run_control::RunControl;
 
 use self::draw::{Axis, Canvas};
 use self::explanation::{Choice, Explanation};
@@ -28,8 +30,6 @@ use crate::gui::style::{text, theme};
 use crate::gui::widgets::button;
 use crate::gui::widgets::controls;
 use crate::run::story::Subject;
-use crate::system::Command;
-use crate::system::run_control::RunControl;
 use crate::world::Snapshot;
 use crate::world::history::{Change, ChangeKind};
 

@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::system::{HostName, NodeName};
+
 use super::condition::conditions;
 use super::lanes::{Span, SpanKind};
 use crate::gui::parts::{cluster, http};
 use crate::gui::texts::event_text::Level;
-use crate::system::{HostName, NodeName};
 use crate::world::Snapshot;
 
 /// Requests with one status that follow each other within this time are one span.

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use egui::text::LayoutJob;
 use egui::{Color32, FontId, Galley, Painter, Rect, Shape, Stroke, TextFormat, Ui, pos2, vec2};
 use serde_json::Value;
+use twinboard_configuration::system::BridgeName;
 use twinboard_messaging::broker::topics::TopicState;
 use twinboard_messaging::text::shortened;
 
@@ -18,7 +19,6 @@ use crate::gui::context::view::ViewContext;
 use crate::gui::panels::ladder;
 use crate::gui::style::theme;
 use crate::gui::texts::names;
-use crate::system::BridgeName;
 use crate::trace::Endpoint;
 use crate::world::Snapshot;
 use crate::world::reading::pending::{self, Pending};

@@ -25,6 +25,9 @@ use egui::{
     Frame, Label, Margin, Panel, Rect, RichText, Role, ScrollArea, Sense, Stroke, StrokeKind, Ui,
     WidgetInfo, pos2, vec2,
 };
+use twinboard_configuration::files::edit::NewTile;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Command, HostName};
 use twinboard_messaging::broker::topics::{MAX_PAYLOAD, MAX_TOPICS, TopicTable};
 use twinboard_messaging::mqtt::{Message, QoS, Topic};
 use twinboard_messaging::text::{counted, visible};
@@ -33,8 +36,6 @@ use self::cell::Cell;
 use self::payload::Payload;
 use self::tree::{Choice, Place, Row, Tree};
 use super::ladder;
-use crate::files::edit::NewTile;
-use crate::files::folder::Folder;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::context::view::ViewContext;
 use crate::gui::map;
@@ -43,7 +44,6 @@ use crate::gui::style::{text, theme};
 use crate::gui::texts::names;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::{controls, symbol};
-use crate::system::{Command, HostName};
 use crate::trace::{Endpoint, PacketEvent};
 use crate::world::Snapshot;
 use crate::world::reading::pending::{self, BusySession};

@@ -4,10 +4,11 @@
 //! In `dual-board`, a click on a sensor publishes a retained message: `card1_monitor` on
 //! `sensors/card1` at `board1`, and `card2_monitor` on `sensors/all` at `board2`.
 
+use twinboard_configuration::system::{Action, NodeName};
+
 use super::*;
 use crate::gui::app::test_app::TestApp;
 use crate::gui::fixtures::{SimLab, context};
-use crate::system::{Action, NodeName};
 
 const BRIDGE: &str = "bridge_to_broker1";
 

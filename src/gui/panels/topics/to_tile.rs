@@ -4,15 +4,15 @@
 //! itself. Bridges may add prefixes, so the tile gets the topic that the message has at its board.
 
 use egui::Ui;
+use twinboard_configuration::files::edit::NewTile;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{HostName, NodeName};
 use twinboard_messaging::mqtt::Topic;
 
 use super::tree::Place;
-use crate::files::edit::NewTile;
-use crate::files::folder::Folder;
 use crate::gui::context::view::ViewContext;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::system::{HostName, NodeName};
 use crate::trace::Endpoint;
 
 /// The width of the menu, in points.

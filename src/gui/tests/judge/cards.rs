@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_configuration::system::{Command, HostName, NodeName, Role};
 use twinboard_messaging::mqtt::ClientId;
 use twinboard_messaging::program::{Origin, SensorName};
 
@@ -13,7 +14,6 @@ use super::claims::{Falsehood, ensure};
 use crate::gui::context::view::ViewContext;
 use crate::gui::map::Selection;
 use crate::gui::map::statements::{Statement, statements};
-use crate::system::{Command, HostName, NodeName, Role};
 use crate::world::sim::World;
 use crate::world::snapshot::CableState;
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::broker::status::SessionStatus;
 use twinboard_messaging::cable::CableState;
@@ -12,7 +13,6 @@ use twinboard_messaging::program::console;
 
 use super::clients::WATCHER;
 use super::truth::{Item, Truth};
-use crate::conf::scenario::BreachKind;
 use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
 use crate::gui::texts::event_text::Level;

@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_configuration::system::HostName;
 use twinboard_messaging::mqtt::packet::Publish;
 use twinboard_messaging::mqtt::{ClientId, Packet, PacketId, QoS, Topic};
 
 use super::truth::Item;
-use crate::system::HostName;
 
 /// The client id of a watcher is this, and the name of the board whose cable it uses.
 pub(super) const WATCHER: &str = "watcher_";

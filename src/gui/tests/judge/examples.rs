@@ -7,12 +7,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_configuration::system::Command;
+
 use super::schedule::{Action, Lab, Step};
 use super::{Run, claims, play_steps, print_trace};
-use crate::conf::scenario::BreachKind;
 use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
-use crate::system::Command;
 use crate::verdict::Cause;
 use crate::verdict::account::Outcome;
 use crate::verdict::journey::{HopState, Loss, Origin, Refusal};

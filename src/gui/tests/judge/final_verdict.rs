@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use twinboard_configuration::system::{Command, HostName, NodeName};
 use twinboard_messaging::broker::acl::Action;
 use twinboard_messaging::mqtt::{QoS, Topic};
 use twinboard_messaging::program::fence::is_internal;
@@ -13,7 +14,6 @@ use super::clients::{Standing, is_watcher};
 use super::promises::{SessionName, Subscriber, allows, brokers_at, reach};
 use super::recovery::LOOK_EVERY;
 use super::truth::{Item, Publication, Truth};
-use crate::system::{Command, HostName, NodeName};
 use crate::trace::Endpoint;
 use crate::verdict::ledger::{Delivery, DeliveryStatus, Message, MessageKey, SessionKey};
 use crate::verdict::{Diagnosis, counted_deliveries};

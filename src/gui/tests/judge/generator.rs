@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::system::Role;
 use twinboard_messaging::random::Random;
 
 use super::schedule::{Action, Lab, Schedule, Step};
-use crate::system::Role;
 
 const STEPS: usize = 30;
 /// The packets that a fault may select. PUBLISH is listed three times, so that it is chosen most often.
@@ -337,7 +337,9 @@ fn the_schedules_have_every_kind_of_step_and_fault() {
         text.extend((0..100).map(|seed| schedule(&lab, seed).to_string()));
     }
     // The pauses take the place of `wait` and `wait_until`.
-    let steps = crate::conf::scenario::STEP_ACTIONS.iter().filter(|key| !key.starts_with("wait"));
+    let steps = twinboard_configuration::conf::scenario::STEP_ACTIONS
+        .iter()
+        .filter(|key| !key.starts_with("wait"));
     for key in steps {
         assert!(text.contains(&format!("    {key} = ")), "the step {key}");
     }

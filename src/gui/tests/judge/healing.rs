@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::BridgeName;
 use twinboard_messaging::broker::status::BridgeState;
 use twinboard_messaging::mqtt::ClientId;
 
@@ -10,7 +11,6 @@ use super::examples::{causes, play, view_after};
 use super::schedule::{Lab, Step};
 use super::{Run, finish, play_steps};
 use crate::gui::context::view::ViewContext;
-use crate::system::BridgeName;
 
 #[test]
 fn the_cluster_heals_whatever_a_node_has_missed() {

@@ -7,10 +7,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use twinboard_configuration::system::{HostName, NodeName, Program, Role, System, Target};
 use twinboard_messaging::broker::acl::Action;
 use twinboard_messaging::mqtt::{ClientId, Direction, Filter, QoS, Topic};
-
-use crate::system::{HostName, NodeName, Program, Role, System, Target};
 
 /// A session, by the name of its broker and its client id.
 pub(super) type SessionName = (HostName, ClientId);

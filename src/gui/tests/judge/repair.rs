@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use twinboard_configuration::system::{Action, BridgeName, Command, System};
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::random::Random;
 
 use super::Run;
-use crate::system::{Action, BridgeName, Command, System};
 use crate::world::Snapshot;
 use crate::world::snapshot::RunState;
 

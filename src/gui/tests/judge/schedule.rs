@@ -9,12 +9,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::files::folder::{CheckedScenario, Folder};
+use twinboard_configuration::system::command::to_command;
+use twinboard_configuration::system::{Command, System};
 use twinboard_messaging::program::Link;
 
 use super::claims::Falsehood;
-use crate::files::folder::{CheckedScenario, Folder};
-use crate::system::command::to_command;
-use crate::system::{Command, System};
 use crate::world::sim::World;
 
 const CLOSE_LAB: &str = "close the lab and start it";

@@ -12,6 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::system::{Action, Command, HostName, System};
 use twinboard_messaging::broker::BridgeSettings;
 use twinboard_messaging::broker::durable::{Stage, StoredState};
 use twinboard_messaging::broker::status::SessionStatus;
@@ -21,8 +23,6 @@ use twinboard_messaging::mqtt::{ClientId, Message, Packet, PacketId, Topic};
 
 use super::clients::{Clients, is_watcher};
 use super::promises::{SessionName, broker_name};
-use crate::conf::scenario::PrivateStep;
-use crate::system::{Action, Command, HostName, System};
 use crate::verdict::Cause;
 use crate::world::sim::World;
 use crate::world::sim::witness::{Handed, Sighting};

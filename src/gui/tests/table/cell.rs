@@ -1,8 +1,8 @@
 //! One experiment of the [table](super): its files, its steps, and the cause that a textbook gives.
 
-use crate::files::folder::Folder;
-use crate::system::Command;
-use crate::system::command::to_command;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::Command;
+use twinboard_configuration::system::command::to_command;
 
 /// How many messages each experiment publishes.
 pub(super) const MESSAGES: u64 = 3;

@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use twinboard_configuration::system::{NodeName, System};
 use twinboard_messaging::mqtt::{Packet, Topic};
 use twinboard_messaging::program::fence::is_internal;
 
 use self::cell::{Cell, Example};
 use self::screen::Received;
 use super::SimLab;
-use crate::system::{NodeName, System};
 use crate::testing::sample;
 use crate::world::sim::witness::{Handed, Sighting};
 

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use time::UtcOffset;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Command, NodeName, System};
 
 use super::cell::Failure::{BreakAt, Cut, FullQueue, RestartWithoutDisk, StoppedSubscriber};
 use super::cell::{Cell, Example, Failure, MESSAGES, Source};
 use super::screen::{self, Received};
-use crate::files::folder::Folder;
-use crate::system::{Command, NodeName, System};
 use crate::verdict::account::{Reason, Wait};
 use crate::world::live::data::Data;
 use crate::world::live::{self, Options};

@@ -4,6 +4,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use twinboard_configuration::system::NodeName;
+
 use super::cell::{Cell, Example, Failure, Source};
 use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
@@ -12,7 +14,6 @@ use crate::gui::texts::event_text::Level;
 use crate::report::export;
 use crate::run::slices::finish;
 use crate::run::story::{Fate, Subject, Tone};
-use crate::system::NodeName;
 use crate::world::Snapshot;
 use crate::world::reading::truth::{Tile, tiles};
 

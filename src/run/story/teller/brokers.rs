@@ -2,6 +2,7 @@
 //! queued, dropped or not forwarded; a subscription gets nothing; a connection ends. What has
 //! happened to a message comes from its [journey](crate::verdict::journey).
 
+use twinboard_configuration::system::HostName;
 use twinboard_messaging::broker::Event as BrokerEvent;
 use twinboard_messaging::broker::reasons::Ending;
 use twinboard_messaging::cable::Direction;
@@ -9,7 +10,6 @@ use twinboard_messaging::mqtt::Filter;
 
 use super::Teller;
 use crate::run::story::scene::{Caption, Detail, Place, Tone};
-use crate::system::HostName;
 use crate::trace::{Endpoint, Entry, Event, names};
 use crate::verdict::journey::{Hop, HopState, Journey, Loss, Receiver, text};
 

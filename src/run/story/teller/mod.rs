@@ -13,6 +13,9 @@ use std::time::Duration;
 mod brokers;
 mod packets;
 
+use twinboard_configuration::conf::scenario::{Step, StepAction};
+use twinboard_configuration::system::command::to_command;
+use twinboard_configuration::system::{Command, NodeName, System};
 use twinboard_messaging::broker::Event as BrokerEvent;
 use twinboard_messaging::broker::event::Cause;
 use twinboard_messaging::cable::CableCommand;
@@ -21,9 +24,6 @@ use twinboard_messaging::program::fence::is_internal;
 use twinboard_messaging::program::{Event as ProgramEvent, Setup};
 
 use super::scene::{Burst, Caption, Scene, SceneMessage, Stop, Tone, payload_text};
-use crate::conf::scenario::{Step, StepAction};
-use crate::system::command::to_command;
-use crate::system::{Command, NodeName, System};
 use crate::trace::{CableFaults, Entry, Event, names};
 use crate::verdict::journey::{Journey, JourneyKey};
 use crate::world::Snapshot;

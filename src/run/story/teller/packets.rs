@@ -4,13 +4,13 @@
 //! PUBLISH, CONNACK and DISCONNECT get scenes. Another packet gets one only if a fault has hit it,
 //! or if it is an acknowledgement on the cable that the story is about.
 
+use twinboard_configuration::conf::scenario::{Step, StepAction};
 use twinboard_messaging::cable::{Direction, PacketOutcome};
 use twinboard_messaging::mqtt::packet::Publish;
 use twinboard_messaging::mqtt::{Packet, PacketKind, QoS};
 use twinboard_messaging::program::count::CountMessage;
 
 use super::{HANDSHAKE, Teller};
-use crate::conf::scenario::{Step, StepAction};
 use crate::run::story::scene::{Caption, Detail, Place, Stop, Tone};
 use crate::trace::{Endpoint, Entry, PacketEvent, names};
 use crate::verdict::journey::{HopState, text};

@@ -10,6 +10,7 @@ mod targets;
 
 use std::time::Duration;
 
+use twinboard_configuration::system::{Action, HostName, NodeName};
 use twinboard_messaging::mqtt::{Message, QoS, Topic};
 
 use self::lamp::{Habit, LIBRARIES, Lamp, Library, Model};
@@ -17,7 +18,6 @@ use self::network::Network;
 use super::player::Look;
 use super::results::TestRuling;
 use super::{Grade, Next, Plan, Results, Step, Subject, Tester, Trial, Who};
-use crate::system::{Action, HostName, NodeName};
 use crate::trace::Event;
 use crate::trace::fact::Fact;
 use crate::world::lab_view::CommandView;

@@ -25,6 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(super) use self::items::SharedItems;
+use twinboard_configuration::system::{self, HostName, NodeName};
 use twinboard_messaging::broker::Event as BrokerEvent;
 use twinboard_messaging::broker::acl::Action;
 use twinboard_messaging::broker::event::DropReason;
@@ -39,7 +40,6 @@ use self::search::{Finding, Search};
 use self::subscribers::Subscribers;
 use super::message::RECENT;
 use super::{Ledger, MessageKey, SessionKey, Transit, is_brokers_own};
-use crate::system::{self, HostName, NodeName};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::account::{Account, Exception, Outcome};

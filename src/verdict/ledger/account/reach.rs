@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use twinboard_configuration::system::CableName;
 use twinboard_messaging::broker::acl::Action;
 use twinboard_messaging::mqtt::{Direction, Topic};
 
 use super::subscribers::Login;
-use crate::system::CableName;
 use crate::trace::{BridgeFacts, Endpoint};
 use crate::verdict::account::{SubscriberId, Via};
 use crate::verdict::ledger::{Ledger, SessionKey};

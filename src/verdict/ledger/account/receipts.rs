@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use twinboard_configuration::system::{Action, NodeName};
 use twinboard_messaging::mqtt::packet::Publish;
 use twinboard_messaging::mqtt::{Packet, PacketId, QoS};
 
-use crate::system::{Action, NodeName};
 use crate::trace::{Entry, Event, PacketEvent};
 use crate::verdict::account::{Reason, SubscriberId};
 use crate::verdict::journey::JourneyKey;

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::{CableName, NodeName};
 use twinboard_messaging::mqtt::{Filter, Topic, TopicIndex, TopicSet};
 
 use super::receipts::Inbox;
-use crate::system::{CableName, NodeName};
 use crate::verdict::account::{SubscriberAccount, SubscriberId, SubscriberName};
 use crate::verdict::journey::JourneyKey;
 use crate::verdict::tracker::{SessionKey, TrackedConnection};

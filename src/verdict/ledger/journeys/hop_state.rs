@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::name::CableName;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::QoS;
 
 use super::packet;
-use crate::system::name::CableName;
 use crate::trace::Endpoint;
 use crate::verdict::LOST_AFTER;
 use crate::verdict::journey::{HopState, Loss};

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(super) use self::hop_state::HopStates;
+use twinboard_configuration::system::name::{CableName, HostName};
 use twinboard_messaging::mqtt::{ClientId, Topic};
 use twinboard_messaging::program::fence::is_internal;
 
@@ -17,7 +18,6 @@ use super::account::SharedItems;
 use super::journey_log::{JourneyLog, JourneyRecord};
 use super::message::RECENT;
 use super::{Ledger, Message, MessageKey, SessionKey};
-use crate::system::name::{CableName, HostName};
 use crate::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
 use crate::verdict::account::Receipts;
 use crate::verdict::journey::{JourneyKey, Origin};

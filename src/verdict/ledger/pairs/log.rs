@@ -7,9 +7,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use twinboard_configuration::system::HostName;
 use twinboard_messaging::text::{counted, joined};
 
-use crate::system::HostName;
 use crate::trace::Endpoint;
 use crate::verdict::ledger::Message;
 use crate::verdict::ledger::anomalies::CappedList;

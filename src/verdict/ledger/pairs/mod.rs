@@ -12,13 +12,13 @@ pub(super) mod log;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_configuration::system::{Action, HostName, NodeName};
 use twinboard_messaging::broker::Event as BrokerEvent;
 use twinboard_messaging::broker::inventory::{Inventory, PayloadDigest};
 use twinboard_messaging::mqtt::QoS;
 
 use self::log::Pair;
 use super::{Delivery, DeliveryProgress, Ledger, Message, MessageKey, SessionKey};
-use crate::system::{Action, HostName, NodeName};
 use crate::trace::{Connection, Endpoint, Entry};
 use crate::verdict::journey::Loss;
 use crate::verdict::tracker::TrackedConnection;

@@ -6,8 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_configuration::system::{Action, HostName, NodeName};
+
 use super::opening::Opening;
-use crate::system::{Action, HostName, NodeName};
 use crate::trace::{Endpoint, Event};
 use crate::verdict::ledger::SessionKey;
 

@@ -12,6 +12,7 @@ mod unfinished;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use twinboard_configuration::system::HostName;
 use twinboard_messaging::broker::inventory::{Inventory, PayloadDigest, SessionInventory};
 use twinboard_messaging::mqtt::QoS;
 use twinboard_messaging::mqtt::packet::SubscribeOptions;
@@ -20,7 +21,6 @@ use self::log::Wipe;
 use self::opening::{Opening, queued_messages};
 use super::session::{DeliveryKey, Subscription};
 use super::{Delivery, DeliveryProgress, Ledger, Message, SessionKey};
-use crate::system::HostName;
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::Cause;
 use crate::verdict::journey::{HopState, Loss};

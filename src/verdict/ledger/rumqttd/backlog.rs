@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_configuration::conf::rumqttd::{SEGMENT_BYTES, SEGMENTS};
 use twinboard_messaging::mqtt::Filter;
 
-use crate::conf::rumqttd::{SEGMENT_BYTES, SEGMENTS};
 use crate::trace::Endpoint;
 use crate::verdict::tracker::SessionKey;
 

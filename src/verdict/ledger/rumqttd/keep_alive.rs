@@ -6,9 +6,8 @@
 
 use std::time::Duration;
 
+use twinboard_configuration::conf::rumqttd::MAX_INFLIGHT;
 use twinboard_messaging::mqtt::QoS;
-
-use crate::conf::rumqttd::MAX_INFLIGHT;
 
 /// The time by which rumqttd's clock and the trace may differ.
 const TOLERANCE: Duration = Duration::from_secs(1);

@@ -12,6 +12,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use twinboard_configuration::conf::rumqttd::{self, MAX_INFLIGHT, Refusal, size_in_log};
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::packet::{Connect, Subscribe};
 use twinboard_messaging::mqtt::{Filter, Packet, QoS, Topic};
@@ -22,7 +23,6 @@ use super::outgoing::PublishPacket;
 use super::{
     DeliveryProgress, Ledger, Message, MessageKey, Session, SessionKey, WrongDeliveryKind,
 };
-use crate::conf::rumqttd::{self, MAX_INFLIGHT, Refusal, size_in_log};
 use crate::trace::{Endpoint, Event, PacketEvent};
 use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
 use crate::verdict::protocol::ProtocolRule;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use twinboard_configuration::system::name::HostName;
 use twinboard_messaging::mqtt::packet::{Publish, Subscribe};
 use twinboard_messaging::mqtt::{Filter, Message, Packet, QoS, Topic};
 
-use crate::system::name::HostName;
 use crate::verdict::BreachKind;
 use crate::verdict::account::Outcome;
 use crate::verdict::causes::{Cause, RumqttdLimit};

@@ -4,9 +4,9 @@
 use std::path::{Path, PathBuf};
 
 use time::OffsetDateTime;
+use twinboard_configuration::conf::paths::{name, parent};
 
 use super::{Data, DataError, move_folder, subfolders};
-use crate::conf::paths::{name, parent};
 
 const COPIES: &str = "unsaved-states";
 

@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use twinboard_configuration::system::System;
+use twinboard_configuration::system::sensor_keys::SensorKeys;
 
 use super::{Data, json};
 use crate::compat;
-use crate::system::System;
-use crate::system::sensor_keys::SensorKeys;
 use crate::world::stored_data::StartNote;
 
 const FILE: &str = "last-use.json";

@@ -29,11 +29,10 @@ use std::time::SystemTime;
 use thiserror::Error;
 use time::OffsetDateTime;
 use time::macros::format_description;
+use twinboard_configuration::files::folder::{DRAFT, draft_time};
+use twinboard_configuration::system::name::HostName;
 use twinboard_messaging::os::fsync;
 use twinboard_messaging::text::visible;
-
-use crate::files::folder::{DRAFT, draft_time};
-use crate::system::name::HostName;
 
 /// A folder could not be used.
 #[derive(Debug, Error)]

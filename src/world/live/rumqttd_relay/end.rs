@@ -3,6 +3,9 @@
 
 use std::net::SocketAddr;
 
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::conf::rumqttd::MAX_RETAINED;
+use twinboard_configuration::system::Broker;
 use twinboard_messaging::broker::{BridgeSettings, Limits};
 use twinboard_messaging::mqtt::packet::{
     Connect, FilterAck, Packet, ProtocolLevel, Publish, Subscribe,
@@ -10,10 +13,6 @@ use twinboard_messaging::mqtt::packet::{
 use twinboard_messaging::mqtt::{ClientId, Direction, Filter, Message, PacketId, QoS, Reason};
 use twinboard_messaging::net::{QueryClient, RetainedQuery};
 use twinboard_messaging::program::driver::{describe_io, describe_refusal};
-
-use crate::conf::Engine;
-use crate::conf::rumqttd::MAX_RETAINED;
-use crate::system::Broker;
 
 /// What a relay knows of one of its two brokers.
 #[derive(Debug)]

@@ -21,6 +21,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
+use twinboard_configuration::system::{Broker, HostName};
 use twinboard_messaging::broker::status::{BridgeState, BridgeStatus, Status};
 use twinboard_messaging::broker::{BridgeCommand, BridgeNumber, BridgeSettings, Input};
 use twinboard_messaging::mqtt::Direction;
@@ -30,7 +31,6 @@ use self::task::Task;
 use super::WorldContext;
 use super::cables::DialledCable;
 use super::reports::WorldReport;
-use crate::system::{Broker, HostName};
 use crate::trace::fact::{Fact, RelayGap};
 
 /// How long the start of a broker waits for the session of a relay.

@@ -7,9 +7,8 @@
 //! follows SUBACK. Only a burst that has filled rumqttd's window for unacknowledged messages can
 //! have been cut short.
 
+use twinboard_configuration::conf::rumqttd::MAX_INFLIGHT;
 use twinboard_messaging::mqtt::Packet;
-
-use crate::conf::rumqttd::MAX_INFLIGHT;
 
 /// What is known of the retained messages that a relay must bring from a rumqttd, on one
 /// connection.

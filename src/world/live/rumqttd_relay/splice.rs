@@ -14,11 +14,11 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use twinboard_configuration::conf::rumqttd::{Refusal, check_message};
 use twinboard_messaging::broker::BridgeSettings;
 use twinboard_messaging::mqtt::packet::{Packet, Publish};
 use twinboard_messaging::mqtt::{Direction, PacketId, QoS, Topic};
 
-use crate::conf::rumqttd::{Refusal, check_message};
 use crate::engine::rumqttd::AckOrder;
 
 /// The unfinished messages that one of the two brokers has sent. An `AckOrder` keeps the relay's
@@ -206,11 +206,11 @@ impl<'a> Splice<'a> {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_configuration::conf::mosquitto::Config;
     use twinboard_messaging::mqtt::Direction::{In, Out};
     use twinboard_messaging::mqtt::Message;
 
     use super::*;
-    use crate::conf::mosquitto::Config;
 
     fn bridge() -> BridgeSettings {
         let conf = Config::parse(

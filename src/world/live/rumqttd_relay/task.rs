@@ -305,11 +305,11 @@ mod tests {
     use bytes::BytesMut;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
+    use twinboard_configuration::conf::mosquitto::Config;
     use twinboard_messaging::mqtt::codec::{MAX_PACKET_SIZE, Reader};
     use twinboard_messaging::mqtt::packet::ProtocolLevel;
 
     use super::*;
-    use crate::conf::mosquitto::Config;
 
     /// A broker that refuses the second filter of its first SUBSCRIBE. It reports the filters of
     /// each SUBSCRIBE.

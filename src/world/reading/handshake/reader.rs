@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use twinboard_configuration::system::{Action, CableName, NodeName, System, Target};
 use twinboard_messaging::cable::fault::is_of_message;
 use twinboard_messaging::cable::{Direction, PacketOutcome};
 use twinboard_messaging::mqtt::packet::{Ack, Publish};
 use twinboard_messaging::mqtt::{Packet, PacketKind};
 
 use super::{Handshake, HandshakeKey, Passage, ReceiverHistory, Stop, Transfer, goes_forward};
-use crate::system::{Action, CableName, NodeName, System, Target};
 use crate::trace::{Entry, Event, PacketEvent};
 use crate::world::Snapshot;
 

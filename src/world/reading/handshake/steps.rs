@@ -3,12 +3,12 @@
 //! MQTT leaves a choice with QoS 2 [MQTT 3.1.1, figure 4.3], and no packet shows what a receiver
 //! remembers. So this follows from its engine. What the subscribers got is counted in `outcome.rs`.
 
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::system::{NodeName, Role};
 use twinboard_messaging::broker::settings::differences::Difference;
 use twinboard_messaging::mqtt::{PacketId, PacketKind, QoS};
 
 use super::{Handshake, Passage, ReceiverHistory, Transfer, goes_forward};
-use crate::conf::Engine;
-use crate::system::{NodeName, Role};
 use crate::trace::Endpoint;
 use crate::world::Snapshot;
 

@@ -14,10 +14,10 @@ use std::time::Duration;
 
 use self::packets::Arrivals;
 pub(crate) use self::starts::{Starts, is_start, is_started_by, last_start};
+use twinboard_configuration::system::{NodeName, System};
 use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::program::{Origin, SensorName, SensorState};
 
-use crate::system::{NodeName, System};
 use crate::trace::{Endpoint, Entry};
 use crate::world::Snapshot;
 

@@ -5,9 +5,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::system::{Action, HostName};
 use twinboard_messaging::program::Origin;
 
-use crate::system::{Action, HostName};
 use crate::trace::{Entry, Event, MAX_NOTABLE};
 use crate::world::Snapshot;
 

@@ -6,12 +6,12 @@
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use twinboard_configuration::system::name::CableName;
 use twinboard_messaging::cable::state::Decision;
 use twinboard_messaging::cable::{Cable, CableCommand, CableState, Direction, QueueOutput};
 use twinboard_messaging::mqtt::PacketKind;
 
 use super::ConnectionEnd;
-use crate::system::name::CableName;
 use crate::trace::{Event, ObservedPacket, PacketOutcome};
 use crate::world::sim::{NodeNumber, Sim, SimEvent};
 

@@ -13,13 +13,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use twinboard_configuration::system::name::CableName;
 use twinboard_messaging::broker::{ConnId, Input};
 use twinboard_messaging::cable::{Cable, CableState, ConnectionTracker, Direction, PacketQueue};
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::mqtt::{Packet, codec};
 
 use super::{ClientNumber, NodeNumber, Sim, SimEvent};
-use crate::system::name::CableName;
 use crate::world::sim::raw_clients::RawClientNumber;
 use crate::world::view::HeldPackets;
 

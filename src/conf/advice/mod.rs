@@ -1,8 +1,0 @@
-//! What the linter, the Lab and the saved files must agree on when they advise a line of a config file.
-
-pub(crate) mod allow;
-pub(crate) mod bugs;
-pub(crate) mod correction;
-pub(crate) mod inflight;
-pub(crate) mod new_rule;
-pub(crate) mod version_2_0;

@@ -1,0 +1,99 @@
+//! The known bugs of mosquitto, with their versions and their fixes. `check` reports them, and the
+//! files for real machines get the fixes.
+
+use std::fmt;
+use std::ops::RangeInclusive;
+
+use twinboard_messaging::broker::BridgeSettings;
+
+use super::inflight::NO_LIMIT;
+use crate::conf::site::Image;
+
+pub(crate) struct Bug<C = ()> {
+    /// The patch numbers of the releases 2.0.x that have it; none if all versions have it.
+    patches: Option<RangeInclusive<u8>>,
+    /// The rest of a sentence that begins with those releases.
+    effect: &'static str,
+    pub cure: C,
+}
+
+/// The line that avoids a bug.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Cure {
+    pub option: &'static str,
+    pub value: &'static str,
+    /// Where it belongs, in words.
+    pub place: &'static str,
+}
+
+/// The acknowledgement of the bridge's own state message widens its window by one. This cure is for a
+/// remote broker that cannot get [`NO_LIMIT`].
+pub(crate) const WIDE_WINDOW: Bug<Cure> = Bug {
+    patches: None,
+    effect: "loses every 21st message of QoS 2 after a cut",
+    cure: Cure { option: "notifications_local_only", value: "true", place: "in the bridge" },
+};
+
+/// The sending broker has it. Debian 12 installs this release.
+pub(crate) const STALLED_BRIDGE: Bug<Cure> = Bug {
+    patches: Some(11..=11),
+    effect: "loses most messages of QoS 2 that were queued for a bridge",
+    cure: NO_LIMIT,
+};
+
+/// A bridge with `cleansession true` has it, whatever its `local_cleansession` is.
+pub(crate) const UNSAVED_BRIDGE: Bug<Cure> = Bug {
+    patches: Some(0..=14),
+    effect: "do not save the messages that are queued for a bridge",
+    cure: Cure { option: "cleansession", value: "false", place: "in the bridge" },
+};
+
+/// A broker with `per_listener_settings true` has it.
+pub(crate) const NO_OFFLINE_QUEUES: Bug = Bug {
+    patches: Some(12..=22),
+    effect: "queue no messages for a client or a bridge that is offline",
+    cure: (),
+};
+
+pub(crate) const KEPT_MOUNT_POINT: Bug = Bug {
+    patches: Some(0..=11),
+    effect: "do not remove the `mount_point` from the topics of the messages that they deliver",
+    cure: (),
+};
+
+impl<C> Bug<C> {
+    pub(crate) fn is_in(&self, image: Image) -> bool {
+        self.patches
+            .as_ref()
+            .is_none_or(|patches| matches!(image, Image::V2_0(patch) if patches.contains(&patch)))
+    }
+}
+
+impl Bug<Cure> {
+    /// The cure for a config file, below a comment with its reason.
+    pub(crate) fn lines(&self) -> [String; 2] {
+        [format!("# Without this, {self}."), self.cure.to_string()]
+    }
+}
+
+/// Whether a bridge has [`WIDE_WINDOW`] when it sends with QoS 2.
+pub(crate) fn has_wide_window(bridge: &BridgeSettings) -> bool {
+    bridge.notifications && !bridge.notifications_local_only
+}
+
+impl<C> fmt::Display for Bug<C> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let effect = self.effect;
+        match self.patches.clone().map(RangeInclusive::into_inner) {
+            None => write!(f, "mosquitto {effect}"),
+            Some((first, last)) if first == last => write!(f, "mosquitto 2.0.{first} {effect}"),
+            Some((first, last)) => write!(f, "mosquitto 2.0.{first} to 2.0.{last} {effect}"),
+        }
+    }
+}
+
+impl fmt::Display for Cure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.option, self.value)
+    }
+}

@@ -1,0 +1,214 @@
+//! Records the plugins that a config file loads, and guesses from their file names what they do.
+//!
+//! Twinboard's broker cannot load plugins, but two kinds matter. A persistence plugin counts as
+//! `persistence true`. Any plugin that is not known to be harmless may check logins, so a broker
+//! that runs without it must not be reachable from the network.
+
+use std::path::{Path, PathBuf};
+
+use super::Config;
+use super::line::Line;
+use super::reader::ConfReader;
+use crate::conf::advice::correction::Correction;
+use crate::conf::error::Mistake;
+
+const SQLITE: &str = "mosquitto_persist_sqlite";
+/// Mosquitto's own plugins that refuse no client and no message. [mosquitto 2.1.2, `plugins/`]
+const HARMLESS: [&str; 9] = [
+    SQLITE,
+    "mosquitto_sparkplug_aware",
+    "mosquitto_add_properties",
+    "mosquitto_client_lifetime_stats",
+    "mosquitto_connection_state",
+    "mosquitto_force_retain",
+    "mosquitto_message_timestamp",
+    "mosquitto_payload_size_stats",
+    "mosquitto_plugin_event_stats",
+];
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Plugin {
+    pub line: usize,
+    /// The name of its file, without the ending.
+    pub name: String,
+    /// The folder of `plugin_opt_db_file`.
+    db_folder: Option<PathBuf>,
+}
+
+impl Plugin {
+    /// Whether it is known not to decide who can connect, or who can use a topic.
+    fn is_harmless(&self) -> bool {
+        HARMLESS.contains(&self.name.as_str())
+    }
+
+    /// Whether it is made to save the broker's state. Mosquitto names such plugins
+    /// `mosquitto_persist_…`.
+    pub(crate) fn is_for_persistence(&self) -> bool {
+        self.name.contains("persist")
+    }
+}
+
+impl Config {
+    /// The line of a plugin that is made to save the broker's state, even if it is not active.
+    pub(crate) fn persistence_plugin_line(&self) -> Option<usize> {
+        Some(self.origins.settings.plugins.iter().find(|plugin| plugin.is_for_persistence())?.line)
+    }
+
+    /// The plugin that saves the broker's state. The SQLite plugin stays inactive until it has a
+    /// place for its file.
+    pub(crate) fn persistence_plugin(&self) -> Option<&Plugin> {
+        let plugins = &self.origins.settings.plugins;
+        plugins.iter().filter(|plugin| plugin.is_for_persistence()).find(|plugin| {
+            plugin.name != SQLITE
+                || plugin.db_folder.is_some()
+                || self.persistence_location.is_some()
+        })
+    }
+
+    /// Treats an active persistence plugin as `persistence true`. The `autosave_…` options are
+    /// reset, because the plugin has its own intervals.
+    pub(crate) fn count_plugin_as_persistence(&mut self) {
+        let Some(folder) = self.persistence_plugin().map(|plugin| plugin.db_folder.clone()) else {
+            return;
+        };
+        self.settings.persistence = true;
+        self.settings.autosave = twinboard_messaging::broker::settings::Autosave::default();
+        self.persistence_location = self.persistence_location.take().or(folder);
+    }
+
+    /// Whether a plugin may decide who can connect.
+    pub(crate) fn has_security_plugin(&self) -> bool {
+        self.origins.settings.plugins.iter().any(|plugin| !plugin.is_harmless())
+    }
+
+    /// Why Twinboard's broker must not be reachable from the network with this file; none if it may
+    /// be.
+    #[doc(hidden)]
+    pub fn unenforced_security(&self) -> Option<String> {
+        let plugin = self.origins.settings.plugins.iter().find(|plugin| !plugin.is_harmless())?;
+        let (file, line) = self.at(plugin.line);
+        Some(format!(
+            "{file}:{line}: Twinboard cannot load the plugin `{}`, which may decide who can \
+             connect",
+            plugin.name
+        ))
+    }
+
+    /// Moves all listeners to the loopback if a plugin's checks
+    /// [are not enforced](Self::unenforced_security). Returns a message for the user if a listener
+    /// was moved.
+    #[doc(hidden)]
+    pub fn fail_closed(&mut self) -> Option<String> {
+        let why = self.unenforced_security()?;
+        let mut is_moved = false;
+        for listener in &mut self.listeners {
+            if listener
+                .bind_address
+                .as_deref()
+                .is_some_and(twinboard_messaging::broker::is_loopback)
+            {
+                continue;
+            }
+            let is_ipv6 = listener.bind_address.as_ref().is_some_and(|host| host.contains(':'));
+            listener.bind_address = Some(if is_ipv6 { "::1" } else { "127.0.0.1" }.to_owned());
+            is_moved = true;
+        }
+        if !is_moved {
+            return None;
+        }
+        Some(format!("{why}, so the broker listens only on the loopback"))
+    }
+}
+
+/// Notes a line that loads a plugin, or that gives it an option.
+pub(super) fn read(reader: &mut ConfReader<'_>, line: &Line<'_>, loads_plugin: bool) {
+    let plugins = &mut reader.config.origins.settings.plugins;
+    if loads_plugin {
+        let file = line.value.trim_ascii().rsplit(['/', '\\', ' ']).next().unwrap_or_default();
+        let name = file.split('.').next().unwrap_or_default().to_owned();
+        plugins.push(Plugin { line: line.number, name, db_folder: None });
+    } else if line.option.ends_with("_opt_db_file")
+        && let Some(last) = plugins.last_mut()
+    {
+        last.db_folder = Path::new(line.value.trim_ascii()).parent().map(Path::to_owned);
+    }
+}
+
+/// Adds a note for a persistence plugin that stops mosquitto, or that saves nothing.
+pub(super) fn finish(reader: &mut ConfReader<'_>) {
+    let conf = &reader.config;
+    let Some(first) = conf.persistence_plugin_line() else {
+        return;
+    };
+    let persistence_line =
+        if conf.settings.persistence { conf.lines.options.get("persistence") } else { None };
+    let (line, note) = match (conf.persistence_plugin(), persistence_line) {
+        (Some(plugin), Some(line)) => {
+            let what = format!(
+                "`persistence true` cannot be used with the persistence plugin in {}",
+                conf.place(plugin.line, *line)
+            );
+            let line = *line;
+            let correction =
+                Correction::remove(line).followed_by(": the plugin saves the broker's data");
+            (line, Mistake::refused(what, reader.config.advise(line, correction)))
+        }
+        (Some(_), None) => return,
+        (None, _) => {
+            let what = "this plugin is not active, because no line names a place for its file";
+            (first, Mistake::misleading(what, "add `plugin_opt_db_file FILE` below this line"))
+        }
+    };
+    reader.config.notes.push(reader.mistake(&reader.line(line), note));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::conf::MistakeKind;
+
+    fn read(text: &str) -> Config {
+        Config::read("a.conf", text, "host").0
+    }
+
+    #[test]
+    fn a_plugin_that_may_check_logins_moves_all_listeners_to_the_loopback() {
+        let listeners = "allow_anonymous true\nlistener 1\nlistener 2 10.0.0.1\nlistener 3 ::\nlistener 4 localhost";
+        for (plugins, is_closed) in [
+            ("", false),
+            ("plugin /usr/lib/mosquitto_persist_sqlite.so", false),
+            ("plugin_load s C:\\m\\mosquitto_sparkplug_aware.dll", false),
+            ("plugin /usr/lib/mosquitto_dynamic_security.so", true),
+            ("auth_plugin ./go-auth.so", true),
+            ("global_plugin /mosquitto_persist_sqlite/auth.so", true),
+            ("plugin mosquitto_persist_sqlite.so\nplugin_load a persistent_logins.so", true),
+        ] {
+            let mut conf = read(&format!("{listeners}\n{plugins}"));
+            assert_eq!(conf.fail_closed().is_some(), is_closed, "{plugins}");
+            let open = conf.reach().iter().filter(|port| port.from_network).count();
+            assert_eq!(open, if is_closed { 0 } else { 3 }, "{plugins}");
+        }
+    }
+
+    #[test]
+    fn a_persistence_plugin_needs_a_place_and_excludes_the_option() {
+        for (more, saves, note) in [
+            ("persistence_location /tmp", true, None),
+            ("plugin_opt_db_file /tmp/a.db", true, None),
+            ("", false, Some((1, MistakeKind::Misleading))),
+            ("persistence true\npersistence_location /tmp", true, Some((2, MistakeKind::Refused))),
+        ] {
+            let mut conf = read(&format!("plugin mosquitto_persist_sqlite.so\n{more}"));
+            conf.count_plugin_as_persistence();
+            assert_eq!(conf.settings.persistence, saves, "{more}");
+            // The plugin's file is missing here, and Twinboard's broker ignores it.
+            conf.notes.retain(|note| {
+                note.kind != MistakeKind::Unsupported
+                    && !crate::compat::markers::is_about_unreadable(&note.message)
+            });
+            let notes: Vec<_> =
+                conf.notes.iter().filter_map(|note| Some((note.line?, note.kind))).collect();
+            assert_eq!(notes, Vec::from_iter(note), "{more}");
+        }
+    }
+}

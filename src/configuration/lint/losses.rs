@@ -1,0 +1,472 @@
+//! The table of losses: what each failure of each broker and bridge loses, and what prevents that.
+//!
+//! A [`Row`] is one failure: a broker is restarted or killed, its container is replaced, or a
+//! bridge is cut. `experiment` simulates the failure, and runs again with each proposed change to
+//! verify it. `report/losses.rs` prints the table.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::program::state::group_digits;
+use twinboard_messaging::text::counted;
+
+use super::fix::preview::Previews;
+use super::fix::{Advised, Change, Fix, USUAL_QUEUE, proposals, side_effects};
+use super::system::{Link, Node, System};
+use super::{Proof, guesses};
+use crate::conf::mosquitto::Config;
+use crate::conf::scenario::StepTarget;
+use crate::conf::site::{Effect, Image, Location, Store, StoreFault};
+use crate::experiment::{Cause, Ending, Failure, Outcome, Retained, Way, of_bridge, of_broker};
+
+/// The outcomes for a whole system: its brokers, then its bridges. Brokers that cannot be simulated
+/// are left out, and so are their bridges. Of a broker whose main config file is unseen, only the
+/// bridges count.
+pub struct Losses<'a> {
+    pub system: &'a System,
+    previews: Previews<'a>,
+    pub rows: Vec<Row>,
+}
+
+#[derive(Debug, Clone)]
+pub struct Row {
+    pub failure: Failure,
+    /// The broker that fails, or whose config file has the bridge.
+    pub broker: String,
+    /// For a bridge whose rules have different outcomes: the rules of this row, such as `out 2`.
+    pub rules: Option<String>,
+    /// None for a bridge that forwards nothing.
+    pub outcome: Option<Outcome>,
+    subject: Subject,
+}
+
+/// What fails in a row, by its index in the system.
+#[derive(Debug, Clone)]
+enum Subject {
+    Broker { node: usize, ending: Ending },
+    Bridge { link: usize, ways: Vec<Way> },
+}
+
+impl Row {
+    /// The rows for the ways in which a broker can end.
+    fn of_broker(system: &System, node: usize) -> impl Iterator<Item = Self> {
+        let Node { name, conf, .. } = &system.nodes[node];
+        let mut failures = vec![
+            (Failure::Restart(name.clone()), Ending::Stop),
+            (Failure::Kill(StepTarget::Broker(name.clone())), Ending::Kill),
+        ];
+        if conf.site().is_some_and(|site| site.store == Store::InContainer) {
+            failures.push((Failure::NewContainer(name.clone()), Ending::StoreRemoved));
+        }
+        failures.into_iter().map(move |(failure, ending)| Self {
+            failure,
+            broker: name.clone(),
+            rules: None,
+            outcome: Some(of_broker(&conf.settings, ending)),
+            subject: Subject::Broker { node, ending },
+        })
+    }
+
+    /// The rows for a cut of a bridge: one for each outcome that its rules have.
+    fn of_bridge(system: &System, link: &Link<'_>) -> impl Iterator<Item = Self> {
+        let mut by_outcome: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for way in system.ways(link) {
+            by_outcome.entry(Some(way.outcome)).or_default().push(way);
+        }
+        if by_outcome.is_empty() {
+            by_outcome.insert(None, Vec::new());
+        }
+        let rules_differ = by_outcome.len() > 1;
+        by_outcome.into_iter().rev().map(move |(outcome, ways)| {
+            let rules = ways.iter().map(|way| format!("{} {}", way.direction, way.qos.level()));
+            Self {
+                failure: Failure::Cut(link.settings.name.clone()),
+                broker: system.nodes[link.local_node].name.clone(),
+                rules: if rules_differ { Some(rules.collect::<Vec<_>>().join(", ")) } else { None },
+                outcome,
+                subject: Subject::Bridge { link: link.number, ways },
+            }
+        })
+    }
+
+    /// Whether the failure loses only what the broker has not saved yet. How often to save is the
+    /// owner's choice.
+    pub(crate) fn is_trade_off(&self) -> bool {
+        self.outcome.is_some_and(|outcome| outcome.cause == Some(Cause::NotSavedYet))
+    }
+
+    /// The check that reports the same loss with `--losses`.
+    pub fn check_id(&self) -> Option<&'static str> {
+        Some(match self.outcome?.cause? {
+            Cause::NoPersistence | Cause::NotSavedYet | Cause::EmptyStore => "memory-only",
+            Cause::Qos0 | Cause::ServiceQos0 => "default-qos",
+            Cause::CleanSession => "no-session",
+            Cause::Dropped(_) => "burst",
+        })
+    }
+}
+
+/// What prevents the loss of a row.
+#[derive(Debug)]
+pub struct Advice {
+    pub cause: String,
+    /// What to do, if anything helps.
+    pub remedy: Option<String>,
+}
+
+impl fmt::Display for Advice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.cause)?;
+        if let Some(remedy) = &self.remedy {
+            write!(f, "; fix: {remedy}")?;
+        }
+        Ok(())
+    }
+}
+
+impl<'a> Losses<'a> {
+    pub fn of(system: &'a System) -> Self {
+        let previews = Previews::new(system);
+        let mut rows = Vec::new();
+        let is_simulated =
+            |node: usize| system.nodes[node].conf.origins.deployment.other_broker.is_none();
+        for (index, node) in system.nodes.iter().enumerate() {
+            if is_simulated(index) && !node.conf.has_unseen_main_file() {
+                rows.extend(Row::of_broker(system, index));
+            }
+        }
+        for link in previews.links.iter().filter(|link| is_simulated(link.local_node)) {
+            rows.extend(Row::of_bridge(system, link));
+        }
+        Self { system, previews, rows }
+    }
+
+    /// The rows in which something is lost that need not be. A kill that loses the same as a
+    /// restart is left out.
+    pub fn faults(&self) -> impl Iterator<Item = &Row> {
+        let rows = self.rows.iter().enumerate().filter(|(at, row)| {
+            let repeats = matches!(row.subject, Subject::Broker { ending: Ending::Kill, .. })
+                && self.rows[at - 1].outcome == row.outcome;
+            !repeats && !row.is_trade_off() && row.outcome.is_none_or(|outcome| outcome.is_loss())
+        });
+        rows.map(|(_, row)| row)
+    }
+
+    /// The number of [`Self::faults`], without the bridges that forward nothing.
+    pub fn count(&self) -> usize {
+        self.faults().filter(|row| row.outcome.is_some()).count()
+    }
+
+    /// The brokers that keep a queue in this row, each with the limit of that queue in words. The
+    /// bridges of Twinboard's broker refuse messages instead of losing them.
+    pub fn queue_limits(&self, row: &Row) -> Vec<(String, String)> {
+        let of_node = |node: &Node| Some((node.name.clone(), queue_limit(&node.conf)?));
+        match &row.subject {
+            Subject::Broker { node, .. }
+                if row.outcome.is_some_and(|outcome| outcome.lost == 0) =>
+            {
+                Vec::from_iter(of_node(&self.system.nodes[*node]))
+            }
+            Subject::Broker { .. } => Vec::new(),
+            Subject::Bridge { link, ways } => {
+                let link = &self.previews.links[*link];
+                let limits = ways.iter().filter(|way| way.queues()).filter_map(|way| {
+                    match link.sender(way.direction).map(|node| &self.system.nodes[node]) {
+                        Some(node) if node.conf.settings.limits.like_mosquitto => of_node(node),
+                        None if link.service().is_none() && !link.settings.peer => Some((
+                            link.settings.addresses.first()?.to_string(),
+                            default_queue_limit(),
+                        )),
+                        _ => None,
+                    }
+                });
+                limits.collect()
+            }
+        }
+    }
+
+    /// The rest of the sentence "a crash loses …", if the row is a trade-off.
+    pub fn crash_loss(&self, row: &Row) -> Option<String> {
+        let Subject::Broker { node, .. } = row.subject else { return None };
+        if !row.is_trade_off() {
+            return None;
+        }
+        let conf = &self.system.nodes[node].conf;
+        if conf.site().is_some_and(|site| site.location == Location::NotFound) {
+            return Some("everything while its `persistence_location` is missing".to_owned());
+        }
+        if let Some((file, line)) = conf.persistence_plugin_line().map(|line| conf.at(line)) {
+            return Some(format!("what the plugin in {file}:{line} has not saved yet"));
+        }
+        let amount = match conf.settings.autosave.interval {
+            0 => {
+                return Some(
+                    "everything since its start, because its `autosave_interval` is 0".to_owned(),
+                );
+            }
+            changes if conf.settings.autosave.on_changes => counted(changes, "change"),
+            seconds @ 120.. if seconds % 60 == 0 => counted(seconds / 60, "minute"),
+            seconds => counted(seconds, "second"),
+        };
+        Some(format!("up to its last {amount} (`autosave_interval`)"))
+    }
+
+    /// What to do about the losses of a row: one piece of advice for each cause. It contradicts
+    /// nothing that is already `advised`. `prove` checks a verified fix once more, in the changed
+    /// files.
+    pub fn advice(
+        &self,
+        row: &Row,
+        advised: &Advised,
+        prove: impl Fn(&Fix) -> Proof,
+    ) -> Vec<Advice> {
+        let mut advice = Vec::new();
+        if let Some(cause) = row.outcome.and_then(|outcome| outcome.cause) {
+            advice.push(self.advice_for_cause(row, cause, advised, prove));
+        }
+        if let Some(stale) = self.advice_for_stale_message(row) {
+            advice.push(stale);
+        }
+        if let Some(guess) = self.guess(row) {
+            for advice in &mut advice {
+                advice.cause += &format!(", if {guess}");
+            }
+        }
+        if let Some(doubt) = self.doubt(row) {
+            for advice in &mut advice {
+                advice.cause += &format!(", unless {doubt}");
+            }
+        }
+        advice
+    }
+
+    fn advice_for_cause(
+        &self,
+        row: &Row,
+        cause: Cause,
+        advised: &Advised,
+        prove: impl Fn(&Fix) -> Proof,
+    ) -> Advice {
+        if let Some(advice) = self.advice_without_fix(row, cause) {
+            return advice;
+        }
+        let Some(fix) = self.verified_fix(row, cause) else {
+            return Advice { cause: cause.to_string(), remedy: None };
+        };
+        let second_cause = if cause == Cause::CleanSession && fix.cures_burst() {
+            ", and with one it would still lose some QoS 2 messages after a cut"
+        } else {
+            ""
+        };
+        let remedy = advised.instead_of(&fix).unwrap_or_else(|| {
+            let proof = prove(&fix);
+            let other_way = if fix.lowers_qos() {
+                "; `--explain burst` has the lines that keep QoS 2"
+            } else {
+                ""
+            };
+            self.previews.examine(fix).words_with("", &proof) + other_way
+        });
+        Advice { cause: format!("{cause}{second_cause}"), remedy: Some(remedy) }
+    }
+
+    /// The advice for a loss that no line of a config file prevents.
+    fn advice_without_fix(&self, row: &Row, cause: Cause) -> Option<Advice> {
+        if let Some(advice) = self.missing_volume(row, cause) {
+            return Some(advice);
+        }
+        let crash = self.crash_loss(row).map(|loss| format!("a crash loses {loss}"));
+        Some(Advice { cause: crash.or_else(|| self.plugin_cause(row, cause))?, remedy: None })
+    }
+
+    /// The changed lines that [`Self::advice`] puts into words.
+    pub fn fix(&self, row: &Row) -> Option<Fix> {
+        let cause = row.outcome?.cause?;
+        if self.advice_without_fix(row, cause).is_some() {
+            None
+        } else {
+            self.verified_fix(row, cause)
+        }
+    }
+
+    /// What the loss of a row assumes about the remote broker, as a clause that follows "if".
+    fn guess(&self, row: &Row) -> Option<String> {
+        let Subject::Bridge { link, ways } = &row.subject else { return None };
+        let link = &self.previews.links[*link];
+        let is_by_limit = matches!(row.outcome?.cause, Some(Cause::Dropped(_)));
+        if link.remote_node.is_none()
+            && row.outcome?.cause == Some(Cause::Dropped(DropReason::InFlight))
+        {
+            return Some("the remote broker is mosquitto with its default limit".to_owned());
+        }
+        let (_, guess) = guesses::guess(self.system, link)?;
+        let unguessed = of_bridge(&link.conf.settings, link.settings, None);
+        let differs =
+            ways.iter().any(|way| unguessed.iter().all(|other| other.outcome != way.outcome));
+        (is_by_limit || differs).then_some(guess)
+    }
+
+    /// What may make a row wrong, as a clause that follows "unless".
+    fn doubt(&self, row: &Row) -> Option<String> {
+        let of = |node: usize, effect| self.system.nodes[node].conf.site()?.script(effect);
+        match row.subject {
+            Subject::Broker { node, .. } => {
+                let depends_on_folder = row.outcome?.cause == Some(Cause::EmptyStore);
+                of(node, if depends_on_folder { Effect::MovesStore } else { Effect::ChangesConfig })
+            }
+            Subject::Bridge { link, .. } => {
+                of(self.previews.links[link].local_node, Effect::ChangesConfig)
+            }
+        }
+    }
+
+    fn advice_for_stale_message(&self, row: &Row) -> Option<Advice> {
+        let Subject::Bridge { link, ways } = &row.subject else { return None };
+        if row.outcome?.retained? != Retained::Stale {
+            return None;
+        }
+        let link = &self.previews.links[*link];
+        let mut rules = ways.iter().flat_map(|way| &way.rules).copied();
+        let both = rules.clone().find(|at| {
+            link.settings.rules[*at].direction() == twinboard_messaging::mqtt::Direction::Both
+        });
+        let (file, number) = link.rule_at(both.or(rules.next()).unwrap_or_default());
+        Some(Advice {
+            cause: "an old retained message overwrites a newer one".to_owned(),
+            remedy: Some(format!("forward each topic in one direction only ({file}:{number})")),
+        })
+    }
+
+    /// The cause of a loss at a broker that has a persistence plugin, whose options are not
+    /// simulated.
+    fn plugin_cause(&self, row: &Row, cause: Cause) -> Option<String> {
+        let Subject::Broker { node, .. } = row.subject else { return None };
+        let conf = &self.system.nodes[node].conf;
+        if cause != Cause::NoPersistence || !conf.settings.limits.like_mosquitto {
+            return None;
+        }
+        let (file, line) = conf.at(conf.persistence_plugin_line()?);
+        Some(format!("the plugin in {file}:{line} has no place for its data"))
+    }
+
+    /// The advice for a container that does not keep its store, if the compose file has to change.
+    fn missing_volume(&self, row: &Row, cause: Cause) -> Option<Advice> {
+        let Subject::Broker { node, .. } = row.subject else { return None };
+        let conf = &self.system.nodes[node].conf;
+        let site = conf.site()?;
+        let container = site.container.as_ref()?;
+        let (file, line) = &container.place;
+        let mut remedy = match (&site.store_fault, &conf.persistence_location) {
+            (Some(StoreFault::NoLocation(_)), _) => None,
+            (Some(fault), _) => {
+                let mut first = String::new();
+                if site.store != Store::Lost {
+                    first += "write `persistence true`, and ";
+                }
+                if let Location::Missing(folder) = site.location {
+                    first += &format!("add `persistence_location {folder}`, and ");
+                }
+
+                Some(first + &fault.advice(Some(container), &conf.lines).words)
+            }
+            (None, _) if cause != Cause::EmptyStore => None,
+            (None, Some(folder))
+                if conf.image() == Some(Image::V1) && !folder.to_string_lossy().ends_with('/') =>
+            {
+                let is_mounted = container.source(&folder.to_string_lossy()).is_some();
+                let mount = format!(", and mount a volume there in {file}:{line}");
+                Some(format!(
+                    "write `persistence_location {}/`{}",
+                    folder.display(),
+                    if is_mounted { "" } else { &mount }
+                ))
+            }
+            (None, Some(folder)) => {
+                Some(format!("mount a volume at `{}` in {file}:{line}", folder.display()))
+            }
+            (None, None) => Some(format!(
+                "add `persistence_location /mosquitto/data/`, and mount a volume there in {file}:{line}"
+            )),
+        }?;
+        if let Some(risk) = side_effects::of_stale_retained(self.system, &self.previews.links, node)
+        {
+            remedy += &format!("; but {risk}");
+        }
+        let cause = match &site.store_fault {
+            Some(fault) => fault.to_string(),
+            None => cause.to_string(),
+        };
+        Some(Advice { cause, remedy: Some(remedy) })
+    }
+
+    /// The best of the changes after which the experiment loses no queued message.
+    fn verified_fix(&self, row: &Row, cause: Cause) -> Option<Fix> {
+        let proposals = match &row.subject {
+            Subject::Broker { node, .. } => proposals::for_broker(self.system, *node, cause),
+            Subject::Bridge { link, ways } => {
+                let links = &self.previews.links;
+                proposals::for_bridge(self.system, links, &links[*link], ways, cause)
+            }
+        };
+        let readable = proposals
+            .iter()
+            .filter(|changes| Change::are_readable(changes, self.system, &self.previews.links));
+        let verified = readable.filter_map(|changes| {
+            let (fix, changed) = Fix::new(self.system, &self.previews.links, changes);
+            let conf = |node| changed.get(&node).unwrap_or(&self.system.nodes[node].conf);
+            self.loses_nothing(row, conf).then_some(fix)
+        });
+        verified.min_by_key(Fix::rank)
+    }
+
+    /// Repeats the experiment with a fix. `conf` returns the changed config of each broker.
+    fn loses_nothing<'c>(&self, row: &Row, conf: impl Fn(usize) -> &'c Config) -> bool {
+        match &row.subject {
+            Subject::Broker { node, .. } => {
+                !of_broker(&conf(*node).settings, Ending::Stop).is_loss()
+            }
+            Subject::Bridge { link, ways: before } => {
+                let link = &self.previews.links[*link];
+                let local = &conf(link.local_node).settings;
+                let remote =
+                    link.remote_node.map(|node| (&conf(node).settings, link.remote_port()));
+                let after =
+                    of_bridge(local, &local.bridges[link.index(&self.previews.links)], remote);
+                before.iter().all(|old| {
+                    let mut same = after.iter().filter(|new| {
+                        new.direction == old.direction && new.rules.contains(&old.rules[0])
+                    });
+                    same.next().is_some_and(|new| new.outcome.lost == 0)
+                })
+            }
+        }
+    }
+}
+
+/// How much a broker queues for one receiver; none if it has no limit.
+fn queue_limit(conf: &Config) -> Option<String> {
+    const QUEUE_OF_VERSION_1: usize = 100;
+    let limits = &conf.settings.limits;
+    let has_old_default =
+        conf.image() == Some(Image::V1) && !conf.lines.options.contains_key("max_queued_messages");
+    let messages = if has_old_default { QUEUE_OF_VERSION_1 } else { limits.max_queued_messages };
+    let all = [(messages, "messages"), (limits.max_queued_bytes, "bytes")];
+    let set = all.into_iter().filter(|(most, _)| *most > 0);
+    let amounts = set
+        .map(|(most, unit)| format!("{} {unit} (`max_queued_{unit}`)", group_digits(most as u64)));
+    let amount = amounts.reduce(|first, second| format!("{first} or {second}"))?;
+    Some(if !limits.like_mosquitto {
+        amount + " for an offline client"
+    } else if conf.has_unseen_main_file()
+        && !conf.lines.options.keys().any(|option| option.starts_with("max_queued_"))
+    {
+        default_queue_limit()
+    } else {
+        amount
+    })
+}
+
+fn default_queue_limit() -> String {
+    format!("{} messages by default (`max_queued_messages`)", group_digits(USUAL_QUEUE as u64))
+}

@@ -1,0 +1,390 @@
+//! The input of the linter: the config files of brokers that belong together, and their programs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use twinboard_messaging::broker::acl::Acl;
+use twinboard_messaging::broker::service::Service;
+use twinboard_messaging::broker::{Address, BridgeSettings, Limits, service};
+use twinboard_messaging::mqtt::{BridgeRule, Direction, Filter, QoS, Topic};
+
+use crate::conf::advice::inflight::{self, Flow, Limit};
+use crate::conf::mosquitto::Config;
+use crate::conf::mosquitto::line_numbers::{BridgeLineNumbers, RuleLine};
+use crate::conf::remote::Reachable;
+use crate::conf::site::Store;
+use crate::conf::{Mistake, remote};
+use crate::experiment::{Way, of_bridge};
+use crate::files::discover::Project;
+
+/// The port that marks a link between the nodes of a cluster, because no config file can have
+/// it. The host of such an address is the name of the other node.
+pub(super) const CLUSTER_PORT: u16 = 0;
+
+/// Brokers that belong together.
+#[derive(Debug, Clone, Default)]
+pub struct System {
+    /// In the order of the scenario or the command line.
+    pub nodes: Vec<Node>,
+    pub mistakes: Vec<Mistake>,
+}
+
+/// A broker.
+#[derive(Debug, Clone)]
+pub struct Node {
+    /// The name of the board or of the file.
+    pub name: String,
+    /// The conf file, as far as it could be read.
+    pub conf: Config,
+    /// The programs that connect to this broker.
+    pub clients: Vec<Client>,
+}
+
+/// A program that connects to a broker.
+#[derive(Debug, Clone)]
+pub struct Client {
+    pub id: String,
+    /// The topics that it publishes to, with the QoS.
+    pub publishes: Vec<(Topic, QoS)>,
+    pub subscribes: Vec<(Filter, QoS)>,
+}
+
+/// A bridge, with its config file and the brokers at its two ends.
+#[derive(Debug, Clone, Copy)]
+pub struct Link<'a> {
+    /// The index among all bridges of the system.
+    pub number: usize,
+    /// The index of the broker that runs the bridge.
+    pub local_node: usize,
+    pub conf: &'a Config,
+    pub settings: &'a BridgeSettings,
+    /// The line numbers of the settings.
+    pub lines: &'a BridgeLineNumbers,
+    /// The index of the broker to which the bridge connects; none if it is not in the system.
+    pub remote_node: Option<usize>,
+}
+
+impl System {
+    /// The names of the user's own programs, which are not executed.
+    #[doc(hidden)]
+    pub fn commands(&self) -> impl Iterator<Item = &str> {
+        self.nodes.iter().flat_map(|node| &node.conf.origins.programs.commands).map(String::as_str)
+    }
+
+    /// Whether the files say what is published. Without programs, all messages come from outside.
+    pub(crate) fn knows_publishers(&self) -> bool {
+        self.nodes.iter().any(|node| !node.clients.is_empty()) && self.commands().next().is_none()
+    }
+
+    #[doc(hidden)]
+    pub fn of_project(project: &Project) -> Self {
+        let nodes = project.brokers.iter().map(|broker| {
+            let mut node =
+                Node { name: broker.name.clone(), conf: broker.conf.clone(), clients: Vec::new() };
+            if broker.is_mosquitto() {
+                node.conf.settings.set_like_mosquitto();
+            }
+            node.conf.settings.persistence &= broker.store() != Store::Lost;
+            if broker.conf.is_before_2_1() {
+                node.conf.set_mosquitto_2_0();
+            }
+            node
+        });
+        let mistakes = project
+            .mistakes
+            .iter()
+            .chain(project.brokers.iter().flat_map(|broker| &broker.mistakes));
+        Self { nodes: nodes.collect(), mistakes: mistakes.cloned().collect() }
+    }
+
+    /// A copy of the system with the links that the nodes of a cluster make by themselves. They are
+    /// placed in the line of `cluster_secret`, and bring all messages, whereas a real node asks
+    /// only for those to which its clients subscribe.
+    pub(super) fn with_cluster_links(&self) -> Self {
+        let mut joined = self.clone();
+        let cluster_of = |node: &Node| {
+            if node.conf.origins.deployment.other_broker.is_some() {
+                return None;
+            }
+            node.conf.settings.cluster.clone()
+        };
+        let nodes: Vec<_> =
+            self.nodes.iter().filter_map(|node| Some((&node.name, cluster_of(node)?))).collect();
+        for node in &mut joined.nodes {
+            let Some(cluster) = cluster_of(node) else { continue };
+            let Config { settings, lines, .. } = &mut node.conf;
+            // A scenario has added its own links, which have no lines.
+            settings.bridges.truncate(lines.bridges.len());
+            let line = lines.options.get("cluster_secret").copied().unwrap_or(1);
+            for (name, other) in nodes
+                .iter()
+                .filter(|(_, other)| other.secret == cluster.secret && other.node != cluster.node)
+            {
+                let address = Address { host: (*name).clone(), port: CLUSTER_PORT };
+                settings.bridges.push(cluster.bridge_to(&other.node, address));
+                let rules = vec![RuleLine { line, has_qos: true }];
+                lines.bridges.push(BridgeLineNumbers {
+                    connection: line,
+                    rules,
+                    ..BridgeLineNumbers::default()
+                });
+            }
+        }
+        joined
+    }
+
+    /// All bridges, in the order of the brokers and their files.
+    pub fn links(&self) -> impl Iterator<Item = Link<'_>> {
+        // Only the brokers on its port can be meant by an address.
+        let mut by_port: BTreeMap<u16, BTreeMap<usize, Reachable<'_>>> = BTreeMap::new();
+        for (at, node) in self.nodes.iter().enumerate() {
+            for port in node.conf.ports() {
+                by_port.entry(port).or_default().insert(at, node.reachable());
+            }
+        }
+        let all = self.nodes.iter().enumerate().flat_map(|(local_node, node)| {
+            let bridges = node.conf.settings.bridges.iter().zip(&node.conf.lines.bridges);
+            bridges.map(move |(settings, lines)| (local_node, node, settings, lines))
+        });
+        all.enumerate().map(move |(number, (local_node, node, settings, lines))| {
+            let mut addresses = settings.addresses.iter();
+            let remote_node =
+                addresses.find_map(|address| self.resolve(address, local_node, &by_port));
+            Link { number, local_node, conf: &node.conf, settings, lines, remote_node }
+        })
+    }
+
+    /// The index of the broker that an address in the config file of `local_node` means. `by_port`
+    /// has the brokers that listen on each port.
+    fn resolve(
+        &self,
+        address: &Address,
+        local_node: usize,
+        by_port: &BTreeMap<u16, BTreeMap<usize, Reachable<'_>>>,
+    ) -> Option<usize> {
+        if address.port == CLUSTER_PORT {
+            return self.nodes.iter().position(|other| other.name == address.host);
+        }
+        let node = &self.nodes[local_node];
+        if let Some(site) = node.conf.site() {
+            let (index, _port) = site.leads.get(address)?.broker()?;
+            return if index < self.nodes.len() { Some(index) } else { None };
+        }
+        let others = by_port
+            .get(&address.port)?
+            .iter()
+            .map(|(index, other)| (*index, *other))
+            .filter(|(index, _)| *index != local_node);
+        let (indexes, brokers): (Vec<_>, Vec<_>) =
+            std::iter::once((local_node, node.reachable())).chain(others).unzip();
+        match remote::named(address, 0, &brokers)[..] {
+            [only] => Some(indexes[only]),
+            // The files are for different machines.
+            _ => None,
+        }
+    }
+
+    /// Simulates a cut of a bridge's connection. The result has a [`Way`] for each direction and
+    /// QoS of its rules.
+    pub(super) fn ways(&self, link: &Link<'_>) -> Vec<Way> {
+        let remote = self.remote_node(link).map(|node| (&node.conf.settings, link.remote_port()));
+        of_bridge(&link.conf.settings, link.settings, remote)
+    }
+
+    pub(super) fn inflight_limit(&self, node: usize) -> Limit {
+        let Config { settings, origins, .. } = &self.nodes[node].conf;
+        Limit::of(settings, origins.deployment.other_broker.is_none() && settings.service.is_none())
+    }
+
+    /// The flows of a bridge whose receivers may drop what mosquitto 2.0.11 sends after a cut, each
+    /// with the line of a rule.
+    pub(super) fn stalling_flows(&self, link: &Link<'_>) -> Vec<(Flow, usize)> {
+        let limited = link.flows().filter(|flow| {
+            flow.receiver.is_none_or(|node| self.inflight_limit(node) != Limit::Lifted)
+        });
+        let with_lines = limited.filter_map(|flow| {
+            let (_, rule) =
+                link.rules_for(flow.direction).find(|(rule, _)| rule.qos() == QoS::ExactlyOnce)?;
+            Some((flow, rule.line))
+        });
+        with_lines.collect()
+    }
+
+    /// Whether a program or a further bridge at this broker reads the state of a bridge. Somebody does
+    /// if the user has asked for notifications.
+    pub(super) fn reads_state(&self, node: Option<usize>, link: &Link<'_>) -> bool {
+        let node = node.map(|node| &self.nodes[node]);
+        let clients = node.iter().flat_map(|node| &node.clients);
+        let subscribed = clients.flat_map(|client| &client.subscribes).map(|(filter, _)| filter);
+        let bridges = node.iter().flat_map(|node| &node.conf.settings.bridges);
+        let rules = bridges.flat_map(|bridge| bridge.rules.subscribing(Direction::Out));
+        link.lines.options.keys().any(|option| option.starts_with("notification"))
+            || inflight::is_state_read(
+                link.settings,
+                subscribed.chain(rules.map(|(_, rule)| rule.local_filter())),
+            )
+    }
+
+    /// The limits of the listener to which a bridge connects.
+    pub(super) fn remote_limits(&self, link: &Link<'_>) -> Option<&Limits> {
+        let settings = &self.remote_node(link)?.conf.settings;
+        Some(settings.limits_by_port.get(&link.remote_port()).unwrap_or(&settings.limits))
+    }
+
+    /// The ACL of the listener to which a bridge connects.
+    pub(super) fn remote_acl(&self, link: &Link<'_>) -> Option<&Acl> {
+        self.remote_node(link)?.conf.settings.access.at(Some(link.remote_port())).acl.as_ref()
+    }
+
+    /// Whether the remote broker of a bridge may be neither mosquitto nor Twinboard's, and so may
+    /// refuse `try_private`.
+    pub(super) fn may_lead_to_other_broker(&self, link: &Link<'_>) -> bool {
+        self.remote_node(link)
+            .is_none_or(|node| node.conf.origins.deployment.other_broker.is_some())
+    }
+
+    /// The broker to which a bridge connects; none if it is not in the system.
+    pub fn remote_node(&self, link: &Link<'_>) -> Option<&Node> {
+        link.remote_node.map(|node| &self.nodes[node])
+    }
+}
+
+impl Client {
+    /// The client's shared subscription for a topic, unless an ordinary subscription matches, too.
+    pub(super) fn group_for(&self, topic: &Topic) -> Option<&Filter> {
+        let matching =
+            self.subscribes.iter().map(|(filter, _)| filter).filter(|filter| filter.matches(topic));
+        matching.min_by_key(|filter| filter.group()).filter(|filter| filter.group().is_some())
+    }
+}
+
+impl Node {
+    fn reachable(&self) -> Reachable<'_> {
+        Reachable { name: &self.name, listeners: &self.conf.listeners }
+    }
+}
+
+impl<'a> Link<'a> {
+    /// The file and the line of a line number of the bridge.
+    pub fn at(&self, line: usize) -> (&'a str, usize) {
+        self.conf.at(line)
+    }
+
+    /// The bridge's index among those of its broker. `links` are all bridges of the system.
+    pub(super) fn index(&self, links: &[Self]) -> usize {
+        self.number - links.partition_point(|other| other.local_node < self.local_node)
+    }
+
+    /// Those of its two brokers that are in the system.
+    pub(super) fn brokers(&self) -> impl Iterator<Item = usize> + use<> {
+        [self.local_node].into_iter().chain(self.remote_node)
+    }
+
+    /// The broker that queues the messages of one direction, if it is in the system.
+    pub(super) fn sender(&self, direction: Direction) -> Option<usize> {
+        if direction == Direction::Out { Some(self.local_node) } else { self.remote_node }
+    }
+
+    /// Its flows of QoS 2, to the broker at each of its addresses.
+    pub(super) fn flows(&self) -> impl Iterator<Item = Flow> + use<'a> {
+        let Self { conf, settings, local_node, remote_node, .. } = *self;
+        let mut remotes = BTreeSet::from([remote_node]);
+        // A number is the port of `address HOST PORT`.
+        let hosts: Vec<_> = settings
+            .addresses
+            .iter()
+            .filter(|address| address.host.parse::<u16>().is_err())
+            .collect();
+        if hosts.len() > 1 {
+            remotes.extend(
+                hosts.iter().map(|address| Some(conf.site()?.leads.get(address)?.broker()?.0)),
+            );
+        }
+        remotes.into_iter().flat_map(move |remote| inflight::flows(settings, local_node, remote))
+    }
+
+    /// The file and the line of a rule.
+    pub(super) fn rule_at(&self, rule: usize) -> (&'a str, usize) {
+        self.at(self.lines.rules[rule].line)
+    }
+
+    /// The port to which the bridge connects, as the config file of the remote broker names it.
+    /// Docker may publish that port under another number.
+    pub(super) fn remote_port(&self) -> u16 {
+        let inside = self
+            .settings
+            .addresses
+            .iter()
+            .find_map(|address| Some(self.conf.site()?.leads.get(address)?.broker()?.1));
+        inside.or(self.settings.addresses.first().map(|address| address.port)).unwrap_or_default()
+    }
+
+    /// The public service, such as AWS IoT Core, to which the bridge connects, and the port there.
+    pub(super) fn service(&self) -> Option<(&'static Service, u16)> {
+        self.settings.addresses.iter().find_map(|address| {
+            let service = service::of_bridge(address, &self.settings.rules)?;
+            let is_meant = self.remote_node.is_none() || service::find(&address.host).is_some();
+            is_meant.then_some((service, address.port))
+        })
+    }
+
+    /// The bridge's client id for the topic filters of a service: the wildcard `+` if the file
+    /// gives no id.
+    pub(super) fn client_id(&self) -> &'a str {
+        let is_given = self.lines.options.contains_key("remote_clientid");
+        if is_given { self.settings.remote_clientid.as_str() } else { "+" }
+    }
+
+    /// Whether [`System::with_cluster_links`] has added this link.
+    pub(super) fn is_of_cluster(&self) -> bool {
+        self.settings.addresses.first().is_some_and(|address| address.port == CLUSTER_PORT)
+    }
+
+    /// Whether the bridge's client id begins with the name of its machine, which no file tells.
+    pub(super) fn id_has_host_name(&self) -> bool {
+        self.conf.site().is_some() && !self.lines.options.contains_key("remote_clientid")
+    }
+
+    /// The bridge's settings for the simulated network, which needs no address and no TLS.
+    pub(super) fn bridge_for_routing(&self) -> BridgeSettings {
+        let addresses = vec![Address { host: String::new(), port: 0 }];
+        let mut bridge = BridgeSettings { addresses, tls: None, ..self.settings.clone() };
+        // A file with mistakes is simulated, too, so the client id may not fit into a topic.
+        // The zeros stand for the number that `routing` may append to the id.
+        bridge.notifications &= bridge.notification_topic.is_some()
+            || Topic::parse(&format!(
+                "$SYS/broker/connection/{} 000000/state",
+                bridge.remote_clientid
+            ))
+            .is_ok();
+        bridge
+    }
+
+    /// The rules with their lines, in the order of the file.
+    pub fn rules(&self) -> impl Iterator<Item = (&'a BridgeRule, RuleLine)> + use<'a> {
+        self.settings.rules.iter().zip(self.lines.rules.iter().copied())
+    }
+
+    /// The rules that forward messages in this direction.
+    pub fn rules_for(
+        &self,
+        direction: Direction,
+    ) -> impl Iterator<Item = (&'a BridgeRule, RuleLine)> + use<'a> {
+        self.rules().filter(move |(rule, _)| rule.goes(direction))
+    }
+
+    /// The rules that subscribe at the broker that sends, with their lines. See
+    /// [`twinboard_messaging::mqtt::BridgeRules`].
+    pub fn subscribing(
+        &self,
+        direction: Direction,
+    ) -> impl Iterator<Item = (&'a BridgeRule, RuleLine)> + use<'a> {
+        let Self { settings, lines, .. } = *self;
+        settings.rules.subscribing(direction).map(move |(at, rule)| (rule, lines.rules[at]))
+    }
+
+    /// Whether the remote broker knows that this is a bridge. It then does not send back what the
+    /// bridge has published, and keeps the retain flag.
+    pub fn is_known_as_bridge(&self) -> bool {
+        self.settings.is_known_as_bridge()
+    }
+}
