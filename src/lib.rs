@@ -61,23 +61,21 @@ pub mod bench;
 #[cfg(feature = "live")]
 pub mod cli;
 mod compat;
-#[cfg(feature = "live")]
-pub mod engine;
 pub mod gui;
-pub mod report;
-pub mod run;
 #[cfg(test)]
 #[path = "../tests/testing/mod.rs"]
 mod testing;
-pub mod trace;
 #[cfg(feature = "live")]
 pub mod tui;
-pub mod verdict;
-pub mod world;
 
 // The released modules of the lower crates. This crate's own code imports them from there.
 #[doc(inline)]
 pub use twinboard_configuration::{conf, lint, system};
+#[cfg(feature = "live")]
+#[doc(inline)]
+pub use twinboard_execution::engine;
+#[doc(inline)]
+pub use twinboard_execution::{report, run, trace, verdict, world};
 #[doc(inline)]
 pub use twinboard_messaging::{balancer, broker, cable, mqtt, program, standby};
 #[doc(hidden)]

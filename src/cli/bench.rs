@@ -12,18 +12,19 @@ use std::sync::atomic::AtomicBool;
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand, ValueEnum};
 use serde::Serialize;
+use twinboard_execution::report;
 use twinboard_messaging::text::visible;
 
 use super::process::output::{self, errln, outln};
 use super::process::signals;
 use super::process::terminal::{self, progress_bar};
+use crate::IS_OPTIMIZED;
 use crate::bench::load::{LOADS, Load};
 use crate::bench::options::Options;
 use crate::bench::results::Report;
 use crate::bench::table::{self, Style, thousands};
 use crate::bench::target::Target;
 use crate::bench::{Bench, Progress};
-use crate::{IS_OPTIMIZED, report};
 
 /// The targets without `--engine`.
 const DEFAULT_TARGETS: [Target; 6] = [

@@ -17,6 +17,7 @@ use twinboard_configuration::conf::environment;
 use twinboard_configuration::conf::mosquitto::log::LogType;
 use twinboard_configuration::conf::mosquitto::{Config, Listener};
 use twinboard_configuration::system::{all_listen_addresses, listen_address};
+use twinboard_execution::world::live::seed;
 use twinboard_messaging::broker::{Access, StoredState};
 use twinboard_messaging::net::{
     self, BrokerHandle, Clock, KnownNodes, Membership, StartOptions, Translator,
@@ -29,7 +30,6 @@ use super::process::admission::log_admission;
 use super::process::log::Log;
 use super::process::output::{self, errln};
 use super::process::signals::{Request, Requests};
-use crate::world::live::seed;
 
 /// How often repeated problems are summarized in the log, and the newest time is saved.
 const HOUSEKEEPING: Duration = Duration::from_secs(10);

@@ -15,15 +15,15 @@ use twinboard_configuration::conf::{EngineOverride, Mistake, builtin};
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::System;
 use twinboard_configuration::system::consent::Code;
+use twinboard_execution::run::lesson;
+use twinboard_execution::world::live::data::Data;
+use twinboard_execution::world::live::{self, Options};
 use twinboard_messaging::text::visible;
 
 use super::process::output::{self, outln};
 use super::process::signals;
 use super::script::live_target::LiveTarget;
 use super::{open, windows};
-use crate::run::lesson;
-use crate::world::live::data::Data;
-use crate::world::live::{self, Options};
 
 /// Take a lesson about MQTT and bridges.
 #[derive(Debug, Args)]

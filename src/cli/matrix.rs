@@ -1,4 +1,4 @@
-//! `twinboard matrix`: compares brokers. It runs each trial of [`crate::run::matrix`] on each
+//! `twinboard matrix`: compares brokers. It runs each trial of [`twinboard_execution::run::matrix`] on each
 //! engine, in real time and several at once, and prints a table.
 
 use std::process::ExitCode;
@@ -15,20 +15,20 @@ use twinboard_configuration::conf::scenario::Step;
 use twinboard_configuration::conf::{Engine, EngineOverride};
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::System;
+use twinboard_execution::engine;
+use twinboard_execution::engine::rumqttd::Purpose;
+use twinboard_execution::report::matrix::{MatrixReport, Outcome, TrialReport};
+use twinboard_execution::report::{self, Report};
+use twinboard_execution::run::matrix::{self, Trial};
+use twinboard_execution::run::player::ScriptTarget;
+use twinboard_execution::world::live::data::Data;
+use twinboard_execution::world::live::{self, Options};
 
 use super::open;
 use super::process::terminal::progress_bar;
 use super::process::{output, signals};
 use super::script::live_target::{LiveTarget, is_stopped};
 use super::script::script_run::ScriptRun;
-use crate::engine;
-use crate::engine::rumqttd::Purpose;
-use crate::report::matrix::{MatrixReport, Outcome, TrialReport};
-use crate::report::{self, Report};
-use crate::run::matrix::{self, Trial};
-use crate::run::player::ScriptTarget;
-use crate::world::live::data::Data;
-use crate::world::live::{self, Options};
 
 /// How long messages may still arrive after the last step.
 const SETTLE_TIME: Duration = Duration::from_secs(2);

@@ -44,11 +44,11 @@ use twinboard_configuration::conf::EngineOverride;
 use twinboard_configuration::conf::nearest::nearest;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::System;
+use twinboard_execution::engine::{die_with_parent, rumqttd};
 use twinboard_messaging::net;
 use twinboard_messaging::text::visible;
 
 use self::process::output::{self, errln};
-use crate::engine::{die_with_parent, rumqttd};
 use crate::gui;
 
 /// A desktop lab for systems with several MQTT brokers.
@@ -354,12 +354,17 @@ fn supervise(lab: i32, command: &[OsString]) -> anyhow::Result<ExitCode> {
     // The supervisor must outlive its program, also if a signal is sent to its group or to all
     // processes of this name.
     let is_stopping = process::signals::stop_flag()?;
-    let status =
-        crate::engine::process_tree::supervise(lab, program, arguments, &is_stopping, || {
+    let status = twinboard_execution::engine::process_tree::supervise(
+        lab,
+        program,
+        arguments,
+        &is_stopping,
+        || {
             output::errln!(
                 "[Twinboard ends its background processes: a program must stay in the foreground]"
             );
-        });
+        },
+    );
     let status = status.with_context(|| format!("{} cannot be started", program.display()))?;
     Ok(u8::try_from(status).map_or(ExitCode::FAILURE, ExitCode::from))
 }

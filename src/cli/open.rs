@@ -22,6 +22,10 @@ use twinboard_configuration::lint;
 use twinboard_configuration::lint::Severity;
 use twinboard_configuration::lint::losses::Losses;
 use twinboard_configuration::system;
+use twinboard_execution::report;
+use twinboard_execution::report::findings;
+use twinboard_execution::world::live::data::{Data, FolderLock};
+use twinboard_execution::world::stored_data::Unassigned;
 use twinboard_messaging::text::visible;
 
 use super::data::owner::Owner;
@@ -30,10 +34,6 @@ use super::data::{DataRoot, drafts};
 use super::process::output::{self, errln};
 use super::{ScenarioArgs, recent};
 use crate::gui;
-use crate::report;
-use crate::report::findings;
-use crate::world::live::data::{Data, FolderLock};
-use crate::world::stored_data::Unassigned;
 
 /// A system that is ready to run in real time.
 pub(crate) struct Opened {

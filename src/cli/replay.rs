@@ -16,6 +16,12 @@ use time::UtcOffset;
 use twinboard_configuration::conf::text_file;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{Command, System};
+use twinboard_execution::report::{Report, StepReport, Supplement};
+use twinboard_execution::run::explore::{Attempt, FalseClaims, repair_and_judge};
+use twinboard_execution::run::player::{ScriptTarget, VirtualTime, WaitFor};
+use twinboard_execution::run::spec::{ManualStep, RunSpec};
+use twinboard_execution::run::timeline::{SimRun, Timeline};
+use twinboard_execution::world::Snapshot;
 
 use super::process::long_run::LongRun;
 use super::process::output::errln;
@@ -25,12 +31,6 @@ use super::script::report_args::ReportArgs;
 use super::script::script_run::{NotDone, ScriptRun, attempt_report};
 use super::script::trace_files::TraceSink;
 use super::windows::SimWindows;
-use crate::report::{Report, StepReport, Supplement};
-use crate::run::explore::{Attempt, FalseClaims, repair_and_judge};
-use crate::run::player::{ScriptTarget, VirtualTime, WaitFor};
-use crate::run::spec::{ManualStep, RunSpec};
-use crate::run::timeline::{SimRun, Timeline};
-use crate::world::Snapshot;
 
 /// How often the program checks whether all manual steps are done.
 const POLL_INTERVAL: Duration = Duration::from_millis(16);
@@ -270,13 +270,15 @@ impl VirtualTime for RecordedRun {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::AtomicBool;
+
     use clap::Parser;
     use twinboard_configuration::conf::scenario::BreachKind;
     use twinboard_configuration::files::folder::Folder;
+    use twinboard_execution::report::VerdictReport;
+    use twinboard_execution::run::explore::{Failure, attempt_unless, schedule};
 
     use super::*;
-    use crate::report::VerdictReport;
-    use crate::run::explore::{Failure, attempt, schedule};
 
     #[derive(Parser)]
     struct CommandLine {
@@ -290,7 +292,8 @@ mod tests {
         let spec = RunSpec::new(Folder::builtin(scenario).expect("a built-in scenario"), seed);
         let system = Arc::new(spec.to_system().expect("a valid scenario"));
         let steps = schedule(&system, seed);
-        let explored = attempt(&system, seed, steps.clone());
+        let explored = attempt_unless(&AtomicBool::new(false), &system, seed, steps.clone());
+        let explored = explored.expect("nothing ends it early");
         let spec = spec.with_steps(steps);
         let spec = RunSpec::read(&spec.to_compact_string().expect("a string")).expect("the same");
         let CommandLine { report_args } = CommandLine::parse_from(["replay"]);

@@ -15,6 +15,11 @@ use twinboard_configuration::conf::Engine;
 use twinboard_configuration::conf::mosquitto::without_passwords;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::System;
+use twinboard_execution::engine::mosquitto_conf::{Replacements, derive_conf};
+use twinboard_execution::engine::{free_ports, mosquitto};
+use twinboard_execution::report::{Report, Supplement};
+use twinboard_execution::world::live::data::last_use::LastUse;
+use twinboard_execution::world::live::{self, LabOptions, Options};
 use twinboard_messaging::text::visible;
 
 use super::data::owner::Owner;
@@ -27,11 +32,6 @@ use super::script::script_run::ScriptRun;
 use super::script::step_input::StepInput;
 use super::{ScenarioArgs, open};
 use crate::cli::open::Scenario;
-use crate::engine::mosquitto_conf::{Replacements, derive_conf};
-use crate::engine::{free_ports, mosquitto};
-use crate::report::{Report, Supplement};
-use crate::world::live::data::last_use::LastUse;
-use crate::world::live::{self, LabOptions, Options};
 
 /// Run a scenario's script without windows, and check its expectations.
 #[derive(Debug, Args)]

@@ -1,6 +1,6 @@
 //! `twinboard sim`: runs a scenario in simulated time, once or with thousands of random schedules.
 //!
-//! A single run is played by `replay`. Two searches of [`crate::run::explore`] look for a run that
+//! A single run is played by `replay`. Two searches of [`twinboard_execution::run::explore`] look for a run that
 //! breaks a promise: `--seeds` tries random schedules, and `--explore` tries every order of the
 //! next few deliveries. This file shows their progress and results.
 
@@ -15,6 +15,13 @@ use indicatif::{HumanCount, ProgressBar};
 use time::UtcOffset;
 use twinboard_configuration::conf::{Engine, EngineOverride};
 use twinboard_configuration::system::System;
+use twinboard_execution::report::VerdictReport;
+use twinboard_execution::run::explore::exhaustive::Exhaustive;
+use twinboard_execution::run::explore::search::{Options, Search, SearchReport};
+use twinboard_execution::run::explore::{Attempt, shrink};
+use twinboard_execution::run::spec::RunSpec;
+use twinboard_execution::verdict::Verdict;
+use twinboard_execution::world::sim::World;
 
 use super::process::long_run::LongRun;
 use super::process::output::{self, errln, outln};
@@ -24,13 +31,6 @@ use super::script::script_run::NotDone;
 use super::windows::SimWindows;
 use super::{open, replay};
 use crate::cli::open::Scenario;
-use crate::report::VerdictReport;
-use crate::run::explore::exhaustive::Exhaustive;
-use crate::run::explore::search::{Options, Search, SearchReport};
-use crate::run::explore::{Attempt, shrink};
-use crate::run::spec::RunSpec;
-use crate::verdict::Verdict;
-use crate::world::sim::World;
 
 /// With `--count`, only the first failing runs are printed in detail.
 const MAX_SHOWN_FAILURES: usize = 3;

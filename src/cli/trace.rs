@@ -12,21 +12,21 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use time::UtcOffset;
+use twinboard_execution::report::format::Format;
+use twinboard_execution::report::jsonl::{ReadError, Reader};
+use twinboard_execution::report::ladder::Measures;
+use twinboard_execution::report::pcapng::PcapNg;
+use twinboard_execution::report::{self, VerdictReport, message_path};
+use twinboard_execution::trace::wall_clock::WallClock;
+use twinboard_execution::trace::{Entry, Event};
+use twinboard_execution::verdict::LOST_AFTER;
+use twinboard_execution::verdict::judge;
+use twinboard_execution::verdict::ledger::{Ledger, MessageKey};
 use twinboard_messaging::mqtt::{Filter, Topic};
 
 use super::process::output::{self, Escaping, errln};
 use super::process::terminal;
 use super::script::report_args::exit_code;
-use crate::report::format::Format;
-use crate::report::jsonl::{ReadError, Reader};
-use crate::report::ladder::Measures;
-use crate::report::pcapng::PcapNg;
-use crate::report::{self, VerdictReport, message_path};
-use crate::trace::wall_clock::WallClock;
-use crate::trace::{Entry, Event};
-use crate::verdict::LOST_AFTER;
-use crate::verdict::judge;
-use crate::verdict::ledger::{Ledger, MessageKey};
 
 /// Show a trace written with --trace: as lines, unless another form is chosen.
 #[derive(Debug, Args)]

@@ -27,6 +27,15 @@ use twinboard_configuration::files::folder::transaction::real;
 use twinboard_configuration::files::save::draft::Draft;
 use twinboard_configuration::files::save::in_place;
 use twinboard_configuration::system::{Command, NodeName, System};
+use twinboard_execution::report::jsonl::Header;
+use twinboard_execution::run::lesson;
+use twinboard_execution::run::spec::{HOST, RunSpec};
+use twinboard_execution::run::timeline::{self, Timeline};
+use twinboard_execution::world::RunningWorld;
+use twinboard_execution::world::live::data::last_use::LastUse;
+use twinboard_execution::world::live::{self, LabOptions, Options, PortChoice};
+use twinboard_execution::world::request::Request;
+use twinboard_execution::world::stored_data::StartNote;
 use twinboard_messaging::net;
 
 use super::data::keeper::Keeper;
@@ -37,15 +46,6 @@ use super::{DATA, ERROR_WINDOW, ONE_WINDOW, PORTS, Ports, ScenarioArgs, open, re
 use crate::cli::open::{Opened, Purpose, Scenario};
 use crate::gui;
 use crate::gui::DataKeeper;
-use crate::report::jsonl::Header;
-use crate::run::lesson;
-use crate::run::spec::{HOST, RunSpec};
-use crate::run::timeline::{self, Timeline};
-use crate::world::RunningWorld;
-use crate::world::live::data::last_use::LastUse;
-use crate::world::live::{self, LabOptions, Options, PortChoice};
-use crate::world::request::Request;
-use crate::world::stored_data::StartNote;
 
 /// Open the windows of a scenario.
 #[derive(Debug, Args)]
@@ -312,7 +312,7 @@ impl SimWindows {
         let keeper =
             keeper.inspect_err(|error| tracing::warn!(%error, "unsaved work is not kept")).ok();
         let source = gui::Source {
-            engines: crate::run::spec::simulated_engines(&folder),
+            engines: twinboard_execution::run::spec::simulated_engines(&folder),
             ..source(folder, HOST, keeper.as_ref())
         };
         let options = gui::Options {

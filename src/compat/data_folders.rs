@@ -25,14 +25,14 @@ use twinboard_configuration::files::folder::transaction::real;
 use twinboard_configuration::files::folder::{DRAFT, Folder};
 use twinboard_configuration::files::save::draft::{Draft, Status};
 use twinboard_configuration::files::save::in_place::forget;
+use twinboard_execution::world::live::data::{
+    Data, DataError, copy_folder, error, free_name, last_change, move_folder, subfolders,
+};
 use twinboard_messaging::text::hex;
 
 use crate::cli::data::DataRoot;
 use crate::cli::data::owner::{Owner, Record};
 use crate::cli::recent;
-use crate::world::live::data::{
-    Data, DataError, copy_folder, error, free_name, last_change, move_folder, subfolders,
-};
 
 const NAME_OF_DRAFTS: &str = "system";
 

@@ -8,10 +8,10 @@ use std::thread;
 use crossbeam_channel::{Receiver, Sender, bounded};
 use twinboard_configuration::system::Command;
 use twinboard_configuration::system::command::to_command;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::request::{MAX_WAITING_REQUESTS, Request};
 
 use crate::gui::{self, Choice, DisplayError, Options, Waker};
-use crate::world::Snapshot;
-use crate::world::request::{MAX_WAITING_REQUESTS, Request};
 
 /// Opens the windows and returns after the last one is closed: with the scenario that the user wants to
 /// open next, if there is one. Only the main thread may call it.
@@ -61,9 +61,9 @@ fn pass_on(
 #[cfg(test)]
 mod tests {
     use twinboard_configuration::conf::scenario::PrivateStep;
+    use twinboard_execution::world::request::LiveRequest;
 
     use super::*;
-    use crate::world::request::LiveRequest;
 
     #[test]
     fn steps_become_commands_and_consent_does_not() {

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use egui_kittest::{Harness, HarnessBuilder};
 use twinboard_configuration::system::run_control::{RunStatus, Speed};
+use twinboard_execution::world::Snapshot;
 
 use super::context::view::ViewContext;
 use super::style::theme;
-use crate::world::Snapshot;
-pub(crate) use crate::world::fixtures::*;
+pub(crate) use twinboard_execution::world::fixtures::*;
 
 /// A window of this size, with the fonts and the look of the program.
 pub(crate) fn harness<State>(size: egui::Vec2) -> HarnessBuilder<State> {

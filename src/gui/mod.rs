@@ -1,4 +1,4 @@
-//! The windows: they read a [`Snapshot`](crate::world::Snapshot) and send
+//! The windows: they read a [`Snapshot`](twinboard_execution::world::Snapshot) and send
 //! [`Command`](twinboard_configuration::system::Command)s. They open no socket. They use the disk only to save a system or an export.
 //!
 //! ```text

@@ -11,12 +11,12 @@ use std::time::Duration;
 
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use twinboard_configuration::system::Command;
+use twinboard_execution::report::VerdictReport;
+use twinboard_execution::run::timeline::{Timeline, TimelineEntry};
+use twinboard_execution::trace::Event;
+use twinboard_execution::verdict::ladder::Columns;
 
 use super::menu::{Item, Menu};
-use crate::report::VerdictReport;
-use crate::run::timeline::{Timeline, TimelineEntry};
-use crate::trace::Event;
-use crate::verdict::ladder::Columns;
 
 /// Simulated seconds per real second.
 pub(super) const SPEEDS: [f64; 7] = [0.001, 0.01, 0.1, 1.0, 10.0, 100.0, 1_000.0];
@@ -343,7 +343,7 @@ impl App {
     }
 
     /// The endpoints of all packets in the known part of the run.
-    pub(super) fn columns(&mut self) -> Vec<crate::trace::Endpoint> {
+    pub(super) fn columns(&mut self) -> Vec<twinboard_execution::trace::Endpoint> {
         let entries = self.timeline.known_entries();
         for entry in &entries[self.entries_seen.min(entries.len())..] {
             self.columns.add_entry(&entry.entry);

@@ -9,21 +9,21 @@ use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::{Block, Clear, Gauge, Paragraph, Wrap};
+use twinboard_execution::report::ladder::text_evenly;
+use twinboard_execution::run::timeline::TimelineEntry;
+use twinboard_execution::trace::{Endpoint, Event};
+use twinboard_execution::verdict::Verdict;
+use twinboard_execution::verdict::ladder::{Ladder, Row, RowContent};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::pending::Pending;
+use twinboard_execution::world::snapshot::{
+    BalancerView, BridgeState, BrokerView, CableState, CableView, HostView, ProgramView, RunState,
+};
 use twinboard_messaging::program::{ConnectionState, Level};
 use twinboard_messaging::text::is_control;
 
 use super::app::{App, Mode, SPEEDS};
 use super::menu::Menu;
-use crate::report::ladder::text_evenly;
-use crate::run::timeline::TimelineEntry;
-use crate::trace::{Endpoint, Event};
-use crate::verdict::Verdict;
-use crate::verdict::ladder::{Ladder, Row, RowContent};
-use crate::world::Snapshot;
-use crate::world::reading::pending::Pending;
-use crate::world::snapshot::{
-    BalancerView, BridgeState, BrokerView, CableState, CableView, HostView, ProgramView, RunState,
-};
 
 /// The width of the boards, in columns of the terminal.
 const BOARDS_WIDTH: u16 = 38;

@@ -2,12 +2,11 @@
 //! and bridges. They are built from a snapshot, and `app` carries out the chosen command.
 
 use twinboard_configuration::system::{Action, CableName, Command, DiskFault};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::{CableState, HostView, NodeView, RunState};
 use twinboard_messaging::cable::fault::{Delay, Drop, Hold};
 use twinboard_messaging::cable::{CableCommand, Fault, PacketSelector};
 use twinboard_messaging::mqtt::PacketKind;
-
-use crate::world::Snapshot;
-use crate::world::snapshot::{CableState, HostView, NodeView, RunState};
 
 /// A list with one selected item.
 #[derive(Debug)]

@@ -22,9 +22,9 @@ use std::time::{Duration, Instant};
 
 use ratatui::DefaultTerminal;
 use ratatui::crossterm::event::{self, Event, KeyEventKind};
+use twinboard_execution::report::new_file;
+use twinboard_execution::run::timeline::Timeline;
 
-use crate::report::new_file;
-use crate::run::timeline::Timeline;
 use app::{App, NewFile};
 
 /// The time between two frames while the run plays.

@@ -17,10 +17,10 @@ use ratatui::backend::TestBackend;
 use ratatui::buffer::Cell;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use twinboard_configuration::files::folder::Folder;
+use twinboard_execution::run::spec::RunSpec;
 
 use super::app::Mode;
 use super::*;
-use crate::run::spec::RunSpec;
 
 struct TestApp {
     app: App,

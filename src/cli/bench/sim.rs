@@ -10,14 +10,14 @@ use clap::Args;
 use indicatif::HumanCount;
 use twinboard_configuration::files::discover::Choices;
 use twinboard_configuration::system::{Command, NodeName, System};
+use twinboard_execution::run::explore::search::{Options, Search};
+use twinboard_execution::world::sim::World;
 use twinboard_messaging::program::SensorName;
 
 use crate::bench::process_usage;
 use crate::bench::results::to_f64;
 use crate::cli::open;
 use crate::cli::process::output::outln;
-use crate::run::explore::search::{Options, Search};
-use crate::world::sim::World;
 
 /// Copies of a world that are made; the result is the mean.
 const COPIES: u64 = 200;

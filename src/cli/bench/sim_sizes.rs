@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 use anyhow::{anyhow, ensure};
 use twinboard_configuration::conf::scenario::SCENARIO_FILE;
 use twinboard_configuration::files::folder::Folder;
+use twinboard_execution::world::sim::World;
 
 use crate::cli::open;
 use crate::cli::process::output::outln;
 use crate::cli::script::script_run::ScriptRun;
-use crate::world::sim::World;
 
 pub(super) fn run() -> anyhow::Result<()> {
     compare("reading", 4_000, "steps", read_steps)?;

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use twinboard_configuration::compat::markers::is_about_unreadable;
 use twinboard_configuration::lint::{Finding, Fix, Severity};
+use twinboard_execution::report::findings::Entry;
 use twinboard_messaging::text::{counted, visible};
 
 use super::read::Checked;
-use crate::report::findings::Entry;
 
 pub(super) struct AbsentFiles {
     /// It stands for all of them, at the first of their lines.

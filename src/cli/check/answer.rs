@@ -19,14 +19,14 @@ use twinboard_configuration::conf::mosquitto::{Config, Document};
 use twinboard_configuration::conf::site::{Location, Site, Source};
 use twinboard_configuration::lint::losses::Losses;
 use twinboard_configuration::lint::{self, Advised, Finding, Fix, Harm, Node, Said, Severity};
+use twinboard_execution::report::findings::{self, Entry, Family, Likeness};
+use twinboard_execution::report::{losses, ports};
 use twinboard_messaging::text::{SCREEN_LINE, brief, counted, listed, shortened, visible, wrapped};
 
 use super::absent_files::AbsentFiles;
 use super::read::Checked;
 use super::review::Review;
 use crate::cli::process::{output, terminal};
-use crate::report::findings::{self, Entry, Family, Likeness};
-use crate::report::{losses, ports};
 
 // The findings of a `Family` are printed as one entry, with one fix for all of them.
 const OPEN_LISTENERS: Family = Family {

@@ -17,6 +17,7 @@ use twinboard_configuration::files::folder::transaction::Contents;
 use twinboard_configuration::lint::{
     self, Advised, AllowComments, CHECKS, Depth, Finding, Fix, Said, Severity, System,
 };
+use twinboard_execution::report;
 use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::text::visible;
 
@@ -24,7 +25,6 @@ use self::read::Checked;
 use self::review::Review;
 use super::open;
 use super::process::output::{self, errln, outln};
-use crate::report;
 
 /// Find problems in config files and scenarios before you run them.
 #[derive(Debug, Args)]

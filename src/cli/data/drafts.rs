@@ -14,10 +14,10 @@ use twinboard_configuration::files::save::draft::{Draft, Status};
 use twinboard_configuration::files::save::in_place::forget;
 use twinboard_configuration::files::save::origin::Origin;
 use twinboard_configuration::system::System;
+use twinboard_execution::world::live::data::{Data, DataError};
 
 use super::saved_files::SavedFiles;
 use crate::gui::{FoundDraft, NotStarted};
-use crate::world::live::data::{Data, DataError};
 
 /// A start of the saved files in real time.
 pub(in crate::cli) struct Start<'a> {
@@ -114,7 +114,11 @@ pub(super) fn with_present_state(data: &Data) -> Option<PathBuf> {
 /// Whether a draft reaches further than the files with which it began. One that cannot run does not.
 pub(super) fn reaches_out(draft: &Draft, engines: &[EngineOverride]) -> bool {
     let system = |folder: &Folder| {
-        System::build(&folder.name, folder.open_with(crate::run::spec::HOST, engines).ok()?).ok()
+        System::build(
+            &folder.name,
+            folder.open_with(twinboard_execution::run::spec::HOST, engines).ok()?,
+        )
+        .ok()
     };
     let before = draft.origin.folder().as_ref().and_then(system).unwrap_or_default();
     system(&draft.folder).is_some_and(|edited| edited.reaches_further_than(&before))

@@ -11,6 +11,7 @@ use twinboard_configuration::conf::{EngineOverride, builtin};
 use twinboard_configuration::files::folder::{Folder, draft_time};
 use twinboard_configuration::files::save::draft::Draft;
 use twinboard_configuration::files::save::in_place::forget;
+use twinboard_execution::world::live::data::Data;
 
 use super::last_work::LastWork;
 use super::owner::{Owner, Record};
@@ -18,7 +19,6 @@ use super::saved_files::SavedFiles;
 use super::{DataRoot, unassigned};
 use crate::cli::recent;
 use crate::gui::{Choice, DataKeeper, FoundDraft, Mode};
-use crate::world::live::data::Data;
 
 #[derive(Debug)]
 pub(in crate::cli) struct Keeper {

@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 use twinboard_configuration::conf::paths::name;
 use twinboard_configuration::conf::{Engine, EngineOverride};
 use twinboard_configuration::files::save::draft::{Draft, Status};
+use twinboard_execution::world::live::data::{Data, json};
 
 use super::DataRoot;
 use super::owner::{Record, is_built_in};
-use crate::world::live::data::{Data, json};
 
 const FILE: &str = "last-work.json";
 

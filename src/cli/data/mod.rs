@@ -1,4 +1,4 @@
-//! Chooses the [data folder](crate::world::live::data) of a system, by one rule: it depends only on
+//! Chooses the [data folder](twinboard_execution::world::live::data) of a system, by one rule: it depends only on
 //! where the system came from, and never on what its files say.
 //!
 //! ```text
@@ -27,13 +27,13 @@ use twinboard_configuration::conf::paths::name;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::files::folder::transaction::real;
 use twinboard_configuration::files::save::draft::Draft;
+use twinboard_execution::world::live::data::{
+    Data, DataError, error, exact_time, free_name, last_change, move_folder, subfolders,
+};
 use twinboard_messaging::text::hex;
 
 use self::owner::{Owner, Record};
 use crate::compat;
-use crate::world::live::data::{
-    Data, DataError, error, exact_time, free_name, last_change, move_folder, subfolders,
-};
 
 /// A data folder has at most so many characters of its system's name, so that the hash fits.
 const MAX_NAME: usize = 40;

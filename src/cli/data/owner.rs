@@ -8,8 +8,7 @@ use twinboard_configuration::conf::builtin;
 use twinboard_configuration::conf::paths::name;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::files::folder::transaction::real;
-
-use crate::world::live::data::{Data, json};
+use twinboard_execution::world::live::data::{Data, json};
 
 const FILE: &str = "owner.json";
 

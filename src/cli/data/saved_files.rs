@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use sha2::{Digest, Sha256};
 use twinboard_configuration::files::folder::transaction::real;
 use twinboard_configuration::files::folder::{Folder, is_scenario};
+use twinboard_execution::world::live::data::{Data, json};
 use twinboard_messaging::text::hex;
 
 use super::owner::Record;
-use crate::world::live::data::{Data, json};
 
 const FILE: &str = "saved-files.json";
 

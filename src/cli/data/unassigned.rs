@@ -7,11 +7,11 @@ use twinboard_configuration::conf::EngineOverride;
 use twinboard_configuration::conf::paths::{name, parent};
 use twinboard_configuration::files::save::draft::Draft;
 use twinboard_configuration::system::System;
+use twinboard_execution::world::live::data::{Data, json, last_change};
+use twinboard_execution::world::stored_data::Unassigned;
 
 use super::DataRoot;
 use super::owner::{Record, is_built_in};
-use crate::world::live::data::{Data, json, last_change};
-use crate::world::stored_data::Unassigned;
 
 /// The file with the path of the vanished system whose data is offered.
 const OFFER: &str = "offered-data.json";

@@ -6,10 +6,10 @@ use std::io::Write;
 use std::panic::PanicHookInfo;
 use std::path::{Path, PathBuf};
 
+use twinboard_messaging::os::child_process::CRASH_STATUS;
 use twinboard_messaging::text::visible;
 
 use super::output;
-use crate::engine::CRASH_STATUS;
 
 /// From now on, a panic prints one line, and ends the process with [`CRASH_STATUS`].
 pub(in crate::cli) fn exit_at_panic() {

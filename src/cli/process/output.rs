@@ -15,9 +15,8 @@ use clap::error::ContextValue;
 use tracing_subscriber::field::MakeExt;
 use tracing_subscriber::fmt::format::{FormatFields, debug_fn};
 use twinboard_configuration::conf::{ConfError, Mistake};
+use twinboard_execution::run::spec::RunSpecError;
 use twinboard_messaging::text::{brief, visible, visible_lines};
-
-use crate::run::spec::RunSpecError;
 
 /// Prints exactly one line to standard output. The arguments are those of `println!`.
 macro_rules! outln {

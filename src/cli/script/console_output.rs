@@ -6,11 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_execution::verdict::journey::HopState;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::console::Printed;
 use twinboard_messaging::text::{counted, visible};
-
-use crate::verdict::journey::HopState;
-use crate::world::Snapshot;
-use crate::world::console::Printed;
 
 /// What has been reported so far.
 #[derive(Debug, Default)]

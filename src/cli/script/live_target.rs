@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, anyhow};
 use crossbeam_channel::{Receiver, TryRecvError, never, select};
 use twinboard_configuration::system::Command;
+use twinboard_execution::run::player::{COMMAND_TIMEOUT, ScriptTarget, WaitFor};
+use twinboard_execution::world::request::Request;
+use twinboard_execution::world::{RunningWorld, Snapshot};
 
 use crate::cli::process::signals::STOPPED;
-use crate::run::player::{COMMAND_TIMEOUT, ScriptTarget, WaitFor};
-use crate::world::request::Request;
-use crate::world::{RunningWorld, Snapshot};
 
 /// How long [`LiveTarget::catch_up`] waits for the next snapshot; a live world makes one every 16
 /// ms.

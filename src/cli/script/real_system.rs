@@ -12,9 +12,8 @@ use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::files::localize::cause;
 use twinboard_configuration::lint::{self, losses::Losses};
 use twinboard_configuration::system::System;
+use twinboard_execution::report::{ExpectationReport, Report};
 use twinboard_messaging::text::{brief, counted, joined, listed};
-
-use crate::report::{ExpectationReport, Report};
 
 /// The last line names so many brokers, and counts the others.
 const MAX_NAMES: usize = 3;

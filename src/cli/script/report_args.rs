@@ -14,16 +14,16 @@ use anyhow::Context;
 use clap::{Args, ValueEnum};
 use time::UtcOffset;
 use twinboard_configuration::system::System;
+use twinboard_execution::report::detail::{Detail, Topology};
+use twinboard_execution::report::history::RunHistory;
+use twinboard_execution::report::jsonl::Header;
+use twinboard_execution::report::{Report, Supplement, html, junit, message_path};
+use twinboard_execution::verdict::Ruling;
 
 use super::real_system::RealSystem;
 use super::trace_files::{TraceFiles, TraceSink};
 use crate::cli::process::output;
 use crate::cli::process::terminal;
-use crate::report::detail::{Detail, Topology};
-use crate::report::history::RunHistory;
-use crate::report::jsonl::Header;
-use crate::report::{Report, Supplement, html, junit, message_path};
-use crate::verdict::Ruling;
 
 /// Options for the report and the trace of a run.
 #[derive(Debug, Args)]

@@ -9,15 +9,17 @@ use std::time::Duration;
 use indicatif::ProgressBar;
 use twinboard_configuration::conf::scenario::{BreachKind, Condition, Expectation, Step};
 use twinboard_configuration::system::{HostName, System};
+use twinboard_execution::report::{
+    ExpectationReport, Report, StepReport, Supplement, VerdictReport,
+};
+use twinboard_execution::run::explore::Attempt;
+use twinboard_execution::run::player::{Progress, ScriptPlayer, ScriptTarget};
+use twinboard_execution::world::reading::conduct::Standing;
+use twinboard_execution::world::snapshot::{NodeView, RunState, Snapshot};
 use twinboard_messaging::text::brief;
 
 use super::console_output::ConsoleOutput;
 use crate::cli::process::output::errln;
-use crate::report::{ExpectationReport, Report, StepReport, Supplement, VerdictReport};
-use crate::run::explore::Attempt;
-use crate::run::player::{Progress, ScriptPlayer, ScriptTarget};
-use crate::world::reading::conduct::Standing;
-use crate::world::snapshot::{NodeView, RunState, Snapshot};
 
 /// How long after the script the expectations may still be met.
 const SETTLE_TIME: Duration = Duration::from_secs(10);

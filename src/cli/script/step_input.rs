@@ -10,6 +10,9 @@ use anyhow::Context;
 use crossbeam_channel::{Receiver, bounded};
 use twinboard_configuration::conf::scenario;
 use twinboard_configuration::files::folder::CheckedScenario;
+use twinboard_execution::run::player::Progress;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::{CableState, CableView, NodeView, RunState};
 use twinboard_messaging::cable::fault;
 use twinboard_messaging::text::{brief, visible};
 
@@ -17,9 +20,6 @@ use super::live_target::LiveTarget;
 use super::script_run::ScriptRun;
 use crate::cli::help;
 use crate::cli::process::output::errln;
-use crate::run::player::Progress;
-use crate::world::Snapshot;
-use crate::world::snapshot::{CableState, CableView, NodeView, RunState};
 
 /// When the queue is full, the thread that reads standard input waits.
 const MAX_QUEUED_LINES: usize = 64;
@@ -207,13 +207,13 @@ fn cable_lines(cable: &CableView) -> Vec<String> {
 mod tests {
     use twinboard_configuration::files::folder::Folder;
     use twinboard_configuration::system::{CableName, DiskFault, HostName};
+    use twinboard_execution::trace::Endpoint;
+    use twinboard_execution::world::fixtures;
+    use twinboard_execution::world::fixtures::broker_mut;
     use twinboard_messaging::cable::fault::Hold;
     use twinboard_messaging::cable::{Direction, Fault};
 
     use super::*;
-    use crate::trace::Endpoint;
-    use crate::world::fixtures;
-    use crate::world::fixtures::broker_mut;
 
     #[test]
     fn help_lists_valid_steps_and_all_faults() {
@@ -241,7 +241,7 @@ mod tests {
     fn show_lists_cables_and_troubled_parts() {
         let mut snapshot = fixtures::dual_board();
         let board = |name| Endpoint::Board(HostName::new(name));
-        let held = |direction, description: &str| crate::world::snapshot::HeldView {
+        let held = |direction, description: &str| twinboard_execution::world::snapshot::HeldView {
             connection: 4,
             direction,
             description: description.to_owned(),

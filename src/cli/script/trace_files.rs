@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use clap::Args;
 use parking_lot::Mutex;
+use twinboard_execution::report::history::RunHistory;
+use twinboard_execution::report::jsonl::Header;
+use twinboard_execution::report::pcapng::PcapNg;
+use twinboard_execution::report::recorder::Recorder;
+use twinboard_execution::trace::{Entry, EntryHandler};
 
 use crate::cli::process::output::errln;
-use crate::report::history::RunHistory;
-use crate::report::jsonl::Header;
-use crate::report::pcapng::PcapNg;
-use crate::report::recorder::Recorder;
-use crate::trace::{Entry, EntryHandler};
 
 /// Options for the files that a trace is written to during a run.
 #[derive(Debug, Args)]

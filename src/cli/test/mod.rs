@@ -20,6 +20,13 @@ use crossbeam_channel::bounded;
 use twinboard_configuration::conf::scenario::SCENARIO_FILE;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{HostName, NodeName};
+use twinboard_execution::report::{self, Report, trials};
+use twinboard_execution::run::player::{ScriptTarget, WaitFor};
+use twinboard_execution::run::trials::{
+    Next, PROGRAM, Plan, Subject, TestRuling, Tester, Trial, Who,
+};
+use twinboard_execution::world::live::data::Data;
+use twinboard_execution::world::live::{self, LabOptions, Options};
 use twinboard_messaging::mqtt::{Message, QoS, Topic};
 use twinboard_messaging::net::{self, BindError};
 
@@ -33,11 +40,6 @@ use super::script::live_target::LiveTarget;
 use self::temp_folder::TempFolder;
 use super::script::report_args::{Format, ReportArgs};
 use super::script::script_run::{ScriptRun, print_output};
-use crate::report::{self, Report, trials};
-use crate::run::player::{ScriptTarget, WaitFor};
-use crate::run::trials::{Next, PROGRAM, Plan, Subject, TestRuling, Tester, Trial, Who};
-use crate::world::live::data::Data;
-use crate::world::live::{self, LabOptions, Options};
 
 /// The name of the broker's host in the generated scenario.
 const BOARD: &str = "broker";

@@ -6,8 +6,7 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
-
-use crate::run::trials::Library;
+use twinboard_execution::run::trials::Library;
 
 /// A larger file is not read.
 const MAX_BYTES: u64 = 1_000_000;

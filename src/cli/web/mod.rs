@@ -40,14 +40,14 @@ use twinboard_configuration::conf::builtin;
 use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
 use twinboard_configuration::files::discover::Choices;
 use twinboard_configuration::files::folder::Folder;
+use twinboard_execution::report::html::{escape, handout};
+use twinboard_execution::run::lesson;
+use twinboard_execution::run::spec::RunSpec;
 use twinboard_messaging::net;
 use twinboard_messaging::text::visible;
 
 use super::open;
 use super::process::output::{self, outln};
-use crate::report::html::{escape, handout};
-use crate::run::lesson;
-use crate::run::spec::RunSpec;
 
 const INDEX: &str = "index.html";
 

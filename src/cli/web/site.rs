@@ -14,10 +14,10 @@ use anyhow::{Context, bail};
 use twinboard_configuration::conf::builtin;
 use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
 use twinboard_configuration::files::folder::Folder;
+use twinboard_execution::report::html::escape;
 use twinboard_messaging::text::visible;
 
 use super::{FILES, gzip, handout_in, read, url_fragment, with_data};
-use crate::report::html::escape;
 
 /// The compressed WebAssembly program, which the page unpacks itself, because a plain server
 /// compresses nothing. Some servers would unpack a file that ends with `.gz`.

@@ -11,6 +11,12 @@ use anyhow::{Context, anyhow};
 use time::UtcOffset;
 use twinboard_configuration::conf::{Engine, EngineOverride};
 use twinboard_configuration::system::{NodeName, System};
+use twinboard_execution::report::jsonl::Header;
+use twinboard_execution::trace::{Entry, names};
+use twinboard_execution::world::Memory;
+use twinboard_execution::world::RunningWorld;
+use twinboard_execution::world::live::data::Data;
+use twinboard_execution::world::live::{self, LabOptions, Options};
 
 use super::sensor_pipe::SensorPipe;
 use super::status_log::StatusLog;
@@ -21,11 +27,6 @@ use crate::cli::process::output::errln;
 use crate::cli::process::signals;
 use crate::compat;
 use crate::gui::{self, DisplayError};
-use crate::report::jsonl::Header;
-use crate::trace::{Entry, names};
-use crate::world::RunningWorld;
-use crate::world::live::data::Data;
-use crate::world::live::{self, LabOptions, Memory, Options};
 
 pub(super) fn run(args: &Windows, name: &NodeName, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     match gui::display_available() {
@@ -87,7 +88,7 @@ fn without_window(args: &Windows, name: &NodeName, offset: UtcOffset) -> anyhow:
         let mut log = StatusLog::new(address);
         for snapshot in &live.snapshots {
             let Some((_, program)) = snapshot.program(name) else { continue };
-            if let crate::world::snapshot::RunState::Failed(why) = &program.run {
+            if let twinboard_execution::world::snapshot::RunState::Failed(why) = &program.run {
                 return Err(anyhow!("{name} has failed: {why}"));
             }
             for line in log.changes(&snapshot, program) {

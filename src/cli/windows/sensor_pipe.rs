@@ -14,6 +14,8 @@ use std::time::Duration;
 use anyhow::Context;
 use crossbeam_channel::{Receiver, Sender, after, never, select, unbounded};
 use twinboard_configuration::system::{Action, Command, NodeName};
+use twinboard_execution::trace::{Entry, EntryHandler, Event};
+use twinboard_execution::world::request::Request;
 use twinboard_messaging::program::sensors::Sensor;
 use twinboard_messaging::program::sensors::lines::SensorLines;
 use twinboard_messaging::program::{self, SensorName};
@@ -21,8 +23,6 @@ use twinboard_messaging::text::joined;
 
 use crate::cli::process::output::{self, errln};
 use crate::cli::script::step_input::read_lines;
-use crate::trace::{Entry, EntryHandler, Event};
-use crate::world::request::Request;
 
 /// The changes that one message causes are reported within this time, and are one line.
 const SAME_MESSAGE: Duration = Duration::from_millis(10);

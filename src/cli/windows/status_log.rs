@@ -1,11 +1,10 @@
 //! The log of a program without a window: the state of its connection, and which of its states can
 //! be trusted. Each has a line when it changes.
 
+use twinboard_execution::world::snapshot::{ProgramView, Snapshot};
 use twinboard_messaging::program::sensor::Liveness;
 use twinboard_messaging::program::{ConnectionState, ProgramState, SensorState};
 use twinboard_messaging::text::visible;
-
-use crate::world::snapshot::{ProgramView, Snapshot};
 
 pub(super) struct StatusLog {
     /// The address of the program's broker.

@@ -17,13 +17,13 @@ use std::collections::BTreeMap;
 use egui::{Pos2, Rect, Vec2, pos2, vec2};
 use serde::{Deserialize, Serialize};
 use twinboard_configuration::system::NodeName;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::ProgramView;
 
 use crate::gui::boards::sensors;
 use crate::gui::style::text::times;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::{NARROW, Sizes};
-use crate::world::Snapshot;
-use crate::world::snapshot::ProgramView;
 
 /// The screen on which the windows open.
 #[derive(Debug, Clone, Copy, PartialEq)]

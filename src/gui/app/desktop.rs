@@ -12,6 +12,8 @@ use eframe::{AppCreator, CreationContext, Frame, Storage};
 use egui::{Context, ThemePreference, Ui, ViewportBuilder, ViewportId, Visuals};
 use twinboard_configuration::conf::scenario::lesson::Lesson;
 use twinboard_configuration::system::NodeName;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::request::Request;
 use twinboard_messaging::program::kind::Window;
 
 use super::App;
@@ -21,8 +23,6 @@ use super::screen::{DisplayError, display_available};
 use crate::gui::editor::DataKeeper;
 use crate::gui::style::theme;
 use crate::gui::{Choice, Scenarios, Source, THEME, icon};
-use crate::world::Snapshot;
-use crate::world::request::Request;
 
 /// How long the world may be silent while it stops its brokers.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);

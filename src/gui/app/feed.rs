@@ -11,11 +11,11 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{Receiver, TryRecvError};
 use egui::Context;
 use twinboard_configuration::system::NodeName;
+use twinboard_execution::world::Snapshot;
 
 use super::geometries::viewport;
 use crate::gui::boards::program_window::ProgramWindow;
 use crate::gui::context::view::ViewContext;
-use crate::world::Snapshot;
 
 /// More trace entries in a second than this are a flood: nobody can follow single packets then.
 const FLOOD_RATE: u128 = 1_000;

@@ -8,11 +8,11 @@ use eframe::Storage;
 use egui::{Context, Vec2, ViewportCommand, ViewportId};
 use serde::{Deserialize, Serialize};
 use twinboard_configuration::system::NodeName;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::ProgramView;
 
 use super::arrangement::{self, Geometry, Screen};
 use super::monitors::Monitors;
-use crate::world::Snapshot;
-use crate::world::snapshot::ProgramView;
 
 /// The storage keys.
 const KEY: &str = "geometries";

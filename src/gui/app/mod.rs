@@ -40,6 +40,8 @@ use egui::{
 };
 use twinboard_configuration::conf::scenario::lesson::Lesson;
 use twinboard_configuration::system::{Action, Command, NodeName};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::request::Request;
 
 use self::feed::Feed;
 use self::geometries::{Geometries, viewport};
@@ -54,8 +56,6 @@ use super::lab::{FrameContext, Lab, LabRequest};
 use super::style::theme;
 use super::widgets::IN_BROWSER;
 use crate::gui::context::view::ViewContext;
-use crate::world::Snapshot;
-use crate::world::request::Request;
 
 /// After a click, a program's window waits so long for the result, and shows it in the same frame.
 const CLICK_WAIT: Duration = Duration::from_millis(25);

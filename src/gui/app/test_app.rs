@@ -13,6 +13,11 @@ use egui_kittest::kittest::{NodeT, Queryable};
 use egui_kittest::{Harness, Node};
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{Command, NodeName};
+use twinboard_execution::run::lesson;
+use twinboard_execution::run::spec::{HOST, RunSpec};
+use twinboard_execution::run::timeline::{Controller, Timeline};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::request::Request;
 
 use super::arrangement::Screen;
 use super::{App, show_window};
@@ -21,11 +26,6 @@ use crate::gui::context::outbox::AppRequest;
 use crate::gui::editor::DataKeeper;
 use crate::gui::widgets::job::Runner;
 use crate::gui::{Choice, Options, Scenarios, Source, fixtures};
-use crate::run::lesson;
-use crate::run::spec::{HOST, RunSpec};
-use crate::run::timeline::{Controller, Timeline};
-use crate::world::Snapshot;
-use crate::world::request::Request;
 
 pub(crate) const PHONE: Vec2 = vec2(390.0, 844.0);
 pub(crate) const LAPTOP: Vec2 = vec2(1366.0, 768.0);

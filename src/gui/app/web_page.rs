@@ -19,6 +19,12 @@ use twinboard_configuration::files::discover::Choices;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::Command;
 use twinboard_configuration::system::run_control::RunControl;
+use twinboard_execution::run::lesson;
+use twinboard_execution::run::spec::{HOST, RunSpec};
+use twinboard_execution::run::timeline::{Controller, Timeline};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::request::{MAX_WAITING_REQUESTS, Request};
+use twinboard_execution::world::snapshot_sender::SnapshotSender;
 
 use super::App;
 use crate::gui::dialogs::chooser::{Choice, Mode, Scenarios};
@@ -29,12 +35,6 @@ use crate::gui::style::theme;
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::dialog;
 use crate::gui::widgets::job::FRAME_TIME;
-use crate::run::lesson;
-use crate::run::spec::{HOST, RunSpec};
-use crate::run::timeline::{Controller, Timeline};
-use crate::world::Snapshot;
-use crate::world::request::{MAX_WAITING_REQUESTS, Request};
-use crate::world::snapshot_sender::SnapshotSender;
 
 /// The scenario of the first visit.
 const FIRST_SCENARIO: &str = "dual-board";
@@ -541,7 +541,8 @@ mod tests {
     fn the_worker_of_primary_backup_processes_every_number() {
         let spec = builtin_run("primary-backup", Mode::Simulated).expect("built in");
         let system = Arc::new(spec.to_system().expect("a system"));
-        let mut world = crate::world::sim::World::new(system, spec.seed).expect("a world");
+        let mut world =
+            twinboard_execution::world::sim::World::new(system, spec.seed).expect("a world");
         world.run_until(Duration::from_secs(40));
         let processed =
             world.program_states().find_map(|(_, state)| state.shown.number("received"));

@@ -4,6 +4,7 @@
 use egui::{Label, RichText, Ui};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{Action, Command};
+use twinboard_execution::world::snapshot::RunState;
 
 use super::program_window::{self, ProgramWindow};
 use super::{numbers, sensors};
@@ -12,7 +13,6 @@ use crate::gui::parts::queue::Queue;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::{radius, space};
 use crate::gui::widgets::button::Button;
-use crate::world::snapshot::RunState;
 
 /// Shows a program's content, or why the program does not run.
 pub(crate) fn show_content(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {

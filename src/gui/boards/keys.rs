@@ -3,12 +3,12 @@
 
 use egui::{Event, Key, Ui};
 use twinboard_configuration::system::{Action, BridgeName, CableName, Command, NodeName};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::{CableState, ProgramView, RunState};
 use twinboard_messaging::cable::CableCommand;
 
 use crate::gui::context::outbox::Outbox;
 use crate::gui::widgets::dialog;
-use crate::world::Snapshot;
-use crate::world::snapshot::{CableState, ProgramView, RunState};
 
 const NUMBERS: [Key; 6] = [Key::Num1, Key::Num2, Key::Num3, Key::Num4, Key::Num5, Key::Num6];
 

@@ -7,9 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinboard_configuration::system::{HostName, NodeName};
-
-use crate::world::Snapshot;
-use crate::world::snapshot::RunState;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::RunState;
 
 /// The windows that are closed. All others of known programs are open.
 #[derive(Debug, Default)]

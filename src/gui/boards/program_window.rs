@@ -10,6 +10,7 @@ use egui::text::LayoutJob;
 use egui::{Align2, Label, Rect, Ui, pos2, vec2};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{Action, Command, HostName, NodeName};
+use twinboard_execution::world::snapshot::{HostView, ProgramView, RunState};
 use twinboard_messaging::program::{ConnectionState, SensorState};
 use twinboard_messaging::text::counted;
 
@@ -24,7 +25,6 @@ use crate::gui::texts::event_text::{self, Level};
 use crate::gui::texts::names;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::controls;
-use crate::world::snapshot::{HostView, ProgramView, RunState};
 
 /// All that a program's window may know.
 #[derive(Debug, Clone, Copy)]

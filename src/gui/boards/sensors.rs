@@ -3,6 +3,7 @@
 
 use egui::{Align2, ScrollArea, Ui, pos2, vec2};
 use twinboard_configuration::system::Command;
+use twinboard_execution::world::snapshot::ProgramView;
 use twinboard_messaging::program::SensorState;
 
 use super::program_window::{self, ProgramWindow};
@@ -14,7 +15,6 @@ use crate::gui::style::tokens::{Sizes, space};
 use crate::gui::style::{text, theme};
 use crate::gui::texts::names;
 use crate::gui::widgets::controls;
-use crate::world::snapshot::ProgramView;
 
 /// The greatest height of a sensor, in points.
 const MAX_HEIGHT: f32 = 200.0;

@@ -5,9 +5,8 @@
 use std::time::{Duration, Instant};
 
 use time::OffsetDateTime;
-
-use crate::trace::wall_clock::WallClock;
-use crate::world::Snapshot;
+use twinboard_execution::trace::wall_clock::WallClock;
+use twinboard_execution::world::Snapshot;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Clock {

@@ -13,8 +13,7 @@ use std::time::Duration;
 use crossbeam_channel::{Receiver, SendTimeoutError, Sender, TrySendError};
 use egui::{Context, ViewportId};
 use twinboard_configuration::system::{Command, HostName, NodeName};
-
-use crate::world::request::{LiveRequest, Request};
+use twinboard_execution::world::request::{LiveRequest, Request};
 
 /// How long to wait until a busy world takes the last command.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -156,9 +155,9 @@ impl Outbox {
 #[cfg(test)]
 mod tests {
     use twinboard_configuration::conf::scenario::PrivateStep;
+    use twinboard_execution::world::request::LiveRequest;
 
     use super::*;
-    use crate::world::request::LiveRequest;
 
     #[test]
     fn a_full_channel_is_an_error_and_an_ended_world_is_not() {

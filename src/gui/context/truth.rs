@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use egui::{Id, Ui};
 use twinboard_configuration::system::NodeName;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::truth::Tile;
 use twinboard_messaging::program::SensorName;
 
 use crate::gui::context::view::ViewContext;
-use crate::world::Snapshot;
-use crate::world::reading::truth::Tile;
 
 /// A tile is behind for a moment after each change of its sensor. It is marked after this time, in seconds.
 pub(crate) const USUAL_DELAY: f64 = 0.2;

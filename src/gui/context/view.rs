@@ -9,18 +9,18 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use twinboard_configuration::system::NodeName;
+use twinboard_execution::trace::Entry;
+use twinboard_execution::trace::names;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::crossing::Crossings;
+use twinboard_execution::world::reading::follower::Follower;
+use twinboard_execution::world::reading::lost_states::{LostState, lost_states};
+use twinboard_execution::world::reading::truth::{self, Tile};
+use twinboard_execution::world::snapshot::ProgramView;
 use twinboard_messaging::program::{SensorName, SensorState};
 
 use super::clock::Clock;
 use super::truth::Accuracies;
-use crate::trace::Entry;
-use crate::trace::names;
-use crate::world::Snapshot;
-use crate::world::reading::crossing::Crossings;
-use crate::world::reading::follower::Follower;
-use crate::world::reading::lost_states::{LostState, lost_states};
-use crate::world::reading::truth::{self, Tile};
-use crate::world::snapshot::ProgramView;
 
 /// It dereferences to its snapshot.
 pub(crate) struct ViewContext {
@@ -150,8 +150,9 @@ impl fmt::Debug for ViewContext {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_execution::world::fixtures::SimLab;
+
     use super::*;
-    use crate::world::fixtures::SimLab;
 
     #[test]
     fn it_derives_the_same_as_its_snapshot_and_only_once() {

@@ -5,6 +5,8 @@
 use egui::{Label, RichText, Ui};
 use lucide_icons::Icon;
 use twinboard_configuration::system::consent::Code;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::request::LiveRequest;
 use twinboard_messaging::text::visible;
 
 use crate::gui::context::outbox::Outbox;
@@ -12,8 +14,6 @@ use crate::gui::style::theme;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{controls, dialog};
-use crate::world::Snapshot;
-use crate::world::request::LiveRequest;
 
 /// Shows the dialog while a node waits for consent.
 pub(crate) fn show(ui: &Ui, snapshot: &Snapshot, outbox: &Outbox) {

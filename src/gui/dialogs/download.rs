@@ -20,7 +20,7 @@ pub(super) fn save(
     let failed =
         |why| format!("{stem}.{extension} cannot be written to {}: {why}", folder.display());
     std::fs::create_dir_all(folder).map_err(failed)?;
-    crate::report::new_file::write(folder, stem, extension, bytes).map_err(failed)
+    twinboard_execution::report::new_file::write(folder, stem, extension, bytes).map_err(failed)
 }
 
 /// The browser chooses the folder, and makes the name unique.

@@ -9,6 +9,8 @@ use std::sync::Arc;
 use crossbeam_channel::Receiver;
 use egui::{Align2, ColorImage, Rect, Ui, vec2};
 use lucide_icons::Icon;
+use twinboard_execution::report::export;
+use twinboard_execution::world::Snapshot;
 use twinboard_messaging::text::joined;
 
 use super::download;
@@ -18,8 +20,6 @@ use crate::gui::style::{text, theme};
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::job::{self, Job};
 use crate::gui::widgets::{IN_BROWSER, controls, dialog};
-use crate::report::export;
-use crate::world::Snapshot;
 
 /// The dialog has faded after this time, so that it is not in the picture; in seconds.
 const FADE_TIME: f64 = 0.3;

@@ -8,14 +8,14 @@ use std::path::Path;
 use egui::Ui;
 use lucide_icons::Icon;
 use twinboard_configuration::system::Command;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::BrokerCounts;
 use twinboard_messaging::text::{counted, visible};
 
 use crate::gui::context::outbox::Outbox;
 use crate::gui::style::theme;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::dialog;
-use crate::world::Snapshot;
-use crate::world::snapshot::BrokerCounts;
 
 #[derive(Debug, Default)]
 pub(crate) struct FreshStart {

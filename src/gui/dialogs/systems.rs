@@ -12,6 +12,10 @@ use twinboard_configuration::files::folder::{Folder, draft_time};
 use twinboard_configuration::files::save::draft::Draft;
 use twinboard_configuration::files::save::in_place;
 use twinboard_configuration::system::System;
+use twinboard_execution::run::lesson;
+use twinboard_execution::run::slices::end_slice;
+use twinboard_execution::run::spec::HOST;
+use twinboard_execution::world::sim::World;
 
 use super::chooser::{Mode, Scenarios};
 use super::drafts;
@@ -24,10 +28,6 @@ use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::controls::typed_path;
 use crate::gui::widgets::job::{self, Job};
 use crate::gui::widgets::{IN_BROWSER, controls, dialog};
-use crate::run::lesson;
-use crate::run::slices::end_slice;
-use crate::run::spec::HOST;
-use crate::world::sim::World;
 
 /// The size of a picture, and the least width of a card; in points.
 const PICTURE: egui::Vec2 = vec2(96.0, 64.0);

@@ -10,6 +10,7 @@ use twinboard_configuration::experiment::{Failure, Outcome};
 use twinboard_configuration::system::command::to_command;
 use twinboard_configuration::system::run_control::{FailureOutcome, RunControl, RunStatus};
 use twinboard_configuration::system::{Command, System};
+use twinboard_execution::run::slices::end_slice;
 
 use crate::gui::context::outbox::Outbox;
 use crate::gui::style::theme;
@@ -17,7 +18,6 @@ use crate::gui::texts::part_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::dialog;
 use crate::gui::widgets::job::{self, Job};
-use crate::run::slices::end_slice;
 
 /// Each failure, with what it does to test messages.
 type GeneralOutcomes = Vec<(Failure, Option<Outcome>)>;

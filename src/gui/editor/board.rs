@@ -6,6 +6,8 @@ use lucide_icons::Icon;
 use twinboard_configuration::files::edit::{SensorId, SensorText};
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{BridgeName, HostName};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::HostView;
 use twinboard_messaging::program::command;
 
 use super::{Files, program};
@@ -15,8 +17,6 @@ use crate::gui::style::tokens::space;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::controls;
-use crate::world::Snapshot;
-use crate::world::snapshot::HostView;
 
 /// What the user is typing. It becomes a change when the field loses the focus.
 #[derive(Debug, Default)]

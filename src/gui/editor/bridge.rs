@@ -5,6 +5,8 @@
 use egui::{Label, Sense, Ui, vec2};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{BridgeName, HostName};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::HostView;
 use twinboard_messaging::mqtt::{BridgeRule, BridgeRules, Direction, Filter, QoS};
 
 use super::Files;
@@ -16,8 +18,6 @@ use crate::gui::style::{text, theme};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::begin_form;
 use crate::gui::widgets::rule_switch::{self, Switch};
-use crate::world::Snapshot;
-use crate::world::snapshot::HostView;
 
 /// The widths of the field of a topic and of a prefix, in points.
 const TOPIC_WIDTH: f32 = 150.0;

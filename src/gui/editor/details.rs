@@ -3,14 +3,14 @@
 
 use egui::{Id, Ui, UiBuilder};
 use twinboard_configuration::system::BridgeName;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::HostView;
 
 use super::bridge;
 use super::{Editor, SystemEditor};
 use crate::gui::context::outbox::Outbox;
 use crate::gui::map::Selection;
 use crate::gui::widgets::controls;
-use crate::world::Snapshot;
-use crate::world::snapshot::HostView;
 
 /// The board that is selected, or the one that has the selected node.
 pub(super) fn board_of<'a>(

@@ -14,6 +14,8 @@ use twinboard_configuration::files::save::origin::{Origin, Texts};
 use twinboard_configuration::lint;
 use twinboard_configuration::system::sensor_keys::SensorKeys;
 use twinboard_configuration::system::{Command, System};
+use twinboard_execution::run::spec::RunSpec;
+use twinboard_execution::world::request::{LiveRequest, NextState, StateSwap};
 use twinboard_messaging::text::joined;
 
 use super::Suggestion;
@@ -21,8 +23,6 @@ use super::draft_writer::DraftWriter;
 use super::keeper::DataKeeper;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::texts::names;
-use crate::run::spec::RunSpec;
-use crate::world::request::{LiveRequest, NextState, StateSwap};
 
 /// How many changes can be undone.
 const MAX_UNDO: usize = 100;

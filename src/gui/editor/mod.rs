@@ -54,6 +54,7 @@ use twinboard_configuration::files::edit::NewTile;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::files::save::draft::{Draft, Status};
 use twinboard_configuration::system::{BridgeName, HostName, System};
+use twinboard_execution::world::Snapshot;
 use twinboard_messaging::mqtt::BridgeRule;
 use twinboard_messaging::text::counted;
 
@@ -61,7 +62,6 @@ use super::context::outbox::Outbox;
 use super::map::Selection;
 use super::widgets::job::Job;
 use super::widgets::rule_switch::Switch;
-use crate::world::Snapshot;
 
 /// How many frames scroll to a bridge: in the first one, the text may not have its final width.
 const SCROLL_FRAMES: u8 = 3;

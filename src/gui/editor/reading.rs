@@ -10,10 +10,10 @@ use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::lint::losses::{Losses, Row};
 use twinboard_configuration::lint::{self, Finding, Route};
 use twinboard_configuration::system::BridgeName;
+use twinboard_execution::run::slices::end_slice;
 use twinboard_messaging::mqtt::Topic;
 
 use crate::gui::editor::Source;
-use crate::run::slices::end_slice;
 
 /// All that the editor knows about the edited texts.
 #[derive(Debug, Clone, Default)]

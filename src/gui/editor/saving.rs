@@ -14,6 +14,7 @@ use twinboard_configuration::files::folder::transaction::Transaction;
 use twinboard_configuration::files::save::in_place::contents;
 use twinboard_configuration::files::save::machines::{README, is_earlier_readme};
 use twinboard_configuration::files::save::origin::Origin;
+use twinboard_execution::world::request::LiveRequest;
 use twinboard_messaging::text::{path_argument, shell_word};
 
 use super::files::{Files, Message};
@@ -22,7 +23,6 @@ use crate::gui::context::outbox::Outbox;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::typed_path;
 use crate::gui::widgets::{IN_BROWSER, dialog};
-use crate::world::request::LiveRequest;
 
 /// What was last saved and where, and the dialog or question that is open.
 #[derive(Debug)]

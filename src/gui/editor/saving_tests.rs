@@ -386,7 +386,7 @@ fn a_display_follows_copies_prefixes_and_new_names() {
     });
     let system = builder.files.system().expect("a system");
     assert_eq!(system.hosts[2].title, "Garden 2");
-    let mut world = crate::world::sim::World::new(system, 1).expect("a world");
+    let mut world = twinboard_execution::world::sim::World::new(system, 1).expect("a world");
     world.run_until(std::time::Duration::from_secs(20));
     let (_, display) = world
         .program_states()
@@ -401,7 +401,7 @@ fn a_display_follows_copies_prefixes_and_new_names() {
         "{:?}",
         builder.files.source.folder.files
     );
-    assert!(crate::world::condition::holds(
+    assert!(twinboard_execution::world::condition::holds(
         &twinboard_configuration::conf::scenario::Condition::Agree,
         &world.snapshot()
     ));

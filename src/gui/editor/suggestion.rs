@@ -3,11 +3,11 @@
 
 use twinboard_configuration::files::edit::NewTile;
 use twinboard_configuration::system::{BridgeName, HostName, System};
+use twinboard_execution::trace::names;
 use twinboard_messaging::mqtt::BridgeRule;
 
 use super::Files;
 use crate::gui::context::outbox::Outbox;
-use crate::trace::names;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Suggestion {

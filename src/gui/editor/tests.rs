@@ -7,10 +7,10 @@ use egui::vec2;
 use egui_kittest::Harness;
 use egui_kittest::kittest::{NodeT, Queryable};
 use twinboard_configuration::system::{Command, NodeName};
+use twinboard_execution::world::request::Request;
 
 use super::*;
 use crate::gui::fixtures;
-use crate::world::request::Request;
 
 /// The editor alone, in a narrow space.
 struct TestEditor {

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use twinboard_configuration::files::folder::transaction::real;
 use twinboard_configuration::files::save::draft::{Draft, Status};
+use twinboard_execution::world::request::{NextState, StateSwap};
 use twinboard_messaging::text::joined;
 
 use super::files::{Files, Message};
 use super::keeper::DataKeeper;
 use crate::gui::context::outbox::Outbox;
-use crate::world::request::{NextState, StateSwap};
 
 const CONTINUED: &str = "Continued the unsaved work";
 

@@ -1,4 +1,4 @@
-//! Shows the [account](crate::verdict::account) in the notice line. When the user closes that
+//! Shows the [account](twinboard_execution::verdict::account) in the notice line. When the user closes that
 //! notice, the line and the header count from there. Cards and reports keep the whole run.
 
 use std::cmp::Reverse;
@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use twinboard_configuration::system::System;
+use twinboard_execution::verdict::account::{Account, Outcome};
+use twinboard_execution::world::Snapshot;
 use twinboard_messaging::text::{capitalized, listed};
 
 use super::notice::Notice;
 use super::notice_line::Action;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::verdict::account::{Account, Outcome};
-use crate::world::Snapshot;
 
 /// The line has room for so many sentences. A click on the header shows more.
 pub(super) const FEW: usize = 2;

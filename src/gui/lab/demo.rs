@@ -12,6 +12,10 @@ use twinboard_configuration::conf::scenario::{Condition, Step, StepAction};
 use twinboard_configuration::system::Command;
 use twinboard_configuration::system::command::to_command;
 use twinboard_configuration::system::run_control::{RunControl, Speed};
+use twinboard_execution::run::script::{Script, ScriptAction, timeout_in_titles};
+use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::condition::holds;
 use twinboard_messaging::text::counted;
 
 use super::FrameContext;
@@ -23,10 +27,6 @@ use crate::gui::context::outbox::Outbox;
 use crate::gui::context::view::ViewContext;
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::Button;
-use crate::run::script::{Script, ScriptAction, timeout_in_titles};
-use crate::verdict::account::Outcome;
-use crate::world::Snapshot;
-use crate::world::condition::holds;
 use std::path::PathBuf;
 
 /// How long a sentence of the demo stays before the next step.
@@ -418,10 +418,10 @@ mod tests {
 
     use twinboard_configuration::conf::builtin;
     use twinboard_configuration::files::folder::Folder;
+    use twinboard_execution::run::spec::RunSpec;
+    use twinboard_execution::run::timeline::{Controller, Timeline};
 
     use super::*;
-    use crate::run::spec::RunSpec;
-    use crate::run::timeline::{Controller, Timeline};
 
     /// Plays the demo of a system that has run for half a minute. Returns its last notice, and the snapshot then.
     fn play(folder: Folder) -> (Notice, Snapshot) {

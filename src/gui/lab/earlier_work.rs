@@ -7,6 +7,8 @@ use std::path::Path;
 use twinboard_configuration::files::folder::draft_time;
 use twinboard_configuration::files::save::draft::Draft;
 use twinboard_configuration::system::Command;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::stored_data::{StartNote, Unassigned};
 use twinboard_messaging::text::{joined, visible};
 
 use super::notice::Notice;
@@ -17,8 +19,6 @@ use crate::gui::dialogs::chooser::{Choice, Mode, Scenarios};
 use crate::gui::editor::keeper::{DataKeeper, FoundDraft, NotStarted};
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::Button;
-use crate::world::Snapshot;
-use crate::world::stored_data::{StartNote, Unassigned};
 
 const REACHES_OUT: &str =
     "changes a connection to the outside, an open port, a command or a plugin";

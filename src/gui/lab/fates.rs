@@ -7,6 +7,13 @@ use std::time::Duration;
 use egui::Ui;
 use lucide_icons::Icon;
 use twinboard_configuration::system::{CableName, NodeName};
+use twinboard_execution::run::story::{Fate, Subject, Tone};
+use twinboard_execution::trace::names;
+use twinboard_execution::verdict::account::Account;
+use twinboard_execution::verdict::journey::HopState;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::is_at_rest;
+use twinboard_execution::world::reading::truth::Tile;
 use twinboard_messaging::program::Origin;
 
 use super::notice::Notice;
@@ -19,13 +26,6 @@ use crate::gui::style::text;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::scene_text;
 use crate::gui::widgets::button::Button;
-use crate::run::story::{Fate, Subject, Tone};
-use crate::trace::names;
-use crate::verdict::account::Account;
-use crate::verdict::journey::HopState;
-use crate::world::Snapshot;
-use crate::world::is_at_rest;
-use crate::world::reading::truth::Tile;
 
 /// The trace is read again at most this often, in seconds.
 const READ_EVERY: f64 = 0.2;

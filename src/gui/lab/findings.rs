@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use egui::{Align2, Label, Rect, RichText, Ui};
 use twinboard_configuration::lint::{Finding, Severity};
+use twinboard_execution::world::Snapshot;
 use twinboard_messaging::text::counted;
 
 use crate::gui::style::theme;
@@ -12,7 +13,6 @@ use crate::gui::style::tokens::{Palette, space};
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::findings::{colour, show_mistake};
-use crate::world::Snapshot;
 
 /// Shows the button at the left edge of `room`, if there are findings.
 pub(super) fn show(ui: &Ui, room: Rect, snapshot: &Snapshot) {

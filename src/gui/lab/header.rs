@@ -3,6 +3,7 @@
 
 use egui::{Align2, Id, Rect, ThemePreference, Ui, vec2};
 use lucide_icons::Icon;
+use twinboard_execution::world::Snapshot;
 use twinboard_messaging::text::{shortened, visible};
 
 use super::notice_line::Action;
@@ -15,7 +16,6 @@ use crate::gui::style::tokens::{NARROW, space};
 use crate::gui::style::{text, theme};
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::{IN_BROWSER, controls};
-use crate::world::Snapshot;
 
 /// The room that the verdict needs at most, in points. The buttons lose their words before they come nearer.
 const VERDICT_WIDTH: f32 = 230.0;

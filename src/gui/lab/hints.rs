@@ -3,6 +3,9 @@
 //! followed: to cause a message, and to cut and mend a bridge, or to switch off a primary.
 
 use lucide_icons::Icon;
+use twinboard_execution::trace::Event;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::{CableState, ProgramView};
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::program::Origin;
 
@@ -14,9 +17,6 @@ use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
 use crate::gui::{map, parts};
-use crate::trace::Event;
-use crate::world::Snapshot;
-use crate::world::snapshot::{CableState, ProgramView};
 
 /// Which hints are still due.
 #[derive(Debug, Default)]

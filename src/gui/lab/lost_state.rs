@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use twinboard_configuration::system::{NodeName, System, Target};
+use twinboard_execution::world::reading::lost_states::{LossReason, LostState};
 use twinboard_messaging::program::SensorName;
 use twinboard_messaging::program::sensor::list;
 use twinboard_messaging::text::{capitalized, counted, visible};
@@ -14,7 +15,6 @@ use super::notice_line::Action;
 use crate::gui::context::view::ViewContext;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::world::reading::lost_states::{LossReason, LostState};
 
 /// More sensors than these are counted, not named.
 const MAX_NAMES: usize = 6;

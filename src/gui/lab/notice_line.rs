@@ -11,6 +11,14 @@ use std::time::Duration;
 use egui::{Event, Ui};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{self, Command, NodeName};
+use twinboard_execution::run::story::Tone;
+use twinboard_execution::trace::Entry;
+use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::verdict::ledger::SessionKey;
+use twinboard_execution::verdict::{Cause, Diagnosis};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::{CableView, RunState};
+use twinboard_execution::world::stored_data::Unassigned;
 use twinboard_messaging::mqtt::BridgeRule;
 
 use super::account::{self, Dismissed};
@@ -31,14 +39,6 @@ use crate::gui::texts::names;
 use crate::gui::texts::restore_text::Restore;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::findings::mistake_text;
-use crate::run::story::Tone;
-use crate::trace::Entry;
-use crate::verdict::account::Outcome;
-use crate::verdict::ledger::SessionKey;
-use crate::verdict::{Cause, Diagnosis};
-use crate::world::Snapshot;
-use crate::world::snapshot::{CableView, RunState};
-use crate::world::stored_data::Unassigned;
 
 /// How long the line confirms what the user has done, in seconds.
 const CONFIRMATION_TIME: f64 = 10.0;
@@ -602,9 +602,10 @@ fn errors(snapshot: &Snapshot) -> Vec<(Kind, String)> {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_execution::world::fixtures::broker_mut;
+
     use super::*;
     use crate::gui::fixtures;
-    use crate::world::fixtures::broker_mut;
 
     #[test]
     fn each_error_is_shown_once() {

@@ -9,14 +9,14 @@ use std::path::PathBuf;
 
 use egui::Ui;
 use twinboard_configuration::system::Command;
+use twinboard_execution::run::timeline::MAX_ARCHIVED;
+use twinboard_execution::world::Snapshot;
 
 use super::demo::DemoAction;
 use super::{FrameContext, Lab};
 use crate::gui::editor::{Files, Step};
 use crate::gui::map::Grid;
 use crate::gui::widgets::IN_BROWSER;
-use crate::run::timeline::MAX_ARCHIVED;
-use crate::world::Snapshot;
 
 /// What the undo of a reset needs.
 #[derive(Debug)]

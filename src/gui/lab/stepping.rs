@@ -3,6 +3,8 @@
 
 use egui::Ui;
 use lucide_icons::Icon;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::CableView;
 
 use super::notice::Notice;
 use super::notice_line::Action;
@@ -11,8 +13,6 @@ use super::{FrameContext, Lab};
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::handshake_text;
 use crate::gui::widgets::button::Button;
-use crate::world::Snapshot;
-use crate::world::snapshot::CableView;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum StepAction {

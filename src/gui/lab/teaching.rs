@@ -4,6 +4,8 @@
 use egui::{Rect, Ui, vec2};
 use twinboard_configuration::conf::scenario::lesson::Lesson;
 use twinboard_configuration::files::folder::Folder;
+use twinboard_execution::run::loaded_lesson::LoadedLesson;
+use twinboard_execution::world::Snapshot;
 
 use super::regions::{Bars, MIN_MAP};
 use super::tabs::Tab;
@@ -13,8 +15,6 @@ use crate::gui::map::Selection;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::{NARROW, space};
 use crate::gui::widgets::controls;
-use crate::run::loaded_lesson::LoadedLesson;
-use crate::world::Snapshot;
 
 /// From this width on, the lesson stays beside the map while its messages move; in points.
 const WIDE: f32 = 1150.0;
@@ -23,7 +23,7 @@ impl Lab {
     /// Shows a lesson about the files of [`Self::edit_rules`] beside the map. It replaces the hints.
     pub(crate) fn teach(&mut self, lesson: Lesson) {
         if let Some((folder, _)) = self.editor.folder() {
-            let loaded = crate::run::lesson::load(folder);
+            let loaded = twinboard_execution::run::lesson::load(folder);
             let mut extras = loaded.map(|loaded| loaded.extras).unwrap_or_default();
             extras.resize_with(lesson.parts.len(), Default::default);
             let answers = self.answers.get(&lesson.title).cloned().unwrap_or_default();

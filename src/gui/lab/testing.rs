@@ -4,6 +4,8 @@
 
 use egui::Ui;
 use lucide_icons::Icon;
+use twinboard_execution::run::trials::{Grade, Next, Plan, Subject, Tester, Trial, Who};
+use twinboard_execution::trace::names;
 use twinboard_messaging::text::capitalized;
 
 use super::FrameContext;
@@ -14,9 +16,6 @@ use crate::gui::texts::clients::OutsideClient;
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{controls, findings};
-use crate::run::trials::{Grade, Next, Plan, Subject, Tester, Trial, Who};
-
-use crate::trace::names;
 
 /// The last test. Only one is played at a time.
 #[derive(Debug, Default)]

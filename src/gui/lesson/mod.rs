@@ -29,6 +29,10 @@ use twinboard_configuration::conf::scenario::lesson::{Answer, Part, Solution, Ta
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::Command;
 use twinboard_configuration::system::run_control::RunControl;
+use twinboard_execution::run::lesson;
+use twinboard_execution::run::loaded_lesson::{LoadedLesson, focus};
+use twinboard_execution::run::story::{Scene, Story};
+use twinboard_execution::world::Snapshot;
 
 use self::answers::Tries;
 use self::playback::Playback;
@@ -42,10 +46,6 @@ use super::widgets::button::Button;
 use super::widgets::comparison::Comparison;
 use super::widgets::controls;
 use super::widgets::job::{self, Job};
-use crate::run::lesson;
-use crate::run::loaded_lesson::{LoadedLesson, focus};
-use crate::run::story::{Scene, Story};
-use crate::world::Snapshot;
 
 pub(crate) use self::answers::Answers;
 

@@ -7,6 +7,8 @@ use egui::{Align, Color32, Label, RichText, Ui};
 use lucide_icons::Icon;
 use twinboard_configuration::conf::scenario::lesson::{Answer, Part, Solution, Task};
 use twinboard_configuration::files::folder::Folder;
+use twinboard_execution::run::{lesson, loaded_lesson};
+use twinboard_execution::world::Snapshot;
 
 use super::answers::Tries;
 use super::text::{plain, show_text};
@@ -19,8 +21,6 @@ use crate::gui::style::theme;
 use crate::gui::texts::scene_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{dialog, findings};
-use crate::run::{lesson, loaded_lesson};
-use crate::world::Snapshot;
 
 const CHANGED_BY_HAND: &str = "You have changed the system on the map. This task is about the system as it was, so \
                                the lesson undoes your changes when it plays.";

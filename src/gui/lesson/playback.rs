@@ -7,10 +7,10 @@ use std::time::Duration;
 use egui::Ui;
 use twinboard_configuration::system::Command;
 use twinboard_configuration::system::run_control::RunControl;
+use twinboard_execution::run::story::{Scene, Story, Tone};
 
 use super::walkthrough::Walkthrough;
 use crate::gui::context::outbox::Outbox;
-use crate::run::story::{Scene, Story, Tone};
 
 /// How long a scene takes in a long story, in seconds.
 const QUICK_SCENE_TIME: f32 = 1.2;

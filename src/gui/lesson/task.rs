@@ -5,6 +5,8 @@ use egui::{Key, Ui};
 use twinboard_configuration::conf::scenario::SCENARIO_FILE;
 use twinboard_configuration::conf::scenario::lesson::{Answer, Solution};
 use twinboard_configuration::files::folder::Folder;
+use twinboard_execution::run::lesson;
+use twinboard_execution::world::Snapshot;
 use twinboard_messaging::program::console::Line;
 
 use super::text::plain;
@@ -12,8 +14,6 @@ use crate::gui::editor::program;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::run::lesson;
-use crate::world::Snapshot;
 
 /// Answers that together have fewer bytes than this stand in one row.
 const SHORT_ANSWERS: usize = 20;

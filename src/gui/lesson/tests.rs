@@ -8,12 +8,12 @@ use egui_kittest::kittest::Queryable;
 use twinboard_configuration::conf::builtin;
 use twinboard_configuration::conf::scenario::lesson::Answer;
 use twinboard_configuration::files::folder::Folder;
+use twinboard_execution::run::lesson;
 
 use crate::gui::app::test_app::DESKTOP;
 use crate::gui::app::test_app::{LAPTOP, PHONE, TestApp};
 use crate::gui::fixtures::MemoryStorage;
 use crate::gui::texts::clients::OutsideClient;
-use crate::run::lesson;
 
 #[test]
 fn the_message_comes_before_the_result() {

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use egui::Ui;
 use twinboard_configuration::system::CableName;
+use twinboard_execution::run::story::Story;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::handshake::{Handshake, Passage, Reader};
 
 use crate::gui::widgets::handshake::HandshakeDiagram;
-use crate::run::story::Story;
-use crate::world::Snapshot;
-use crate::world::reading::handshake::{Handshake, Passage, Reader};
 
 #[derive(Debug)]
 pub(crate) struct Walkthrough {

@@ -9,6 +9,8 @@ use std::collections::BTreeSet;
 use egui::{Align2, Rect, Response, Sense, vec2};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{Command, HostName};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::HostView;
 use twinboard_messaging::text::counted;
 
 use super::canvas::{Canvas, take_top};
@@ -25,8 +27,6 @@ use crate::gui::style::tokens::space;
 use crate::gui::texts::event_text::{self, Level};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::world::Snapshot;
-use crate::world::snapshot::HostView;
 
 /// What the map shows of one board in this frame.
 #[derive(Debug)]

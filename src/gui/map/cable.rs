@@ -9,6 +9,10 @@ use std::collections::BTreeMap;
 use egui::{Rect, Sense, Vec2, vec2};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{self, CableName, NodeName, Target};
+use twinboard_execution::trace::{Endpoint, fault_text};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::pending::Pending;
+use twinboard_execution::world::snapshot::{BridgeView, CableState, CableView, HostView};
 use twinboard_messaging::mqtt::{BridgeRule, Direction};
 use twinboard_messaging::text::counted;
 
@@ -31,10 +35,6 @@ use crate::gui::texts::part_text::pending_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::request_form;
 use crate::gui::widgets::rule_switch;
-use crate::trace::{Endpoint, fault_text};
-use crate::world::Snapshot;
-use crate::world::reading::pending::Pending;
-use crate::world::snapshot::{BridgeView, CableState, CableView, HostView};
 
 /// A bridge with more rules than this shows how many more it has.
 const MAX_RULES: usize = 4;

@@ -9,6 +9,7 @@ use egui::{
     vec2,
 };
 use lucide_icons::Icon;
+use twinboard_execution::run::story::Tone;
 
 use super::Request;
 use super::canvas::Canvas;
@@ -19,7 +20,6 @@ use crate::gui::style::tokens::{radius, space};
 use crate::gui::texts::scene_text;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::controls;
-use crate::run::story::Tone;
 
 /// A callout within this distance of its card is clearly about that card; in points.
 const NEAR: f32 = 28.0;

@@ -1,6 +1,8 @@
 //! Builds all cards of one frame from a snapshot, and chooses the [`Style`] in which cables are shown.
 
 use egui::Rect;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::{CableState, HostView};
 
 use super::board::{Abilities, BoardCard, Sources, shown_hosts};
 use super::cable::{self, CableCard};
@@ -13,8 +15,6 @@ use super::wires::Wire;
 use crate::gui::context::truth::Accuracies;
 use crate::gui::context::view::ViewContext;
 use crate::gui::parts;
-use crate::world::Snapshot;
-use crate::world::snapshot::{CableState, HostView};
 
 /// With more boards than this, a cable is shown as a wire with a label, and not as a card.
 pub(super) const FEW_BOARDS: usize = 2;

@@ -6,6 +6,11 @@
 
 use lucide_icons::Icon;
 use twinboard_configuration::system::{CableName, NodeName};
+use twinboard_execution::trace::{Connection, Endpoint};
+use twinboard_execution::verdict::Client;
+use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::{HostView, NodeView, ProgramView, RunState};
 use twinboard_messaging::program::{command, console};
 use twinboard_messaging::text::{counted, visible};
 
@@ -14,11 +19,6 @@ use super::line::Line;
 use super::node::{CardAction, NodeCard};
 use crate::gui::texts::clients::{self, OutsideClient};
 use crate::gui::texts::event_text::Level;
-use crate::trace::{Connection, Endpoint};
-use crate::verdict::Client;
-use crate::verdict::account::Outcome;
-use crate::world::Snapshot;
-use crate::world::snapshot::{HostView, NodeView, ProgramView, RunState};
 
 /// The name of the line on which the packets of a connection move. A client from outside has its own.
 pub(super) fn route_of(connection: &Connection) -> CableName {

@@ -6,6 +6,8 @@
 use egui::{Align2, Rect, Role as AccessRole, Sense, WidgetInfo, vec2};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{CableName, Command, HostName, NodeName};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::recovery::is_start;
 
 use super::canvas::Canvas;
 use super::look::{Detail, Look};
@@ -15,8 +17,6 @@ use crate::gui::style::tokens::space;
 use crate::gui::style::{text, theme};
 use crate::gui::texts::event_text::{self, Level};
 use crate::gui::widgets::button::Button;
-use crate::world::Snapshot;
-use crate::world::reading::recovery::is_start;
 
 /// One line of a card.
 #[derive(Debug)]
@@ -94,7 +94,7 @@ pub(super) fn last_start(snapshot: &Snapshot, program: &NodeName) -> Option<std:
         .iter()
         .rfind(|change| change.command().is_some_and(is_start));
     let power = history.part(board.name.as_str()).iter().rfind(|change| {
-        matches!(change.command(), Some(crate::trace::Event::Power { on: true, .. }))
+        matches!(change.command(), Some(twinboard_execution::trace::Event::Power { on: true, .. }))
     });
     own.into_iter().chain(power).map(|change| change.at).max()
 }

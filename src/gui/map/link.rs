@@ -4,6 +4,12 @@
 use egui::Stroke;
 use lucide_icons::Icon;
 use twinboard_configuration::system::NodeName;
+use twinboard_execution::trace::Endpoint;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::pending::Pending;
+use twinboard_execution::world::snapshot::{
+    BridgeState, BridgeView, CableState, CableView, RunState,
+};
 use twinboard_messaging::mqtt::BridgeRule;
 use twinboard_messaging::text::counted;
 
@@ -14,10 +20,6 @@ use crate::gui::parts::{self, balancer};
 use crate::gui::style::tokens::Palette;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::part_text;
-use crate::trace::Endpoint;
-use crate::world::Snapshot;
-use crate::world::reading::pending::Pending;
-use crate::world::snapshot::{BridgeState, BridgeView, CableState, CableView, RunState};
 
 /// How well a cable works. The variants are ordered from the worst to the best.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -64,6 +64,9 @@ pub(crate) use self::traffic::can_replay;
 use twinboard_configuration::system::Command;
 use twinboard_configuration::system::run_control::RunControl;
 use twinboard_configuration::system::{CableName, HostName, NodeName};
+use twinboard_execution::trace::PacketEvent;
+use twinboard_execution::verdict::ledger::SessionKey;
+use twinboard_execution::world::Snapshot;
 use twinboard_messaging::cable::fault::{CutBefore, Hold};
 use twinboard_messaging::cable::{CableCommand, Fault, PacketSelector};
 use twinboard_messaging::mqtt::Packet;
@@ -74,9 +77,6 @@ use super::style::theme;
 use super::style::tokens::space;
 use super::widgets::rule_switch::Switch;
 use crate::gui::context::view::ViewContext;
-use crate::trace::PacketEvent;
-use crate::verdict::ledger::SessionKey;
-use crate::world::Snapshot;
 
 /// The room below the cards of a lesson, in which a label always has a place; in points.
 const LABEL_ROOM: f32 = 56.0;

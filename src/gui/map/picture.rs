@@ -2,6 +2,7 @@
 //! arranged by the same search as on the map.
 
 use egui::{Rect, Stroke, StrokeKind, Ui, Vec2, vec2};
+use twinboard_execution::world::Snapshot;
 
 use super::board::Abilities;
 use super::cards::Cards;
@@ -10,7 +11,6 @@ use super::traffic::Traffic;
 use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::space;
-use crate::world::Snapshot;
 
 /// The most boards side by side.
 const PER_ROW: usize = 3;

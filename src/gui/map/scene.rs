@@ -2,6 +2,8 @@
 //! [`Callout`]. All other packets are painted with the same dot.
 
 use egui::{Color32, Pos2, Stroke};
+use twinboard_execution::run::story::{Place, Scene, Tone};
+use twinboard_execution::world::Snapshot;
 use twinboard_messaging::cable::Direction;
 
 use super::callout::Callout;
@@ -11,8 +13,6 @@ use super::layout::Places;
 use super::routes::Routes;
 use crate::gui::texts::scene_text;
 use crate::gui::widgets::symbol;
-use crate::run::story::{Place, Scene, Tone};
-use crate::world::Snapshot;
 
 /// The radius of a packet, in points. It is smaller than the margins of the cards.
 pub(super) const DOT: f32 = 7.0;

@@ -10,6 +10,9 @@ use std::time::Duration;
 use egui::{Frame, Margin, Panel, ScrollArea, Ui};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{CableName, Command};
+use twinboard_execution::trace::{EntryLog, Event, PacketEvent};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::handshake::{Handshake, HandshakeKey, Passage, Reader};
 use twinboard_messaging::cable::fault::CutBefore;
 use twinboard_messaging::cable::{CableCommand, Fault, FaultKind, PacketSelector};
 use twinboard_messaging::mqtt::PacketKind;
@@ -23,9 +26,6 @@ use crate::gui::texts::handshake_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 use crate::gui::widgets::handshake::HandshakeDiagram;
-use crate::trace::{EntryLog, Event, PacketEvent};
-use crate::world::Snapshot;
-use crate::world::reading::handshake::{Handshake, HandshakeKey, Passage, Reader};
 
 /// How long each packet waits while all are played, in seconds.
 const PLAY_TIME: f64 = 2.0;

@@ -3,12 +3,14 @@
 //! can know of a failure before the balancer does.
 
 use twinboard_configuration::system::{CableName, Role};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::{
+    BalancerView, BrokerView, CableState, HostView, RunState,
+};
 use twinboard_messaging::text::counted;
 
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::world::Snapshot;
-use crate::world::snapshot::{BalancerView, BrokerView, CableState, HostView, RunState};
 
 /// One broker behind a balancer.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use twinboard_configuration::system::CableName;
 use twinboard_configuration::system::{HostName, System};
+use twinboard_execution::trace::Event;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::CableState;
+use twinboard_execution::world::snapshot::{BridgeState, HostView};
 use twinboard_messaging::mqtt::{Filter, Topic};
 use twinboard_messaging::program::fence::is_fence;
 
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::trace::Event;
-use crate::world::Snapshot;
-use crate::world::snapshot::CableState;
-use crate::world::snapshot::{BridgeState, HostView};
 
 /// So many entries of the trace are searched for the last message.
 const MAX_SEARCHED: usize = 2_000;

@@ -1,12 +1,12 @@
 //! Reads from a snapshot the HTTP listener of a board's broker, and puts its requests into words.
 
 use twinboard_configuration::system::{Broker, HostName};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::history::requests::HttpRequest;
 use twinboard_messaging::broker::transport::Protocol;
 use twinboard_messaging::text::visible;
 
 use crate::gui::texts::event_text::Level;
-use crate::world::Snapshot;
-use crate::world::history::requests::HttpRequest;
 
 /// What is said of a program with HTTP in place of its session.
 pub(crate) const CLIENT: &str = "HTTP client: one request for each message";

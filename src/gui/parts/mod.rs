@@ -10,11 +10,11 @@ pub(super) mod remote;
 pub(super) mod standby;
 
 use twinboard_configuration::system::{Broker, HostName, NodeName, Role, System, Target};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::history::ChangeKind;
+use twinboard_execution::world::snapshot::{ProgramView, RunState};
 
 use crate::gui::texts::event_text::Level;
-use crate::world::Snapshot;
-use crate::world::history::ChangeKind;
-use crate::world::snapshot::{ProgramView, RunState};
 
 /// The settings of a board's broker.
 pub(crate) fn broker<'a>(system: &'a System, board: &HostName) -> Option<&'a Broker> {

@@ -1,11 +1,11 @@
 //! Finds out what the brokers have queued for a program that is not running, so that the user sees
 //! what it will get at its next start.
 
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::{BrokerView, ProgramView};
 use twinboard_messaging::text::counted;
 
 use super::is_http_client;
-use crate::world::Snapshot;
-use crate::world::snapshot::{BrokerView, ProgramView};
 
 /// How many messages are queued for a program, or why there is no such number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -4,12 +4,14 @@
 //! The lab sees only whether its own programs are connected there, and the notifications about the
 //! broker's bridges. Everything else is shown as "Not known".
 
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::{
+    BridgeState, BridgeView, BrokerView, ProgramView, RunState,
+};
 use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::program::sensor::Liveness;
 
 use crate::gui::texts::event_text::Level;
-use crate::world::Snapshot;
-use crate::world::snapshot::{BridgeState, BridgeView, BrokerView, ProgramView, RunState};
 
 pub(crate) fn is_remote(snapshot: &Snapshot, broker: &BrokerView) -> bool {
     snapshot.system.remote_address(broker.name.as_str()).is_some()

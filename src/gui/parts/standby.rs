@@ -2,12 +2,12 @@
 //! words" run from the longest form to the shortest; a view picks what fits.
 
 use twinboard_configuration::system::CableName;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::{BrokerView, CableState, CableView, HostView, RunState};
 use twinboard_messaging::broker::status::Role;
 use twinboard_messaging::text::counted;
 
 use crate::gui::texts::event_text::Level;
-use crate::world::Snapshot;
-use crate::world::snapshot::{BrokerView, CableState, CableView, HostView, RunState};
 
 /// What a machine does now, in ever fewer words; none if its broker is neither a primary nor a standby.
 pub(crate) fn role(snapshot: &Snapshot, host: &HostView) -> Option<(Vec<String>, Level)> {

@@ -1,8 +1,9 @@
 //! Tests who counts as a subscriber in the account, and how the window shows and dismisses it.
 //! `table` has the failures of a bridge.
 
+use twinboard_execution::verdict::account::Outcome;
+
 use super::*;
-use crate::verdict::account::Outcome;
 
 /// A built-in system, with these texts replaced in its files.
 fn changed(system: &str, changes: &[(&str, &str)]) -> Folder {

@@ -8,10 +8,10 @@ use egui::accesskit::Role;
 use egui_kittest::Node;
 use egui_kittest::kittest::{NodeT, Queryable};
 use twinboard_configuration::lint::{Finding, Severity};
+use twinboard_execution::world::snapshot::{BridgeState, CableState, RunState};
 use twinboard_messaging::mqtt::{Filter, QoS};
 
 use super::*;
-use crate::world::snapshot::{BridgeState, CableState, RunState};
 
 #[test]
 fn buttons_of_the_lab_send_their_commands() {

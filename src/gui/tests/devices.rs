@@ -5,14 +5,14 @@
 //! in the house.
 
 use twinboard_configuration::files::edit::NewTile;
+use twinboard_execution::verdict::ledger::Ledger;
+use twinboard_execution::world::check_programs;
+use twinboard_execution::world::reading::truth::Owner;
 use twinboard_messaging::mqtt::Topic;
 
 use super::*;
 use crate::gui::context::truth::Accuracy;
 use crate::gui::context::view::ViewContext;
-use crate::verdict::ledger::Ledger;
-use crate::world::check_programs;
-use crate::world::reading::truth::Owner;
 
 const TOPIC: &str = "tele/plug/SENSOR";
 const SHOWS: &str = "Global display shows Temperature as";

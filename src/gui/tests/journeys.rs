@@ -8,17 +8,17 @@ use ::time::UtcOffset;
 use twinboard_configuration::conf::builtin;
 use twinboard_configuration::system::System;
 use twinboard_configuration::system::command::to_command;
+use twinboard_execution::report::message_path;
+use twinboard_execution::run::explore::schedule;
+use twinboard_execution::run::story::{Fate, Subject};
+use twinboard_execution::trace::Event;
+use twinboard_execution::verdict::journey::{Hop, HopState, Journey, Loss, Origin};
+use twinboard_execution::verdict::ledger::Ledger;
+use twinboard_execution::world::fixtures::doors;
+use twinboard_execution::world::sim::World;
 
 use super::*;
 use crate::gui::panels::ladder::message::MessagePackets;
-use crate::report::message_path;
-use crate::run::explore::schedule;
-use crate::run::story::{Fate, Subject};
-use crate::trace::Event;
-use crate::verdict::journey::{Hop, HopState, Journey, Loss, Origin};
-use crate::verdict::ledger::Ledger;
-use crate::world::fixtures::doors;
-use crate::world::sim::World;
 
 const SEEDS: u64 = 3;
 const SNAPSHOTS_PER_RUN: usize = 4;

@@ -9,6 +9,9 @@ use twinboard_configuration::conf::builtin;
 use twinboard_configuration::conf::scenario::lesson::Answer;
 use twinboard_configuration::files::discover::Choices;
 use twinboard_configuration::files::edit::Template;
+use twinboard_execution::run::lesson;
+use twinboard_execution::world::sim::World;
+use twinboard_execution::world::snapshot::{NodeView, RunState};
 
 use super::layout_faults::{FINGER, MOUSE, faults};
 use super::*;
@@ -17,9 +20,6 @@ use crate::gui::dialogs::unclear_files::Question;
 use crate::gui::style::theme;
 use crate::gui::texts::names;
 use crate::gui::widgets::dialog;
-use crate::run::lesson;
-use crate::world::sim::World;
-use crate::world::snapshot::{NodeView, RunState};
 
 /// The faults on one screen, each with the first place where it was seen.
 struct Walk {

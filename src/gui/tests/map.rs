@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 use egui::Rect;
 use twinboard_configuration::files::edit::Template;
 use twinboard_configuration::files::folder::Folder;
+use twinboard_execution::world::sim::World;
+use twinboard_execution::world::snapshot::SessionView;
 
 use super::*;
 use crate::gui::fixtures::MemoryStorage;
-use crate::world::sim::World;
-use crate::world::snapshot::SessionView;
 
 /// The upper edge of the card of each part, as a rectangle without height.
 fn top_edges(app: &TestApp, parts: &[&str]) -> BTreeMap<String, Rect> {

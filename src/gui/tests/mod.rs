@@ -35,11 +35,11 @@ use std::time::Duration;
 use egui::{Key, vec2};
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{Action, CableName, Command, HostName, NodeName};
+use twinboard_execution::world::Snapshot;
 use twinboard_messaging::cable::CableCommand;
 
 use super::app::test_app::{DESKTOP, LAPTOP, PHONE, TestApp};
 use super::fixtures::{self, SimLab, bridge_mut, broker_mut, program_mut};
-use crate::world::Snapshot;
 
 fn program(name: &str) -> NodeName {
     NodeName::new(name)

@@ -3,11 +3,11 @@
 
 use twinboard_configuration::conf::scenario::{Step, StepAction};
 use twinboard_configuration::system::run_control::RunStatus;
+use twinboard_execution::trace::{Entry, Event};
+use twinboard_execution::world::snapshot::RunState;
 use twinboard_messaging::program::SensorName;
 
 use super::*;
-use crate::trace::{Entry, Event};
-use crate::world::snapshot::RunState;
 
 #[test]
 fn errors_are_shown_until_they_are_dismissed() {

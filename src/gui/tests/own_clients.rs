@@ -9,13 +9,13 @@ use std::time::Instant;
 
 use tempfile::TempDir;
 use twinboard_configuration::system::System;
+use twinboard_execution::world::live::data::Data;
+use twinboard_execution::world::live::{self, LabOptions, Options};
+use twinboard_execution::world::running::RunningWorld;
+use twinboard_execution::world::snapshot::RunState;
 use twinboard_messaging::cable::CableState;
 
 use super::*;
-use crate::world::live::data::Data;
-use crate::world::live::{self, LabOptions, Options};
-use crate::world::running::RunningWorld;
-use crate::world::snapshot::RunState;
 
 /// It stands for this machine's address in a network, and is on the loopback.
 const NETWORK: [u8; 4] = [127, 0, 0, 2];

@@ -2,6 +2,7 @@
 //! power, and when they open and close. Most tests change a snapshot from `fixtures`, and look at
 //! the texts or at the commands that are sent.
 
+use twinboard_execution::world::snapshot::RunState;
 use twinboard_messaging::program::state::Line;
 use twinboard_messaging::program::{ConnectionState, IgnoredMessage, Level, SensorName};
 
@@ -9,7 +10,6 @@ use super::*;
 use crate::gui::app::arrangement::{self, Screen};
 use crate::gui::boards::program_window::ProgramWindow;
 use crate::gui::fixtures::set_count;
-use crate::world::snapshot::RunState;
 
 fn window(snapshot: &Snapshot, program: &str) -> TestApp {
     TestApp::window(snapshot, program, vec2(520.0, 420.0))

@@ -4,11 +4,11 @@
 
 use twinboard_configuration::conf::scenario::Condition;
 use twinboard_configuration::system::CableName;
+use twinboard_execution::world::condition::holds;
 use twinboard_messaging::cable::CableCommand;
 
 use super::own_clients::{LiveLab, dual_board};
 use super::*;
-use crate::world::condition::holds;
 
 /// The system for a laptop as earlier releases have saved it.
 fn laptop(real: &LiveLab) -> Folder {
@@ -125,7 +125,7 @@ fn a_laptop_tells_a_silent_source_from_one_that_is_gone() {
     lab.app.expect(&["sensor 5 as OK; this may be out of date"]);
     assert!(lab.app.painted().contains(&"no heartbeat"), "the timeline shows it, too");
     let mut topics = lab.snapshot.entries.iter().filter_map(|entry| match &entry.event {
-        crate::trace::Event::Packet(packet) => packet.topic(),
+        twinboard_execution::trace::Event::Packet(packet) => packet.topic(),
         _ => None,
     });
     assert!(topics.any(|topic| topic.as_str() == "sensors/all"));

@@ -3,12 +3,13 @@
 //! The expected counts are those of MQTT 3.1.1, section 4.3, and of rumqttd's known loss. The test
 //! subscriber of `counting`, which counts for itself, must agree with them.
 
+use twinboard_execution::trace::Event;
+use twinboard_execution::world::RunningWorld;
+
 use super::table::cell::{Cell, Example, Failure, Source};
 use super::table::other_engines;
 use super::truth::wait;
 use super::*;
-use crate::trace::Event;
-use crate::world::RunningWorld;
 
 /// The Lab beside the three windows, on a screen of 1366x768.
 const BESIDE_WINDOWS: egui::Vec2 = vec2(1028.0, 724.0);

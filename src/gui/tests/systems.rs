@@ -3,10 +3,10 @@
 
 use egui_kittest::kittest::Queryable;
 use twinboard_configuration::conf::builtin;
+use twinboard_execution::run::spec::RunSpec;
+use twinboard_execution::run::timeline::{Controller, Timeline};
 
 use super::*;
-use crate::run::spec::RunSpec;
-use crate::run::timeline::{Controller, Timeline};
 
 /// A window on a screen of 1366x768.
 const WINDOW: egui::Vec2 = vec2(1366.0, 728.0);

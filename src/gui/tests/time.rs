@@ -10,9 +10,9 @@ use egui_kittest::kittest::Queryable;
 use twinboard_configuration::system::run_control::{
     FailureOutcome, RunControl, RunStatus, Shared, Speed,
 };
+use twinboard_execution::world::snapshot::BridgeState;
 
 use super::*;
-use crate::world::snapshot::BridgeState;
 
 #[test]
 fn the_control_bar_controls_a_simulated_run() {

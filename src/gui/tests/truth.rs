@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use egui::Key;
 use twinboard_configuration::system::Action;
+use twinboard_execution::trace::{Event, PacketOutcome};
+use twinboard_execution::world::reading::truth;
 
 use crate::gui::app::test_app::{LAPTOP, PHONE, TestApp};
 use crate::gui::fixtures::SimLab;
-use crate::trace::{Event, PacketOutcome};
-use crate::world::reading::truth;
 
 const GREEN_HEADER: &str = "The displays show the truth";
 

@@ -2,11 +2,12 @@
 //! from the two rules of the bridge: `sensors/card1` goes only to board 2, and `sensors/all` only to
 //! board 1.
 
+use twinboard_execution::world::fixtures::doors;
+
 use super::layout_faults::{self, FINGER, MOUSE};
 use super::*;
 use crate::gui::style::theme;
 use crate::gui::widgets::job::Runner;
-use crate::world::fixtures::doors;
 
 /// Opens the dialog from the menu, which has it even while the bottom line tells of a loss.
 fn why(lab: &mut SimLab) -> TestApp {

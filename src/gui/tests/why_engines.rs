@@ -4,12 +4,12 @@
 use std::time::Instant;
 
 use twinboard_configuration::system::System;
+use twinboard_execution::world::live::data::Data;
+use twinboard_execution::world::live::{self, Options};
+use twinboard_execution::world::snapshot::BridgeState;
 
 use super::table::other_engines::built_program;
 use super::*;
-use crate::world::live::data::Data;
-use crate::world::live::{self, Options};
-use crate::world::snapshot::BridgeState;
 
 /// Whether all is connected that can be, and the programs that run agree on all states.
 fn has_settled(snapshot: &Snapshot) -> bool {

@@ -7,17 +7,17 @@
 use std::net::IpAddr;
 
 use twinboard_configuration::system::{BridgeName, CableName};
+use twinboard_execution::trace::Endpoint;
+use twinboard_execution::verdict::ledger::SessionKey;
+use twinboard_execution::verdict::{Client, Diagnosis};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::request::LiveRequest;
+use twinboard_execution::world::snapshot::{HostView, SessionView};
 use twinboard_messaging::broker::http;
 use twinboard_messaging::mqtt::{ClientId, Filter};
 use twinboard_messaging::text::{counted, visible};
 
 use super::event_text::Level;
-use crate::trace::Endpoint;
-use crate::verdict::ledger::SessionKey;
-use crate::verdict::{Client, Diagnosis};
-use crate::world::Snapshot;
-use crate::world::request::LiveRequest;
-use crate::world::snapshot::{HostView, SessionView};
 
 #[derive(Debug, Clone)]
 pub(crate) struct OutsideClient<'a> {

@@ -4,6 +4,9 @@
 use egui::Color32;
 use lucide_icons::Icon;
 use twinboard_configuration::system::System;
+use twinboard_execution::trace::Entry;
+use twinboard_execution::trace::Event;
+use twinboard_execution::world::Snapshot;
 use twinboard_messaging::broker;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::program::Event as ProgramEvent;
@@ -13,12 +16,9 @@ use super::names;
 use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::Palette;
-use crate::trace::Entry;
-use crate::trace::Event;
-use crate::world::Snapshot;
 use egui::{Label, RichText, Ui};
 
-pub(crate) use crate::trace::action_text::Level;
+pub(crate) use twinboard_execution::trace::action_text::Level;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EventText {

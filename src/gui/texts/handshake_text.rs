@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 
 use twinboard_configuration::system::System;
+use twinboard_execution::run::story::payload_text;
+use twinboard_execution::trace::PacketEvent;
+use twinboard_execution::world::reading::handshake::{
+    Explanation, Handshake, Passage, ReceiverAction, Step, Summary,
+};
 use twinboard_messaging::mqtt::{PacketKind, QoS};
 use twinboard_messaging::text::{capitalized, joined, listed, shortened, visible};
 
 use super::event_text::Level;
 use super::names;
-use crate::run::story::payload_text;
-use crate::trace::PacketEvent;
-use crate::world::reading::handshake::{
-    Explanation, Handshake, Passage, ReceiverAction, Step, Summary,
-};
 
 /// So many subscribers with the same outcome are named.
 const MAX_NAMES: usize = 2;

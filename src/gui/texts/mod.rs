@@ -8,4 +8,4 @@ pub(super) mod part_text;
 pub(super) mod restore_text;
 pub(super) mod scene_text;
 
-pub(super) use crate::trace::names;
+pub(super) use twinboard_execution::trace::names;

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use twinboard_configuration::experiment::Failure;
 use twinboard_configuration::system::System;
+use twinboard_execution::world::reading::pending::Pending;
 use twinboard_messaging::broker::http::bridge_topic;
 use twinboard_messaging::mqtt::{BridgeRule, Direction, Filter, QoS};
 
 use super::names;
-use crate::world::reading::pending::Pending;
 
 /// "Board 1's broker is killed".
 pub(crate) fn failure(system: &System, failure: &Failure) -> String {

@@ -10,19 +10,19 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use twinboard_configuration::system::System;
+use twinboard_execution::trace::{Endpoint, Entry, Event, PacketEvent};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::recovery::{
+    KeptAs, MAX_ENTRIES, RECONNECT_TIME, Recovery, RestoredTile, Source, is_started_by, last_start,
+    one_per_sensor,
+};
+use twinboard_execution::world::snapshot::{BrokerView, HostView, NodeView};
 use twinboard_messaging::broker::status::FromDisk;
 use twinboard_messaging::program::sensor::{Kept, list};
 use twinboard_messaging::program::{ConnectionState, SensorName};
 use twinboard_messaging::text::{capitalized, counted, joined};
 
 use super::names;
-use crate::trace::{Endpoint, Entry, Event, PacketEvent};
-use crate::world::Snapshot;
-use crate::world::reading::recovery::{
-    KeptAs, MAX_ENTRIES, RECONNECT_TIME, Recovery, RestoredTile, Source, is_started_by, last_start,
-    one_per_sensor,
-};
-use crate::world::snapshot::{BrokerView, HostView, NodeView};
 
 /// More sensors or sessions than these are counted, not named.
 const MAX_SENSORS: usize = 6;

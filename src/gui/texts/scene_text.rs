@@ -2,10 +2,10 @@
 //! timeline share these texts.
 
 use egui::Color32;
+use twinboard_execution::run::story::{Scene, Tone};
 
 use crate::gui::style::text::capitalized;
 use crate::gui::style::tokens::Palette;
-use crate::run::story::{Scene, Tone};
 
 /// `door "open": queued at the broker`. The subject is the user's text, and stays as it is.
 pub(crate) fn title(subject: &str, predicate: &str) -> String {
@@ -44,10 +44,10 @@ mod tests {
     use twinboard_configuration::conf::builtin::LESSONS;
     use twinboard_configuration::conf::scenario::lesson::Answer;
     use twinboard_configuration::files::folder::Folder;
+    use twinboard_execution::run::slices::finish;
+    use twinboard_execution::run::{lesson, loaded_lesson};
 
     use super::*;
-    use crate::run::slices::finish;
-    use crate::run::{lesson, loaded_lesson};
 
     #[test]
     fn the_lessons_have_the_words_of_the_golden_file() {

@@ -1,15 +1,15 @@
 //! Shows how two simulated runs of a system differ, for *What if…?* in lessons. Their
-//! [stories](crate::run::story) stand side by side, or one below the other on a phone, and the
+//! [stories](twinboard_execution::run::story) stand side by side, or one below the other on a phone, and the
 //! scenes that only one of them has are marked. The scenes of the second story appear one by one.
 
 use egui::{Color32, Label, RichText, Sense, Stroke, Ui, vec2};
+use twinboard_execution::run::story::{Scene, Story, Tone};
 
 use super::symbol;
 use crate::gui::style::text;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::NARROW;
 use crate::gui::texts::scene_text;
-use crate::run::story::{Scene, Story, Tone};
 
 /// So many scenes are shown from the first packet that differs on: a whole handshake of QoS 2.
 const FIRST_SCENES: usize = 4;
@@ -181,12 +181,15 @@ mod tests {
 
     /// Both sides for a part of a lesson, which is counted from 1.
     fn sides(lesson: &str, part: usize) -> [Side; 2] {
-        let loaded = crate::run::lesson::load(&Folder::builtin_lesson(lesson).expect("built in"))
-            .expect("a lesson");
+        let loaded = twinboard_execution::run::lesson::load(
+            &Folder::builtin_lesson(lesson).expect("built in"),
+        )
+        .expect("a lesson");
         let change = loaded.extras[part - 1].otherwise.as_ref().expect("another possibility");
         let other = loaded.variant(part - 1, change).expect("a change");
-        let stories = [&loaded, &other]
-            .map(|loaded| crate::run::slices::finish(loaded.story(part)).expect("a run"));
+        let stories = [&loaded, &other].map(|loaded| {
+            twinboard_execution::run::slices::finish(loaded.story(part)).expect("a run")
+        });
         Comparison::new(["", ""], stories.each_ref()).sides
     }
 

@@ -10,13 +10,13 @@ use egui::{
 };
 use lucide_icons::Icon;
 use twinboard_configuration::system::Action;
+use twinboard_execution::world::snapshot::RunState;
 
 use super::button::Button;
 use super::symbol;
 use crate::gui::style::tokens::space;
 use crate::gui::style::{text, theme};
 use crate::gui::texts::event_text::{self, Level};
-use crate::world::snapshot::RunState;
 
 /// Shows `content` in `rect`, from the top down, and takes no room of `ui`.
 pub(crate) fn show_in<R>(

@@ -5,6 +5,8 @@ use egui::text::LayoutJob;
 use egui::{Color32, Label, TextFormat, Ui};
 use lucide_icons::Icon;
 use twinboard_configuration::lint::{Finding, Severity};
+use twinboard_execution::verdict::Diagnosis;
+use twinboard_execution::world::Snapshot;
 use twinboard_messaging::text::capitalized;
 
 use super::button::Button;
@@ -13,8 +15,6 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::Palette;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::verdict::Diagnosis;
-use crate::world::Snapshot;
 
 /// The finding with its fix.
 pub(crate) fn finding_text(finding: &Finding) -> String {

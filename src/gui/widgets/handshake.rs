@@ -15,13 +15,15 @@ use egui::{
     vec2,
 };
 use twinboard_configuration::system::System;
+use twinboard_execution::world::reading::handshake::{
+    Explanation, Handshake, Passage, Step, goes_forward,
+};
 
 use super::{controls, symbol};
 use crate::gui::style::tokens::{Palette, Sizes, radius, space};
 use crate::gui::style::{text, theme};
 use crate::gui::texts::event_text::{self, Level};
 use crate::gui::texts::handshake_text::{self, Note};
-use crate::world::reading::handshake::{Explanation, Handshake, Passage, Step, goes_forward};
 
 /// The part of the width that the arrows have.
 const ARROWS_PART: f32 = 0.31;

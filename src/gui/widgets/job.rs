@@ -1,5 +1,5 @@
 //! Runs a long computation, such as a simulation, without freezing the window. The work is a future
-//! that pauses between short [`slices`](crate::run::slices). On a desktop a thread runs it, and in
+//! that pauses between short [`slices`](twinboard_execution::run::slices). On a desktop a thread runs it, and in
 //! a browser each frame runs a few slices.
 
 use std::fmt;
@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError};
 use egui::{Context, Id, Ui};
+use twinboard_execution::run::slices::next_slice;
 use web_time::Instant;
 
 use crate::gui::style::theme;
 use crate::gui::widgets::{IN_BROWSER, controls};
-use crate::run::slices::next_slice;
 
 /// How long a frame computes in a browser. On a desktop, it waits this long for a new job, so that a short one shows no
 /// spinner.
@@ -166,8 +166,9 @@ pub(crate) fn show_progress(ui: &mut Ui, text: &str) {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_execution::run::slices::end_slice;
+
     use super::*;
-    use crate::run::slices::end_slice;
 
     const LONG: Duration = Duration::from_mins(1);
 

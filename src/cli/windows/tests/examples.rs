@@ -2,11 +2,12 @@
 
 use std::fs;
 
+use twinboard_execution::world::live::data::last_use::LastUse;
+use twinboard_execution::world::live::data::{Data, subfolders};
+
 use super::model::{BUILT_IN, Place, Step, folders_have_ids};
 use super::play;
 use super::user::User;
-use crate::world::live::data::last_use::LastUse;
-use crate::world::live::data::{Data, subfolders};
 use Step::{
     AddBoard, Continue, Delete, EditRule, Move, New, Quit, Reset, Save, SaveAs, TypeMistake, Undo,
 };

@@ -4,6 +4,8 @@
 use std::fs;
 use std::io::{Read, Write};
 
+use twinboard_execution::world::live::data::copy_folder;
+
 use super::examples::{LAB, MINE, NAMESAKE, click, start};
 use super::model::Step::{
     AddBoard, Copy, Delete, EditOutside, EditRule, Move, New, Quit, Recreate, Save, TypeMistake,
@@ -12,7 +14,6 @@ use super::model::Step::{
 use super::play;
 use super::user::User;
 use crate::cli::data::owner::Owner;
-use crate::world::live::data::copy_folder;
 
 const OTHER_FILES: &str = "restored from a start with other files";
 

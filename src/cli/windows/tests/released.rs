@@ -7,11 +7,12 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use twinboard_execution::world::live::data::{copy_folder, move_folder};
+
 use super::examples::{LAB, MINE, NAMESAKE, start};
 use super::model::BUILT_IN;
 use super::model::Step::{Continue, New, Quit};
 use super::user::User;
-use crate::world::live::data::{copy_folder, move_folder};
 
 const DRAFT: &str = "data/unsaved/system 2026-12-31 06.56.19.402077178";
 

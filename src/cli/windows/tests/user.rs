@@ -15,16 +15,16 @@ use tempfile::TempDir;
 use time::UtcOffset;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{Action, Command};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::request::Request;
+use twinboard_execution::world::snapshot::BridgeState;
+use twinboard_execution::world::snapshot::BrokerView;
 
 use super::model::{BUILT_IN, Design, Rule, Sensor, Step, View};
 use crate::cli::Cli;
 use crate::cli::data::DataRoot;
 use crate::cli::windows::{RunningLab, next_arguments};
 use crate::gui::{Choice, TestApp};
-use crate::world::Snapshot;
-use crate::world::request::Request;
-use crate::world::snapshot::BridgeState;
-use crate::world::snapshot::BrokerView;
 
 const COMMENT: &str = "# From an editor\n";
 const MISTAKE: &str = "listner 1\n";
@@ -135,7 +135,8 @@ impl User {
             Step::Recreate(place) => {
                 let old = self.path("old");
                 fs::rename(self.path(place), &old).expect("moved");
-                crate::world::live::data::copy_folder(&old, &self.path(place)).expect("a copy");
+                twinboard_execution::world::live::data::copy_folder(&old, &self.path(place))
+                    .expect("a copy");
                 fs::remove_dir_all(old).expect("deleted");
             }
             Step::Copy { from, to } => {

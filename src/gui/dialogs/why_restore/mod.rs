@@ -9,6 +9,8 @@ mod table;
 use egui::{Key, Label, Ui, vec2};
 use twinboard_configuration::conf::Engine;
 use twinboard_configuration::system::System;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::recovery::Recovery;
 use twinboard_messaging::text::{counted, joined};
 
 use self::table::Table;
@@ -16,8 +18,6 @@ use crate::gui::context::clock::Clock;
 use crate::gui::style::theme;
 use crate::gui::texts::restore_text;
 use crate::gui::widgets::dialog;
-use crate::world::Snapshot;
-use crate::world::reading::recovery::Recovery;
 
 pub(crate) const TITLE: &str = "What restores the state?";
 /// The title counts the started parts if there are more than these.

@@ -10,6 +10,7 @@
 
 use egui::{Align2, Color32, Rect, Response, Stroke, Ui, Vec2, pos2, vec2};
 use lucide_icons::Icon;
+use twinboard_execution::world::reading::recovery::{KeptAs, Source};
 use twinboard_messaging::program::SensorState;
 
 use super::rows::{Card, Row};
@@ -19,7 +20,6 @@ use crate::gui::context::truth::Accuracy;
 use crate::gui::style::tokens::{NARROW, Palette, Sizes, radius, space};
 use crate::gui::style::{text, theme};
 use crate::gui::widgets::{controls, symbol};
-use crate::world::reading::recovery::{KeptAs, Source};
 
 /// From this width of the picture on, a tile has two lines. It is in points.
 const ROOMY: f32 = 820.0;

@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 
 use twinboard_configuration::system::System;
+use twinboard_execution::world::reading::recovery::{KeptAs, Recovery, RestoredTile, Source};
 use twinboard_messaging::program::SensorState;
 use twinboard_messaging::text::{capitalized, counted};
 
 use crate::gui::texts::{names, restore_text};
-use crate::world::reading::recovery::{KeptAs, Recovery, RestoredTile, Source};
 
 #[derive(Debug)]
 pub(super) struct Card {

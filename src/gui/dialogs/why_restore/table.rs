@@ -6,6 +6,12 @@ use std::sync::Arc;
 
 use egui::{Color32, Label, Rect, Stroke, Ui, Vec2, vec2};
 use twinboard_configuration::system::System;
+use twinboard_execution::run::restore_causes::{Restart, Support};
+use twinboard_execution::run::restore_losses::{
+    self, Conclusion, Replacement, UnrestoredState, Variant,
+};
+use twinboard_execution::trace::Entry;
+use twinboard_execution::world::Snapshot;
 use twinboard_messaging::program::sensor::list;
 use twinboard_messaging::text::{capitalized, counted, joined};
 
@@ -14,10 +20,6 @@ use crate::gui::style::tokens::{NARROW, radius, space};
 use crate::gui::texts::{names, restore_text};
 use crate::gui::widgets::job::{self, Job};
 use crate::gui::widgets::{controls, dialog};
-use crate::run::restore_causes::{Restart, Support};
-use crate::run::restore_losses::{self, Conclusion, Replacement, UnrestoredState, Variant};
-use crate::trace::Entry;
-use crate::world::Snapshot;
 
 /// More lost sensors than these are counted, not named.
 const MAX_SENSORS: usize = 3;

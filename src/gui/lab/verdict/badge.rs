@@ -1,6 +1,10 @@
 //! Shows the [`Verdict`] as a badge in the header, and its evidence after a click.
 
 use egui::{Align2, Rect, Ui};
+use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::verdict::journey::{Hop, JourneyKey};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::truth::Tile;
 
 use super::{Evidence, Verdict};
 use crate::gui::context::truth::lasts;
@@ -11,10 +15,6 @@ use crate::gui::map::Selection;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
-use crate::verdict::account::Outcome;
-use crate::verdict::journey::{Hop, JourneyKey};
-use crate::world::Snapshot;
-use crate::world::reading::truth::Tile;
 
 /// In real time, programs and cables report one after the other. What they show is a fault only after this time, in
 /// seconds.

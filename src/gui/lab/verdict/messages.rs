@@ -1,15 +1,15 @@
 //! The header's verdict about messages, when no promise is broken and no display is wrong.
 
 use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_execution::verdict::Counts;
+use twinboard_execution::verdict::account::{Account, Outcome};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::{CableState, ProgramView};
 use twinboard_messaging::text::{capitalized, counted};
 
 use super::{Evidence, Verdict};
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::verdict::Counts;
-use crate::verdict::account::{Account, Outcome};
-use crate::world::Snapshot;
-use crate::world::snapshot::{CableState, ProgramView};
 
 impl Verdict {
     /// `account` lacks what the user has dismissed. `has_tiles` says that there are displays, which

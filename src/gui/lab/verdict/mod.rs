@@ -13,6 +13,15 @@ use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_configuration::system::CableName;
 use twinboard_configuration::system::NodeName;
 use twinboard_configuration::system::Target;
+use twinboard_execution::run::story::Subject;
+use twinboard_execution::verdict::Breach;
+use twinboard_execution::verdict::account::{Account, Doubt, Outcome, Reason, Wait};
+use twinboard_execution::verdict::{Cause, Counts};
+use twinboard_execution::world::reading::lost_states::LostState;
+use twinboard_execution::world::reading::pending;
+use twinboard_execution::world::reading::truth::Tile;
+use twinboard_execution::world::snapshot::{CableState, RunState};
+use twinboard_execution::world::{Snapshot, is_at_rest};
 use twinboard_messaging::program::SensorState;
 use twinboard_messaging::text::{counted, shortened, visible};
 
@@ -24,15 +33,6 @@ use crate::gui::parts::standby::Replication;
 use crate::gui::style::text;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::run::story::Subject;
-use crate::verdict::Breach;
-use crate::verdict::account::{Account, Doubt, Outcome, Reason, Wait};
-use crate::verdict::{Cause, Counts};
-use crate::world::reading::lost_states::LostState;
-use crate::world::reading::pending;
-use crate::world::reading::truth::Tile;
-use crate::world::snapshot::{CableState, RunState};
-use crate::world::{Snapshot, is_at_rest};
 
 /// The most characters of a client id.
 const MAX_NAME: usize = 30;
@@ -488,9 +488,10 @@ fn counts_for_displays(snapshot: &Snapshot) -> Counts {
 mod tests {
     use std::sync::Arc;
 
+    use twinboard_execution::world::snapshot::NodeView;
+
     use super::*;
     use crate::gui::fixtures;
-    use crate::world::snapshot::NodeView;
 
     #[test]
     fn a_warning_stays_while_a_tile_is_wrong_but_not_marked_yet() {
@@ -531,9 +532,9 @@ mod tests {
 
     #[test]
     fn without_displays_the_verdict_says_what_became_of_the_messages() {
-        use crate::verdict::{self, Counts};
+        use twinboard_execution::verdict::{self, Counts};
         let mut snapshot = fixtures::counting();
-        snapshot.lab.history = crate::world::history::History::default();
+        snapshot.lab.history = twinboard_execution::world::history::History::default();
         snapshot.lab.account = Arc::default();
         let settled = Counts { published: 12, delivered: 30, ..Counts::default() };
         for (counts, expected) in [

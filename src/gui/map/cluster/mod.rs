@@ -6,6 +6,8 @@ pub(super) mod network;
 use egui::{Rect, Ui, Vec2, vec2};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{Action, Command, NodeName};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::HostView;
 
 use crate::gui::context::outbox::Outbox;
 use crate::gui::parts::cluster;
@@ -13,8 +15,6 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::{NARROW, space};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::world::Snapshot;
-use crate::world::snapshot::HostView;
 
 /// The room that the buttons take at the left of a map of this width, or above a narrow one. They take none if the system has
 /// no spare boards.

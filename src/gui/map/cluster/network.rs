@@ -4,6 +4,7 @@
 //! says whether the last published message was sent to that node, and why.
 
 use egui::{Align2, Pos2, Rect, Stroke, StrokeKind, pos2, vec2};
+use twinboard_execution::world::snapshot::HostView;
 use twinboard_messaging::text::visible;
 
 use crate::gui::map::board::Sources;
@@ -16,7 +17,6 @@ use crate::gui::style::text;
 use crate::gui::style::tokens::{radius, space};
 use crate::gui::texts::event_text::{self, Level};
 use crate::gui::widgets::controls;
-use crate::world::snapshot::HostView;
 
 /// The room above a row of boards, in points.
 pub(in crate::gui::map) const HEIGHT: f32 = 64.0;

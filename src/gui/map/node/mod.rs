@@ -7,6 +7,13 @@ use std::time::Duration;
 
 use lucide_icons::Icon;
 use twinboard_configuration::system::{Action, CableName, NodeName};
+use twinboard_execution::verdict::account::{Account, Outcome};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::pending::Pending;
+use twinboard_execution::world::request::LiveRequest;
+use twinboard_execution::world::snapshot::{
+    BrokerCounts, BrokerView, HostView, NodeView, ProgramView, RunState,
+};
 use twinboard_messaging::mqtt::Filter;
 use twinboard_messaging::program::fence::{is_fence, is_internal};
 use twinboard_messaging::program::state::{DOUBLED, MISSING, Shown};
@@ -22,11 +29,6 @@ use crate::gui::parts::{self, balancer, cluster, http, remote, standby};
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::{clients, names};
 use crate::gui::widgets::controls;
-use crate::verdict::account::{Account, Outcome};
-use crate::world::Snapshot;
-use crate::world::reading::pending::Pending;
-use crate::world::request::LiveRequest;
-use crate::world::snapshot::{BrokerCounts, BrokerView, HostView, NodeView, ProgramView, RunState};
 
 /// A broker with more retained messages than this shows only their number.
 const MAX_RETAINED: usize = 4;

@@ -9,6 +9,8 @@ use egui::{Rect, Sense, pos2, vec2};
 use lucide_icons::Icon;
 use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::system::{Action, Command};
+use twinboard_execution::world::request::LiveRequest;
+use twinboard_execution::world::request::Request;
 
 use super::{CardAction, Holdings, NodeCard, ShownSensor};
 use crate::gui::boards::sensor::SensorFace;
@@ -22,8 +24,6 @@ use crate::gui::style::text::{how_many, times};
 use crate::gui::style::tokens::space;
 use crate::gui::texts::event_text::{self, Level};
 use crate::gui::widgets::button::Button;
-use crate::world::request::LiveRequest;
-use crate::world::request::Request;
 
 impl NodeCard {
     fn are_sensors_folded(&self, look: Look) -> bool {

@@ -19,6 +19,12 @@ use lucide_icons::Icon;
 
 pub(crate) use self::replay::can_replay;
 use twinboard_configuration::system::{Action, CableName, NodeName, System};
+use twinboard_execution::run::story::Tone;
+use twinboard_execution::run::story::payload_text;
+use twinboard_execution::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
+use twinboard_execution::verdict::journey::HopState;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::follower::Follower;
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::packet::Packet;
 use twinboard_messaging::mqtt::{PacketKind, Topic};
@@ -36,12 +42,6 @@ use super::scene::{DOT, LOST_AT};
 use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme::packet_colour;
 use crate::gui::widgets::button::Button;
-use crate::run::story::Tone;
-use crate::run::story::payload_text;
-use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
-use crate::verdict::journey::HopState;
-use crate::world::Snapshot;
-use crate::world::reading::follower::Follower;
 
 /// How long a packet moves, in seconds.
 const MOVE_TIME: f64 = 0.6;

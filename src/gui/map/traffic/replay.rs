@@ -6,6 +6,10 @@ use std::sync::Arc;
 use egui::Ui;
 use lucide_icons::Icon;
 use twinboard_configuration::system::{Action, CableName, NodeName};
+use twinboard_execution::run::story::{Tone, payload_text};
+use twinboard_execution::trace::{Endpoint, Entry, Event, PacketEvent};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::lost_states::{REORDERED_ENTRIES, REORDERED_TIME};
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::{Packet, PacketKind};
 use twinboard_messaging::program;
@@ -22,10 +26,6 @@ use crate::gui::map::callout::Callout;
 use crate::gui::texts::names;
 use crate::gui::texts::restore_text;
 use crate::gui::widgets::button::Button;
-use crate::run::story::{Tone, payload_text};
-use crate::trace::{Endpoint, Entry, Event, PacketEvent};
-use crate::world::Snapshot;
-use crate::world::reading::lost_states::{REORDERED_ENTRIES, REORDERED_TIME};
 
 /// So much of a payload is shown in a callout.
 const MAX_PAYLOAD_CHARS: usize = 160;

@@ -12,6 +12,8 @@ use lucide_icons::Icon;
 use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::system::run_control::RunControl;
 use twinboard_configuration::system::{Action, Command, NodeName};
+use twinboard_execution::trace::payload_preview;
+use twinboard_execution::world::Snapshot;
 use twinboard_messaging::program::console::{self, Line, Work};
 use twinboard_messaging::text::{shortened, visible};
 
@@ -22,8 +24,6 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::{controls, dialog};
-use crate::trace::payload_preview;
-use crate::world::Snapshot;
 
 /// So many lines are in the history.
 const MAX_HISTORY: usize = 100;

@@ -5,13 +5,13 @@
 
 use egui::text::LayoutJob;
 use egui::{Align, Label, ScrollArea, TextFormat, TextStyle, Ui};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::console::Printed;
 use twinboard_messaging::text::{counted, shortened, visible};
 
 use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme;
 use crate::gui::widgets::controls;
-use crate::world::Snapshot;
-use crate::world::console::Printed;
 
 /// So many rows are shown.
 const MAX_ROWS: usize = 200;

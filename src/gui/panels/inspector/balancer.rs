@@ -4,13 +4,13 @@
 use egui::Ui;
 use lucide_icons::Icon;
 use twinboard_configuration::system::Role;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::{BalancerView, HostView};
 use twinboard_messaging::text::{joined, visible};
 
 use crate::gui::parts::balancer::{self, Behind};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::world::Snapshot;
-use crate::world::snapshot::{BalancerView, HostView};
 
 pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, view: &BalancerView) {
     controls::part_state(ui, board.power, &view.run);

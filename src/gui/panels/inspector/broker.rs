@@ -9,6 +9,10 @@ use egui::{Grid, Label, RichText, ScrollArea, Ui};
 use twinboard_configuration::conf::mosquitto::without_passwords;
 use twinboard_configuration::conf::reach::{COLUMNS, Reach};
 use twinboard_configuration::system::Command;
+use twinboard_execution::trace::{Entry, Event};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::pending::Pending;
+use twinboard_execution::world::snapshot::{BrokerView, HostView, SessionView};
 use twinboard_messaging::broker::transport::Protocol;
 use twinboard_messaging::mqtt::ClientId;
 use twinboard_messaging::program::fence::is_fence;
@@ -21,10 +25,6 @@ use crate::gui::texts::event_text::{self, Level};
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{controls, dialog};
-use crate::trace::{Entry, Event};
-use crate::world::Snapshot;
-use crate::world::reading::pending::Pending;
-use crate::world::snapshot::{BrokerView, HostView, SessionView};
 use lucide_icons::Icon;
 
 /// How many lines of the log are shown.
@@ -206,9 +206,10 @@ fn log(ui: &mut Ui, cx: &ViewContext, host: &HostView) {
 
 #[cfg(test)]
 mod tests {
+    use twinboard_execution::world::snapshot::{BrokerCounts, RunState};
+
     use super::*;
     use crate::gui::fixtures;
-    use crate::world::snapshot::{BrokerCounts, RunState};
 
     #[test]
     fn counts_are_shown_for_a_running_broker_or_from_disk() {

@@ -6,6 +6,15 @@ use std::time::Duration;
 use egui::{ComboBox, Label, RichText, Ui, vec2};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{CableName, Command};
+use twinboard_execution::trace::Endpoint;
+use twinboard_execution::trace::{Event, PacketEvent, fault_text};
+use twinboard_execution::verdict::UnfinishedMessage;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::pending::Pending;
+use twinboard_execution::world::snapshot::CableView;
+use twinboard_execution::world::snapshot::{
+    BridgeState, BridgeView, CableState, HostView, RunState,
+};
 use twinboard_messaging::cable::fault::{CutBefore, Delay, Drop, Hold};
 use twinboard_messaging::cable::{CableCommand, Direction, Fault, PacketSelector};
 use twinboard_messaging::mqtt::BridgeRule;
@@ -23,13 +32,6 @@ use crate::gui::texts::names;
 use crate::gui::texts::part_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::trace::Endpoint;
-use crate::trace::{Event, PacketEvent, fault_text};
-use crate::verdict::UnfinishedMessage;
-use crate::world::Snapshot;
-use crate::world::reading::pending::Pending;
-use crate::world::snapshot::CableView;
-use crate::world::snapshot::{BridgeState, BridgeView, CableState, HostView, RunState};
 
 /// The delay that the button sets, in milliseconds.
 const DELAY_MS: u64 = 500;

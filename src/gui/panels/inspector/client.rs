@@ -6,6 +6,14 @@
 
 use egui::{Label, RichText, ScrollArea, Ui};
 use lucide_icons::Icon;
+use twinboard_execution::trace::payload_preview;
+use twinboard_execution::verdict::Client;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::lab_view::CommandView;
+use twinboard_execution::world::reading::conduct::Standing;
+use twinboard_execution::world::reading::pending::Pending;
+use twinboard_execution::world::request::LiveRequest;
+use twinboard_execution::world::snapshot::{HostView, ProgramView, RunState};
 use twinboard_messaging::program::{command, console};
 use twinboard_messaging::text::{capitalized, counted, visible};
 
@@ -19,14 +27,6 @@ use crate::gui::texts::part_text::pending_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 use crate::gui::widgets::findings::show_mistake;
-use crate::trace::payload_preview;
-use crate::verdict::Client;
-use crate::world::Snapshot;
-use crate::world::lab_view::CommandView;
-use crate::world::reading::conduct::Standing;
-use crate::world::reading::pending::Pending;
-use crate::world::request::LiveRequest;
-use crate::world::snapshot::{HostView, ProgramView, RunState};
 
 /// So many lines of a program's output are shown.
 const MAX_OUTPUT_LINES: usize = 200;

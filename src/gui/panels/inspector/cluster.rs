@@ -3,6 +3,8 @@
 //! member.
 
 use egui::{Label, Ui};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::HostView;
 use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::text::{joined, visible};
 
@@ -11,8 +13,6 @@ use crate::gui::context::outbox::Outbox;
 use crate::gui::parts::cluster::{self, Member};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{controls, dialog};
-use crate::world::Snapshot;
-use crate::world::snapshot::HostView;
 
 /// Shows the members and the field for a topic, if the host's broker is a running cluster node.
 pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, host: &HostView, outbox: &Outbox) {

@@ -7,6 +7,7 @@
 use egui::{ComboBox, Label, RichText, Role, TextEdit, Ui, WidgetInfo};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{HostName, System, Target};
+use twinboard_execution::world::request::{HttpCall, LiveRequest};
 use twinboard_messaging::text::{shortened, visible};
 
 use crate::gui::context::outbox::Outbox;
@@ -15,7 +16,6 @@ use crate::gui::parts::http::{self, Listener};
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{controls, dialog};
-use crate::world::request::{HttpCall, LiveRequest};
 
 /// The requests of the form. Only the first one has a body.
 const ROUTES: [(&str, &str); 5] = [

@@ -15,6 +15,11 @@ mod standby;
 use egui::{Align, Label, Layout, RichText, Ui, vec2};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{Action, BridgeName, CableName, Command, NodeName};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::pending::Pending;
+use twinboard_execution::world::snapshot::{
+    HostView, NodeView, ProgramView, RunState, SessionView,
+};
 
 use crate::gui::boards::content::show_body;
 use crate::gui::boards::program_window::{self, ProgramWindow};
@@ -31,9 +36,6 @@ use crate::gui::texts::event_text::Level;
 use crate::gui::texts::part_text::pending_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{IN_BROWSER, controls};
-use crate::world::Snapshot;
-use crate::world::reading::pending::Pending;
-use crate::world::snapshot::{HostView, NodeView, ProgramView, RunState, SessionView};
 
 /// The two parts of what is shown. The editor's settings are between them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

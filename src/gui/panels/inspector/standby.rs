@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use egui::Ui;
 use twinboard_configuration::system::CableName;
+use twinboard_execution::world::snapshot::HostView;
 
 use crate::gui::context::view::ViewContext;
 use crate::gui::parts::standby::Replication;
 use crate::gui::parts::{self, standby};
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::controls;
-use crate::world::snapshot::HostView;
 
 /// Shows the section if the host's broker is a primary or a standby.
 pub(super) fn show(ui: &mut Ui, cx: &ViewContext, host: &HostView) {

@@ -1,9 +1,9 @@
 //! Orders the columns of the tab *Packets*. Those of the system keep their order, whichever clients
 //! from outside come and go, because the arrows of one row must not come to lie over each other.
 
-use crate::trace::Endpoint;
-use crate::verdict::ladder::Columns;
-use crate::world::Snapshot;
+use twinboard_execution::trace::Endpoint;
+use twinboard_execution::verdict::ladder::Columns;
+use twinboard_execution::world::Snapshot;
 
 pub(super) fn of_system(snapshot: &Snapshot) -> Vec<Endpoint> {
     let mut columns = Columns::default();

@@ -5,6 +5,9 @@ use egui::text::LayoutJob;
 use egui::{Id, Label, RichText, ScrollArea, TextFormat, Ui};
 use lucide_icons::Icon;
 use twinboard_configuration::system::System;
+use twinboard_execution::trace::{Entry, Event, fault_text};
+use twinboard_execution::verdict::journey::{self, Journey};
+use twinboard_execution::world::reading::handshake::Handshake;
 use twinboard_messaging::text::visible;
 
 use super::fields;
@@ -14,9 +17,6 @@ use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
-use crate::trace::{Entry, Event, fault_text};
-use crate::verdict::journey::{self, Journey};
-use crate::world::reading::handshake::Handshake;
 
 const WILL: &str = "This is a will message: the broker published it for a client whose \
                     connection had ended without DISCONNECT.";

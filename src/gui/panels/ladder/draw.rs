@@ -6,6 +6,9 @@ use egui::{
     Align2, Color32, FontId, Label, Painter, Pos2, Rangef, Rect, Stroke, Ui, UiBuilder, pos2, vec2,
 };
 use twinboard_configuration::system::System;
+use twinboard_execution::trace::{Endpoint, Entry, Event, PacketEvent, fault_text};
+use twinboard_execution::verdict::ladder::{Row, RowContent};
+use twinboard_execution::world::Snapshot;
 use twinboard_messaging::mqtt::Packet;
 use twinboard_messaging::text::visible;
 
@@ -19,9 +22,6 @@ use crate::gui::style::{text, theme};
 use crate::gui::texts::event_text::{self, EventText, Level};
 use crate::gui::texts::names;
 use crate::gui::widgets::symbol;
-use crate::trace::{Endpoint, Entry, Event, PacketEvent, fault_text};
-use crate::verdict::ladder::{Row, RowContent};
-use crate::world::Snapshot;
 use egui::text::{LayoutJob, TextFormat};
 
 /// The height of the names above the columns, in points.

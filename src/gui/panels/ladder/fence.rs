@@ -3,11 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_execution::trace::Event;
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::{Packet, PacketId};
 use twinboard_messaging::program::fence::is_fence;
-
-use crate::trace::Event;
 
 /// Follows the handshakes of fences, whose acknowledgements have no topic.
 #[derive(Debug, Default)]

@@ -1,12 +1,12 @@
 //! Lists the fields of the packet that is selected in the tab *Packets*, each with a sentence that
 //! explains it to a learner. This file draws nothing.
 
+use twinboard_execution::trace::answers_text;
 use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel, Publish, Subscribe};
 use twinboard_messaging::mqtt::{Packet, Property, QoS, Reason, Topic};
 use twinboard_messaging::program::fence::is_fence;
 
 use super::payload;
-use crate::trace::answers_text;
 
 /// The name, the value, and what that means.
 pub(crate) type Field = (&'static str, String, &'static str);

@@ -5,11 +5,10 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_execution::trace::{Endpoint, Event, PacketEvent};
 use twinboard_messaging::broker;
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::mqtt::{Filter, Packet};
-
-use crate::trace::{Endpoint, Event, PacketEvent};
 
 /// What the user wants to see.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use twinboard_execution::trace::{Endpoint, Entry, Event, PacketEvent};
+use twinboard_execution::verdict::journey::{JourneyKey, Journeys, Origin};
 use twinboard_messaging::mqtt::Packet;
 
 use super::message::{HandshakeId, handshake_id};
-use crate::trace::{Endpoint, Entry, Event, PacketEvent};
-use crate::verdict::journey::{JourneyKey, Journeys, Origin};
 
 /// A message that goes on after a longer pause, from a queue or as a retained message, gets a new row.
 const MAX_PAUSE: Duration = Duration::from_secs(1);

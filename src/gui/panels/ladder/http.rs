@@ -10,6 +10,9 @@
 use std::collections::BTreeMap;
 
 use twinboard_configuration::system::System;
+use twinboard_execution::trace::{Endpoint, Entry, Event, payload_preview};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::history::requests::{Carries, PUBLISH, caller, status_of};
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::Packet;
 use twinboard_messaging::text::visible;
@@ -17,9 +20,6 @@ use twinboard_messaging::text::visible;
 use crate::gui::parts::http;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
-use crate::trace::{Endpoint, Entry, Event, payload_preview};
-use crate::world::Snapshot;
-use crate::world::history::requests::{Carries, PUBLISH, caller, status_of};
 
 /// What an entry of the trace is for HTTP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

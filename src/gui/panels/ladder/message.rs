@@ -7,12 +7,12 @@
 use std::collections::BTreeSet;
 
 use twinboard_configuration::system::CableName;
+use twinboard_execution::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
+use twinboard_execution::verdict::journey::{Journey, JourneyKey};
+use twinboard_execution::world::reading::handshake::Reader;
 use twinboard_messaging::mqtt::{Packet, PacketId};
 
 use crate::gui::context::view::ViewContext;
-use crate::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
-use crate::verdict::journey::{Journey, JourneyKey};
-use crate::world::reading::handshake::Reader;
 
 /// The sender and the receiver of a PUBLISH, and its packet id. A handshake can continue on a new
 /// connection, so the connection is not part of it.

@@ -39,6 +39,9 @@ use self::message::MessagePackets;
 use self::rows::RowList;
 pub(crate) use self::wording::payload;
 use twinboard_configuration::system::CableName;
+use twinboard_execution::trace::{Endpoint, Entry, Event};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::handshake::{Handshake, Reader};
 
 use self::wording::row_text;
 use crate::gui::context::view::ViewContext;
@@ -48,9 +51,6 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::{NARROW, Palette, Sizes, space};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::trace::{Endpoint, Entry, Event};
-use crate::world::Snapshot;
-use crate::world::reading::handshake::{Handshake, Reader};
 use lucide_icons::Icon;
 
 /// The width of the column for the buttons that unfold messages, in heights of a button.

@@ -6,14 +6,14 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use twinboard_execution::trace::{EntryLog, Event};
+use twinboard_execution::world::Snapshot;
 use twinboard_messaging::broker;
 
 use super::fence::Fences;
 use super::filter::RowFilter;
 use super::folds::Folds;
 use super::http::{Connections, Part};
-use crate::trace::{EntryLog, Event};
-use crate::world::Snapshot;
 
 /// The greatest number of commits that are marked between two rows.
 const MAX_COMMITS: usize = 20;

@@ -2,13 +2,13 @@
 //! message has the diagram of its handshake besides, which covers the rows in a low pane.
 
 use egui::{Frame, Key, Margin, Panel, Ui};
+use twinboard_execution::trace::Entry;
+use twinboard_execution::world::reading::handshake::Handshake;
 
 use super::{LadderView, details, row_id};
 use crate::gui::boards::keys::is_pressed;
 use crate::gui::context::view::ViewContext;
 use crate::gui::widgets::handshake::HandshakeDiagram;
-use crate::trace::Entry;
-use crate::world::reading::handshake::Handshake;
 
 // All of these are in points.
 /// From this width on, the fields are beside the rows or the diagram.

@@ -10,6 +10,7 @@ use egui::{Key, Vec2, vec2};
 use egui_kittest::Harness;
 use egui_kittest::kittest::{NodeT, Queryable};
 use twinboard_configuration::system::{CableName, HostName, NodeName};
+use twinboard_execution::trace::{CableEnds, ObservedPacket, PacketOutcome, TraceBuilder};
 use twinboard_messaging::broker;
 use twinboard_messaging::cable::{CableCommand, Direction};
 use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel, Publish};
@@ -18,7 +19,6 @@ use twinboard_messaging::mqtt::{ClientId, Packet, PacketId, Properties, QoS, Top
 use super::details::heading;
 use super::*;
 use crate::gui::fixtures::{self, SimLab};
-use crate::trace::{CableEnds, ObservedPacket, PacketOutcome, TraceBuilder};
 
 use Direction::{In, Out};
 

@@ -1,13 +1,13 @@
 //! Puts packets, events and payloads into words for the tab *Packets*.
 
 use twinboard_configuration::system::System;
+use twinboard_execution::run::story::payload_text;
+use twinboard_execution::trace::{Event, PacketEvent, fault_text};
 use twinboard_messaging::text::visible;
 
 use super::fence::without_fence;
 use crate::gui::texts::event_text::EventText;
 use crate::gui::texts::{handshake_text, names};
-use crate::run::story::payload_text;
-use crate::trace::{Event, PacketEvent, fault_text};
 
 /// The number of bytes of a payload that are shown in the details.
 const MAX_PAYLOAD: usize = 2_000;

@@ -7,15 +7,15 @@
 use std::time::Duration;
 
 use twinboard_configuration::system::{Action, HostName, NodeName};
+use twinboard_execution::trace::fault_text;
+use twinboard_execution::trace::{CableFaults, Event};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::history::{Change, ChangeKind, MAX_CHANGES, Problem};
 use twinboard_messaging::broker;
 use twinboard_messaging::cable::{Fault, FaultKind};
 
 use super::lanes::{Span, SpanKind};
 use crate::gui::parts;
-use crate::trace::fault_text;
-use crate::trace::{CableFaults, Event};
-use crate::world::Snapshot;
-use crate::world::history::{Change, ChangeKind, MAX_CHANGES, Problem};
 
 /// The changes of a part, with those of the power of its board.
 pub(super) fn changes<'a>(
@@ -184,10 +184,10 @@ pub(super) fn conditions(
 #[cfg(test)]
 mod tests {
     use twinboard_configuration::system::{CableName, Command};
+    use twinboard_execution::world::fixtures::SimLab;
     use twinboard_messaging::cable::CableCommand;
 
     use super::*;
-    use crate::world::fixtures::SimLab;
 
     #[test]
     fn a_cut_lasts_while_another_fault_comes_and_goes() {

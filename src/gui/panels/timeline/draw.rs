@@ -4,13 +4,13 @@
 use std::time::Duration;
 
 use egui::{Align2, Color32, Painter, Rangef, Rect, Shape, Stroke, StrokeKind, Ui, pos2};
+use twinboard_execution::world::history::{Change, ChangeKind};
 
 use super::condition::role_report;
 use super::lanes::{Span, SpanKind};
 use crate::gui::style::tokens::{ON_STATE, Palette, Sizes, WRONG, space};
 use crate::gui::style::{text, theme};
 use crate::gui::texts::event_text;
-use crate::world::history::{Change, ChangeKind};
 
 /// The distances between two times on the axis, in seconds.
 const TICKS: [u64; 14] = [1, 2, 5, 10, 30, 60, 120, 300, 600, 1_800, 3_600, 10_800, 43_200, 86_400];

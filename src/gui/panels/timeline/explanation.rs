@@ -9,6 +9,10 @@ use egui::{Label, RichText, ScrollArea, Ui};
 use lucide_icons::Icon;
 use twinboard_configuration::system::run_control::RunControl;
 use twinboard_configuration::system::{Action, Command};
+use twinboard_execution::run::story::{Focus, Scene, tell_part};
+use twinboard_execution::trace::Event;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::history::{Change, ChangeKind, Problem};
 use twinboard_messaging::cable::{CableCommand, FaultKind};
 use twinboard_messaging::program::SensorState;
 use twinboard_messaging::text::brief;
@@ -21,10 +25,6 @@ use crate::gui::texts::event_text::EventText;
 use crate::gui::texts::scene_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::run::story::{Focus, Scene, tell_part};
-use crate::trace::Event;
-use crate::world::Snapshot;
-use crate::world::history::{Change, ChangeKind, Problem};
 
 /// What follows a mark is read from at most so many entries, and so many of its scenes are listed.
 const MAX_ENTRIES: u64 = 2_000;

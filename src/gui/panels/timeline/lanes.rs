@@ -9,6 +9,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use twinboard_configuration::system::{Action, BridgeName};
+use twinboard_execution::run::story::Subject;
+use twinboard_execution::trace::Event;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::history::{Change, ChangeKind, Problem};
+use twinboard_execution::world::reading::truth::{Owner, Tile};
+use twinboard_execution::world::snapshot::{HostView, NodeView, ProgramView};
 use twinboard_messaging::program::sensor::Liveness;
 use twinboard_messaging::program::{SensorName, SensorState};
 use twinboard_messaging::text::counted;
@@ -19,12 +25,6 @@ use crate::gui::context::view::ViewContext;
 use crate::gui::parts::{self, http::Listener};
 use crate::gui::style::text;
 use crate::gui::texts::names;
-use crate::run::story::Subject;
-use crate::trace::Event;
-use crate::world::Snapshot;
-use crate::world::history::{Change, ChangeKind, Problem};
-use crate::world::reading::truth::{Owner, Tile};
-use crate::world::snapshot::{HostView, NodeView, ProgramView};
 
 /// A tile that follows its sensor within this time is not out of date.
 const USUAL_DELAY: Duration = Duration::from_millis(300);

@@ -18,6 +18,9 @@ use egui::{
 };
 use twinboard_configuration::system::Command;
 use twinboard_configuration::system::run_control::RunControl;
+use twinboard_execution::run::story::Subject;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::history::{Change, ChangeKind};
 
 use self::draw::{Axis, Canvas};
 use self::explanation::{Choice, Explanation};
@@ -29,9 +32,6 @@ use crate::gui::style::tokens::space;
 use crate::gui::style::{text, theme};
 use crate::gui::widgets::button;
 use crate::gui::widgets::controls;
-use crate::run::story::Subject;
-use crate::world::Snapshot;
-use crate::world::history::{Change, ChangeKind};
 
 /// How much time the timeline shows. Without a length, that is all of the run.
 const LENGTHS: [(Option<Duration>, &str); 3] = [

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use twinboard_configuration::system::{HostName, NodeName};
+use twinboard_execution::world::Snapshot;
 
 use super::condition::conditions;
 use super::lanes::{Span, SpanKind};
 use crate::gui::parts::{cluster, http};
 use crate::gui::texts::event_text::Level;
-use crate::world::Snapshot;
 
 /// Requests with one status that follow each other within this time are one span.
 const BURST: Duration = Duration::from_secs(1);

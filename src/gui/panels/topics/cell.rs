@@ -10,6 +10,10 @@ use egui::text::LayoutJob;
 use egui::{Color32, FontId, Galley, Painter, Rect, Shape, Stroke, TextFormat, Ui, pos2, vec2};
 use serde_json::Value;
 use twinboard_configuration::system::BridgeName;
+use twinboard_execution::trace::Endpoint;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::pending::{self, Pending};
+use twinboard_execution::world::snapshot::BrokerView;
 use twinboard_messaging::broker::topics::TopicState;
 use twinboard_messaging::text::shortened;
 
@@ -19,10 +23,6 @@ use crate::gui::context::view::ViewContext;
 use crate::gui::panels::ladder;
 use crate::gui::style::theme;
 use crate::gui::texts::names;
-use crate::trace::Endpoint;
-use crate::world::Snapshot;
-use crate::world::reading::pending::{self, Pending};
-use crate::world::snapshot::BrokerView;
 
 const CHART_WIDTH: f32 = 56.0;
 const PADDING: f32 = 4.0;

@@ -28,6 +28,10 @@ use egui::{
 use twinboard_configuration::files::edit::NewTile;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{Command, HostName};
+use twinboard_execution::trace::{Endpoint, PacketEvent};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::pending::{self, BusySession};
+use twinboard_execution::world::snapshot::{BrokerView, HostView, RunState};
 use twinboard_messaging::broker::topics::{MAX_PAYLOAD, MAX_TOPICS, TopicTable};
 use twinboard_messaging::mqtt::{Message, QoS, Topic};
 use twinboard_messaging::text::{counted, visible};
@@ -44,10 +48,6 @@ use crate::gui::style::{text, theme};
 use crate::gui::texts::names;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::{controls, symbol};
-use crate::trace::{Endpoint, PacketEvent};
-use crate::world::Snapshot;
-use crate::world::reading::pending::{self, BusySession};
-use crate::world::snapshot::{BrokerView, HostView, RunState};
 use lucide_icons::Icon;
 
 /// Sizes in points.

@@ -7,13 +7,13 @@ use egui::Ui;
 use twinboard_configuration::files::edit::NewTile;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{HostName, NodeName};
+use twinboard_execution::trace::Endpoint;
 use twinboard_messaging::mqtt::Topic;
 
 use super::tree::Place;
 use crate::gui::context::view::ViewContext;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
-use crate::trace::Endpoint;
 
 /// The width of the menu, in points.
 pub(super) const MENU_WIDTH: f32 = 300.0;

@@ -7,12 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinboard_configuration::system::HostName;
+use twinboard_execution::world::reading::crossing::Crossing;
 use twinboard_messaging::broker::topics::{TopicMessage, TopicState, TopicTable};
 use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::program::fence::is_internal;
 
 use crate::gui::context::view::ViewContext;
-use crate::world::reading::crossing::Crossing;
 
 /// A branch with more topics is closed at first.
 const MAX_OPEN: usize = 30;

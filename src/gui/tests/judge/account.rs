@@ -1,14 +1,16 @@
-//! The part of the [judge](super) that compares the [account](crate::verdict::account), message by
+//! The part of the [judge](super) that compares the [account](twinboard_execution::verdict::account), message by
 //! message, with what the libraries have given to their programs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_execution::verdict::account::{
+    Cause, Doubt, Miss, Outcome, Reason, Repeat, Via, Wait,
+};
+use twinboard_execution::world::sim::World;
 use twinboard_messaging::mqtt::Topic;
 
 use super::claims::{Falsehood, ensure};
 use super::truth::{Item, Truth};
-use crate::verdict::account::{Cause, Doubt, Miss, Outcome, Reason, Repeat, Via, Wait};
-use crate::world::sim::World;
 
 /// What the account says about each content for each client: no cause if it has arrived once.
 /// Several messages may have one content.
@@ -93,7 +95,8 @@ pub(super) fn check(
 /// When all faults are undone, an old message is on its way only if a broker still has it.
 pub(super) fn check_at_rest(world: &World, truth: &Truth) -> Result<(), Falsehood> {
     for ((item, _), causes) in statements(world) {
-        let is_old = truth.last_read(&item.1) + crate::verdict::LOST_AFTER < world.now();
+        let is_old =
+            truth.last_read(&item.1) + twinboard_execution::verdict::LOST_AFTER < world.now();
         let is_held = truth.held.iter().any(|held| held.item.1 == item.1);
         for cause in causes.iter().flatten() {
             let is_true = match cause.reason {

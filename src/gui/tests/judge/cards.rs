@@ -7,6 +7,8 @@
 use std::collections::BTreeMap;
 
 use twinboard_configuration::system::{Command, HostName, NodeName, Role};
+use twinboard_execution::world::sim::World;
+use twinboard_execution::world::snapshot::CableState;
 use twinboard_messaging::mqtt::ClientId;
 use twinboard_messaging::program::{Origin, SensorName};
 
@@ -14,8 +16,6 @@ use super::claims::{Falsehood, ensure};
 use crate::gui::context::view::ViewContext;
 use crate::gui::map::Selection;
 use crate::gui::map::statements::{Statement, statements};
-use crate::world::sim::World;
-use crate::world::snapshot::CableState;
 
 /// Returns the first statement of a card that the world contradicts, as the error.
 pub(super) fn check_cards(cx: &ViewContext, world: &World) -> Result<(), Falsehood> {

@@ -6,6 +6,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_execution::trace::Entry;
+use twinboard_execution::verdict::Verdict;
+use twinboard_execution::verdict::account::Cause;
+use twinboard_execution::verdict::journey::Origin;
+use twinboard_execution::verdict::journey::{Beginning, Hop, HopState, Journey, Loss, Visit};
+use twinboard_execution::verdict::ledger::Ledger;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::RunState;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::broker::status::SessionStatus;
 use twinboard_messaging::cable::CableState;
@@ -16,14 +24,6 @@ use super::truth::{Item, Truth};
 use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
 use crate::gui::texts::event_text::Level;
-use crate::trace::Entry;
-use crate::verdict::Verdict;
-use crate::verdict::account::Cause;
-use crate::verdict::journey::Origin;
-use crate::verdict::journey::{Beginning, Hop, HopState, Journey, Loss, Visit};
-use crate::verdict::ledger::Ledger;
-use crate::world::Snapshot;
-use crate::world::snapshot::RunState;
 
 /// A failed check. Failures with the same `kind` are reported together.
 #[derive(Debug)]
@@ -230,7 +230,7 @@ fn false_claim(
     let is_silent_behind_balancer = || {
         cx.hosts
             .iter()
-            .flat_map(crate::world::snapshot::HostView::balancers)
+            .flat_map(twinboard_execution::world::snapshot::HostView::balancers)
             .flat_map(|balancer| &balancer.targets)
             .any(|target| target.host == *broker && target.state == CableState::Silent)
     };

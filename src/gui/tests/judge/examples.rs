@@ -9,15 +9,15 @@ use std::time::Duration;
 
 use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_configuration::system::Command;
+use twinboard_execution::verdict::Cause;
+use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::verdict::journey::{HopState, Loss, Origin, Refusal};
+use twinboard_execution::verdict::ledger::Ledger;
 
 use super::schedule::{Action, Lab, Step};
 use super::{Run, claims, play_steps, print_trace};
 use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
-use crate::verdict::Cause;
-use crate::verdict::account::Outcome;
-use crate::verdict::journey::{HopState, Loss, Origin, Refusal};
-use crate::verdict::ledger::Ledger;
 
 const CUT_BRIDGE: &str = "cut = 'bridge_to_broker1'";
 /// Makes a program on board 1 publish on `sensors/card1`, which the bridge forwards to board 2.
@@ -177,8 +177,8 @@ fn without_an_inventory_a_resumed_session_has_unknown_subscriptions() {
     ] {
         let mut snapshot = play("dual-board", steps).world.snapshot();
         let mut ledger = Ledger::default();
-        let is_reported = |event: &crate::trace::Event| {
-            event.is_fact() || matches!(event, crate::trace::Event::Broker { .. })
+        let is_reported = |event: &twinboard_execution::trace::Event| {
+            event.is_fact() || matches!(event, twinboard_execution::trace::Event::Broker { .. })
         };
         snapshot
             .entries
@@ -270,7 +270,7 @@ fn the_last_message_of_a_lesson_is_not_an_earlier_one_with_the_same_payload() {
         "dual-board",
         &["console = 'mosquitto_pub -t a -m on'", "console = 'mosquitto_pub -t b -m on'"],
     );
-    let first = crate::run::lesson::last_message(&cx, 0).expect("a packet");
+    let first = twinboard_execution::run::lesson::last_message(&cx, 0).expect("a packet");
     assert!(first.event.describe().contains("PUBLISH b"), "{first:?}");
 }
 

@@ -5,6 +5,12 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use twinboard_configuration::system::{Command, HostName, NodeName};
+use twinboard_execution::trace::Endpoint;
+use twinboard_execution::verdict::ledger::{
+    Delivery, DeliveryStatus, Message, MessageKey, SessionKey,
+};
+use twinboard_execution::verdict::{Diagnosis, counted_deliveries};
+use twinboard_execution::world::sim::World;
 use twinboard_messaging::broker::acl::Action;
 use twinboard_messaging::mqtt::{QoS, Topic};
 use twinboard_messaging::program::fence::is_internal;
@@ -14,10 +20,6 @@ use super::clients::{Standing, is_watcher};
 use super::promises::{SessionName, Subscriber, allows, brokers_at, reach};
 use super::recovery::LOOK_EVERY;
 use super::truth::{Item, Publication, Truth};
-use crate::trace::Endpoint;
-use crate::verdict::ledger::{Delivery, DeliveryStatus, Message, MessageKey, SessionKey};
-use crate::verdict::{Diagnosis, counted_deliveries};
-use crate::world::sim::World;
 
 /// A final verdict in detail, beside the truth.
 pub(super) struct FinalVerdict<'a> {

@@ -6,16 +6,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use time::UtcOffset;
+use twinboard_execution::verdict::journey::HopState;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::live::data::Data;
+use twinboard_execution::world::live::{self, Options};
 
 use super::claims::{self, Falsehood, ensure};
 use super::schedule::{Action, Lab, Step};
 use super::truth::Truth;
 use super::{generator, print_trace, seeds_or};
 use crate::gui::context::view::ViewContext;
-use crate::verdict::journey::HopState;
-use crate::world::Snapshot;
-use crate::world::live::data::Data;
-use crate::world::live::{self, Options};
 
 fn data(root: &Path) -> Data {
     Data::new(Some(root), "lab").expect("a root is given")

@@ -38,6 +38,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_execution::trace::EntryLog;
+use twinboard_execution::world::sim::World;
 use twinboard_messaging::broker::acl::Action as Access;
 use twinboard_messaging::mqtt::{ClientId, Filter, QoS, Topic};
 use twinboard_messaging::random::Random;
@@ -54,8 +56,6 @@ use super::table::cell::{Cell, Example};
 use crate::gui::app::test_app::{DESKTOP, TestApp};
 use crate::gui::context::view::ViewContext;
 use crate::testing::sample;
-use crate::trace::EntryLog;
-use crate::world::sim::World;
 
 /// How long the judge waits for a moment without a packet in flight. With a delay on a busy cable
 /// there is no such moment, and nothing is compared.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use twinboard_configuration::system::HostName;
+use twinboard_execution::world::sim::World;
 use twinboard_messaging::broker::Broker;
 use twinboard_messaging::broker::acl::Action as Access;
 use twinboard_messaging::broker::status::{BridgeState, SessionStatus};
@@ -18,7 +19,6 @@ use super::Run;
 use super::claims::{Falsehood, ensure};
 use super::promises::{Route, Subscriber, allows, broker_name, brokers_at, reach};
 use super::schedule::Lab;
-use crate::world::sim::World;
 
 /// This is longer than any reconnection delay, and than two keep-alive intervals of a bridge.
 const RECONNECT_WITHIN: Duration = Duration::from_secs(150);

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use twinboard_configuration::system::{Action, BridgeName, Command, System};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::RunState;
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::random::Random;
 
 use super::Run;
-use crate::world::Snapshot;
-use crate::world::snapshot::RunState;
 
 /// The bridges that steps have stopped. A snapshot does not say who has stopped a bridge.
 #[derive(Default)]

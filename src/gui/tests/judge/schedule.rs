@@ -12,10 +12,10 @@ use std::time::Duration;
 use twinboard_configuration::files::folder::{CheckedScenario, Folder};
 use twinboard_configuration::system::command::to_command;
 use twinboard_configuration::system::{Command, System};
+use twinboard_execution::world::sim::World;
 use twinboard_messaging::program::Link;
 
 use super::claims::Falsehood;
-use crate::world::sim::World;
 
 const CLOSE_LAB: &str = "close the lab and start it";
 const KILL_LAB: &str = "kill the lab and start it";

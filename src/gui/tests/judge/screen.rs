@@ -3,6 +3,10 @@
 
 use std::time::Duration;
 
+use twinboard_execution::run::story::{Fate, Subject, Tone};
+use twinboard_execution::verdict::journey::{HopState, Loss, Refusal};
+use twinboard_execution::world::history::ChangeKind;
+use twinboard_execution::world::reading::truth::{Tile, tiles};
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::program::Origin;
 
@@ -12,10 +16,6 @@ use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
 use crate::gui::map::statements::{Statement, statements};
 use crate::gui::texts::event_text::Level;
-use crate::run::story::{Fate, Subject, Tone};
-use crate::verdict::journey::{HopState, Loss, Refusal};
-use crate::world::history::ChangeKind;
-use crate::world::reading::truth::{Tile, tiles};
 
 pub(super) fn check(cx: &ViewContext) -> Result<(), Falsehood> {
     let cards = statements(cx);

@@ -14,6 +14,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::system::{Action, Command, HostName, System};
+use twinboard_execution::verdict::Cause;
+use twinboard_execution::world::sim::World;
+use twinboard_execution::world::sim::witness::{Handed, Sighting};
 use twinboard_messaging::broker::BridgeSettings;
 use twinboard_messaging::broker::durable::{Stage, StoredState};
 use twinboard_messaging::broker::status::SessionStatus;
@@ -23,9 +26,6 @@ use twinboard_messaging::mqtt::{ClientId, Message, Packet, PacketId, Topic};
 
 use super::clients::{Clients, is_watcher};
 use super::promises::{SessionName, broker_name};
-use crate::verdict::Cause;
-use crate::world::sim::World;
-use crate::world::sim::witness::{Handed, Sighting};
 
 /// A message is known by its payload, because bridges and aliases change its topic.
 type Content = Bytes;

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use twinboard_configuration::system::{NodeName, System};
+use twinboard_execution::world::sim::witness::{Handed, Sighting};
 use twinboard_messaging::mqtt::{Packet, Topic};
 use twinboard_messaging::program::fence::is_internal;
 
@@ -17,7 +18,6 @@ use self::cell::{Cell, Example};
 use self::screen::Received;
 use super::SimLab;
 use crate::testing::sample;
-use crate::world::sim::witness::{Handed, Sighting};
 
 /// Compares what clients have published with what the libraries have given to their programs. In
 /// both systems, each topic is meant to reach all its subscribers.

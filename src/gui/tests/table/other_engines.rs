@@ -7,15 +7,15 @@ use std::time::{Duration, Instant};
 use time::UtcOffset;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{Command, NodeName, System};
+use twinboard_execution::verdict::account::{Reason, Wait};
+use twinboard_execution::world::live::data::Data;
+use twinboard_execution::world::live::{self, Options};
+use twinboard_execution::world::snapshot::{BridgeState, CableState};
+use twinboard_execution::world::{RunningWorld, Snapshot};
 
 use super::cell::Failure::{BreakAt, Cut, FullQueue, RestartWithoutDisk, StoppedSubscriber};
 use super::cell::{Cell, Example, Failure, MESSAGES, Source};
 use super::screen::{self, Received};
-use crate::verdict::account::{Reason, Wait};
-use crate::world::live::data::Data;
-use crate::world::live::{self, Options};
-use crate::world::snapshot::{BridgeState, CableState};
-use crate::world::{RunningWorld, Snapshot};
 
 /// The program that starts the brokers. `cargo test --tests` builds it beside this test's folder.
 pub(in crate::gui::tests) fn built_program() -> PathBuf {

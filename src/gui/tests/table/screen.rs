@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use twinboard_configuration::system::NodeName;
+use twinboard_execution::report::export;
+use twinboard_execution::run::slices::finish;
+use twinboard_execution::run::story::{Fate, Subject, Tone};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::truth::{Tile, tiles};
 
 use super::cell::{Cell, Example, Failure, Source};
 use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
 use crate::gui::map::statements::statements;
 use crate::gui::texts::event_text::Level;
-use crate::report::export;
-use crate::run::slices::finish;
-use crate::run::story::{Fate, Subject, Tone};
-use crate::world::Snapshot;
-use crate::world::reading::truth::{Tile, tiles};
 
 /// What one subscriber has really got.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -1,0 +1,19 @@
+//! Runs Twinboard's systems, in real or simulated time, and judges what happened: worlds, traces,
+//! verdicts, scripts and reports.
+//!
+//! It knows no window and no command line. Programs use the crate `twinboard`, which re-exports
+//! what is released; nothing else here is promised to stay.
+
+#![warn(unreachable_pub)]
+
+mod compat;
+#[cfg(feature = "live")]
+pub mod engine;
+pub mod report;
+pub mod run;
+#[cfg(test)]
+#[path = "../../tests/testing/mod.rs"]
+mod testing;
+pub mod trace;
+pub mod verdict;
+pub mod world;

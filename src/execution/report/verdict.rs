@@ -1,0 +1,244 @@
+//! Formats the verdict of a run as text and as JSON. A scenario that demonstrates a failure can
+//! expect breaches of some kinds.
+
+use serde::Serialize;
+use twinboard_configuration::compat::markers::cause_in;
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_messaging::text::visible;
+
+use super::{ExpectationReport, counts_text, ladder};
+use crate::verdict::account::{Account, Outcome};
+use crate::verdict::ladder::Ladder;
+use crate::verdict::{Counts, Ruling, Verdict};
+
+/// A verdict with a ladder for each breach.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub struct VerdictReport {
+    /// Whether every promise was kept and every packet was seen.
+    pub kept: bool,
+    /// `kept`, `broken`, or `incomplete` if some packets were not seen.
+    pub ruling: Ruling,
+    /// Whether the scenario expects every breach that was found.
+    pub as_expected: bool,
+    pub counts: Counts,
+    pub breaches: Vec<BreachReport>,
+    /// What looks like a breach but is none.
+    pub notes: Vec<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub struct BreachReport {
+    pub kind: BreachKind,
+    /// Whether the scenario expects a breach of this kind.
+    pub expected: bool,
+    /// What happened, in one sentence.
+    pub what: String,
+    /// The part of the trace that shows it.
+    pub ladder: Ladder,
+}
+
+impl From<&Verdict> for VerdictReport {
+    fn from(verdict: &Verdict) -> Self {
+        let breaches = verdict.breaches.iter().map(|breach| BreachReport {
+            kind: breach.kind,
+            expected: false,
+            what: breach.description.clone(),
+            ladder: Ladder::of(&breach.entries),
+        });
+        Self {
+            kept: verdict.is_kept(),
+            ruling: verdict.ruling(),
+            as_expected: verdict.breaches.is_empty(),
+            counts: verdict.counts,
+            breaches: breaches.collect(),
+            notes: verdict.notes.clone(),
+        }
+    }
+}
+
+impl VerdictReport {
+    /// Marks the breaches of these kinds as expected by the scenario.
+    #[must_use]
+    pub fn expecting(mut self, kinds: &[BreachKind]) -> Self {
+        for breach in &mut self.breaches {
+            breach.expected = kinds.contains(&breach.kind);
+        }
+        self.as_expected = self.breaches.iter().all(|breach| breach.expected);
+        self
+    }
+
+    /// Whether a breach of the expected kind was found. None if it was not found but some packets
+    /// were not seen.
+    pub fn expectation(&self, expected: BreachKind) -> Option<ExpectationReport> {
+        let kept = self.breaches.iter().any(|breach| breach.kind == expected);
+        if !kept && self.counts.missed > 0 {
+            return None;
+        }
+        let why = if kept { None } else { Some("no such violation occurred".to_owned()) };
+        Some(ExpectationReport { what: expected.to_string(), kept, why })
+    }
+
+    /// How many more breaches there were. Only the first of each kind are described.
+    pub fn more_breaches(&self) -> Option<String> {
+        use BreachKind::{Doubled, Forgot, Lost, Reordered};
+        let Counts { lost, doubled, reordered, forgot, .. } = self.counts;
+        let counted = [(lost, Lost), (doubled, Doubled), (reordered, Reordered), (forgot, Forgot)];
+        let mut clauses = Vec::new();
+        for (count, kind) in counted {
+            let described = self.breaches.iter().filter(|breach| breach.kind == kind).count();
+            let more = count.saturating_sub(u64::try_from(described).unwrap_or(u64::MAX));
+            if more > 0 {
+                clauses.push(format!("{more} more of the kind `{}`", kind.name()));
+            }
+        }
+        if clauses.is_empty() { None } else { Some(format!("… and {}", clauses.join(", "))) }
+    }
+
+    /// For a terminal: a summary, each breach with its ladder, and the notes. `width` is the number
+    /// of characters in a line, if it is known.
+    pub fn text_within(&self, width: Option<usize>) -> String {
+        self.text_with(&Account::default(), width)
+    }
+
+    /// The same, with what the subscribers have not got exactly once.
+    #[doc(hidden)]
+    pub fn text_with(&self, account: &Account, width: Option<usize>) -> String {
+        let mut text = String::new();
+        let Counts { published, bridged, delivered, .. } = self.counts;
+        let sum = format!("{published} published, {bridged} bridged, {delivered} delivered");
+        let line = match self.ruling {
+            Ruling::Kept if published + delivered == 0 => {
+                format!("nothing was published, so nothing was checked: {sum}")
+            }
+            Ruling::Kept
+                if account.count(Outcome::Missed) + account.count(Outcome::Duplicated) > 0 =>
+            {
+                format!("kept    every promise of MQTT, which allows the above: {sum}")
+            }
+            Ruling::Kept => format!("kept    every promise: {sum}"),
+            Ruling::Broken => {
+                format!("broken  {}{}: {sum}", self.summary(), as_expected(self.as_expected))
+            }
+            Ruling::Incomplete => format!("incomplete  not every packet was seen: {sum}"),
+        };
+        for cause in self.notes.iter().filter_map(|note| cause_in(note)) {
+            text += &format!("  cause   {}\n", visible(cause));
+        }
+        for (word, sentence) in super::account::lines(account) {
+            text += &format!("  {word:7} {sentence}\n");
+        }
+        text += &format!("  {line}\n");
+        for breach in &self.breaches {
+            let kind = breach.kind.name();
+            let expected = as_expected(breach.expected);
+            text += &format!("\n  {kind}{expected}: {}\n", visible(&breach.what));
+            let width = width.map(|width| width.saturating_sub(2));
+            for line in ladder::text_within(&breach.ladder, width).lines() {
+                text += &format!("  {line}\n");
+            }
+        }
+        if let Some(more) = self.more_breaches() {
+            text += &format!("\n  {more}\n");
+        }
+        if !self.breaches.is_empty() {
+            text.push('\n');
+        }
+        for note in self.notes.iter().filter(|note| cause_in(note).is_none()).map(visible) {
+            text += &format!("  note    {note}\n");
+        }
+        text
+    }
+
+    /// The breaches, counted by kind: `2 lost, 1 duplicated`.
+    fn summary(&self) -> String {
+        let Counts { lost, doubled, reordered, forgot, looped, .. } = self.counts;
+        // Some breaches are found at the end, and are in no count of messages.
+        let of_kind = |kind, counted: u64, [singular, plural]: [&'static str; 2]| {
+            let listed = self.breaches.iter().filter(|breach| breach.kind == kind).count();
+            let count = counted.max(u64::try_from(listed).unwrap_or(u64::MAX));
+            (count, if count == 1 { singular } else { plural })
+        };
+        counts_text(&[
+            of_kind(BreachKind::Lost, lost, ["lost"; 2]),
+            of_kind(BreachKind::Doubled, doubled, ["duplicated"; 2]),
+            of_kind(BreachKind::Reordered, reordered, ["reordered"; 2]),
+            of_kind(BreachKind::Forgot, forgot, ["session lost", "sessions lost"]),
+            of_kind(
+                BreachKind::Loop,
+                looped,
+                ["extra copy from a bridge loop", "extra copies from a bridge loop"],
+            ),
+            of_kind(
+                BreachKind::Disagree,
+                0,
+                ["retained message differs", "retained messages differ"],
+            ),
+            of_kind(BreachKind::Shows, 0, ["wrong state shown", "wrong states shown"]),
+            of_kind(BreachKind::Claims, 0, ["wrong count shown", "wrong counts shown"]),
+            of_kind(BreachKind::Conduct, 0, ["packet violates MQTT", "packets violate MQTT"]),
+        ])
+    }
+}
+
+pub(super) fn as_expected(expected: bool) -> &'static str {
+    if expected { ", as expected" } else { "" }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::verdict::Breach;
+
+    #[test]
+    fn the_summary_names_each_kind_of_breach_even_without_a_count() {
+        for kind in BreachKind::ALL {
+            let breaches = vec![Breach::without_entries(kind, "what".to_owned())];
+            let report = VerdictReport::from(&Verdict { breaches, ..Verdict::default() });
+            assert!(report.summary().starts_with("1 "), "{kind:?}");
+        }
+    }
+
+    #[test]
+    fn expected_breaches_do_not_fail_a_run() {
+        let breach =
+            |kind| Breach { kind, description: "so it was".to_owned(), entries: Vec::new() };
+        let report = |kinds: &[BreachKind]| {
+            let breaches = kinds.iter().map(|kind| breach(*kind)).collect();
+            let counts = Counts { lost: 1, ..Counts::default() };
+            VerdictReport::from(&Verdict { counts, breaches, ..Verdict::default() })
+        };
+        let lost = [BreachKind::Lost];
+        let check = |found: &[BreachKind], expected: &[BreachKind], passes: bool, met: bool| {
+            let report = report(found).expecting(expected);
+            let all = expected
+                .iter()
+                .all(|kind| report.expectation(*kind).is_some_and(|expectation| expectation.kept));
+            assert_eq!((report.as_expected, all), (passes, met), "{found:?}, {expected:?}");
+            assert_eq!(report.kept, found.is_empty());
+        };
+        check(&[], &[], true, true);
+        check(&[], &lost, true, false);
+        check(&[BreachKind::Lost], &[], false, true);
+        check(&[BreachKind::Lost, BreachKind::Lost], &lost, true, true);
+        check(&[BreachKind::Lost, BreachKind::Forgot], &lost, false, true);
+        check(&[BreachKind::Lost, BreachKind::Forgot], &[lost[0], BreachKind::Forgot], true, true);
+        let text = report(&[BreachKind::Lost]).expecting(&lost).text_within(None);
+        assert!(text.contains("  broken  1 lost, as expected: 0 published"), "{text}");
+        assert!(text.contains("\n  lost, as expected: so it was\n"), "{text}");
+        assert_eq!(report(&[BreachKind::Lost]).more_breaches(), None);
+        assert_eq!(report(&[]).more_breaches().as_deref(), Some("… and 1 more of the kind `lost`"));
+    }
+
+    #[test]
+    fn missed_packets_make_a_verdict_incomplete() {
+        let counts = Counts { missed: 7, ..Counts::default() };
+        let report = VerdictReport::from(&Verdict { counts, ..Verdict::default() });
+        assert_eq!(
+            (report.ruling, report.kept, report.as_expected),
+            (Ruling::Incomplete, false, true)
+        );
+        let text = report.text_within(None);
+        assert!(text.starts_with("  incomplete  not every packet was seen: 0 published"), "{text}");
+        assert_eq!(report.expectation(BreachKind::Lost), None);
+    }
+}

@@ -1,0 +1,255 @@
+//! A *fact* is something that the verdict must know and no packet shows: for example, that a broker
+//! has crashed or a disk was erased. Facts are recorded in the trace, so that a saved trace gives
+//! the same verdict as its run. Lists for people leave them out.
+//!
+//! The public [`Event`](super::Event) cannot get new variants without breaking its users, so
+//! `compat/facts.rs` carries each fact in a note.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::conf::rumqttd::{MAX_RETAINED, Refusal};
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_configuration::system::{Broker, CableName, HostName, NodeName, System};
+use twinboard_messaging::broker::StateChange;
+use twinboard_messaging::broker::acl::Acl;
+use twinboard_messaging::broker::inventory::PayloadDigest;
+use twinboard_messaging::mqtt::{ClientId, Filter};
+
+use super::Endpoint;
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Fact {
+    /// The system from now on.
+    System(SystemFacts),
+    Broker {
+        board: HostName,
+        change: StateChange,
+    },
+    /// A broker has ended by itself. The first line of `why` says how, and any others are the end
+    /// of its log.
+    BrokerCrashed {
+        board: HostName,
+        why: String,
+    },
+    DiskErased {
+        board: HostName,
+    },
+    /// A standby has dropped this number of further messages of text clients, because it has not
+    /// taken over.
+    LinesDropped {
+        board: HostName,
+        count: u64,
+    },
+    /// A broker without events of its own has refused a connection for `max_connections`.
+    ConnectionLimit {
+        board: HostName,
+    },
+    /// A relay has not brought something across, because of a limit of rumqttd. `board` has the
+    /// relay.
+    RelayGap {
+        board: HostName,
+        bridge: String,
+        gap: RelayGap,
+    },
+    /// Where a client's connection comes from. Its CONNECT follows.
+    Address {
+        connection: u64,
+        address: SocketAddr,
+    },
+    /// A client closes its connection before its broker does.
+    ClosedByClient {
+        connection: u64,
+    },
+    /// The next entry is a PUBLISH that has passed its cable, but whose receiver has closed the
+    /// connection.
+    ReceiverClosed,
+    /// A PUBLISH that a broker has sent to a balancer has also reached the client.
+    Forwarded {
+        client: Option<ClientId>,
+        payload: PayloadDigest,
+    },
+    /// The attempts to connect through a cable, in the whole run so far.
+    Attempts {
+        cable: CableName,
+        attempts: Attempts,
+    },
+    /// One of the user's programs is a new process.
+    ProgramStarted {
+        program: NodeName,
+    },
+    /// One of the user's programs has ended by itself, and not by a step of the script.
+    ProgramEnded {
+        program: NodeName,
+        is_success: bool,
+    },
+    /// A built-in program has ended before it processed this number of received messages.
+    Unprocessed {
+        program: NodeName,
+        count: u64,
+    },
+    /// The user has changed a sensor of one of their own programs.
+    Click {
+        program: NodeName,
+    },
+    /// The computer has slept, or its clock was set. For later entries, the
+    /// [time of day](super::wall_clock) is so far ahead of their times.
+    ClockJumped {
+        ahead_ms: i64,
+    },
+    /// The final verdict was given at this point. It stands unless a command follows.
+    Concluded(Conclusion),
+}
+
+/// What the verdict must know about the configuration of a system.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct SystemFacts {
+    /// The user's own programs, and the clients of the console.
+    pub own_programs: BTreeSet<NodeName>,
+    /// The `max_packet_size` of each broker.
+    pub packet_limits: BTreeMap<HostName, usize>,
+    /// The brokers that lose their state when they end.
+    pub without_persistence: BTreeSet<HostName>,
+    /// The brokers that are rumqttd, whose losses have known causes.
+    #[serde(default)]
+    pub rumqttd: BTreeSet<HostName>,
+    /// The brokers that run outside the lab, and have clients that it does not see.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub remote: BTreeSet<HostName>,
+    /// The built-in programs that subscribe.
+    #[serde(default)]
+    pub subscribers: BTreeMap<NodeName, SubscriberFacts>,
+    /// The bridges between peers.
+    #[serde(default)]
+    pub peer_links: BTreeSet<CableName>,
+    #[serde(default)]
+    pub cluster_nodes: BTreeSet<HostName>,
+    /// The ACLs of native brokers. The others are in an event of their own.
+    #[serde(default)]
+    pub access_lists: BTreeMap<HostName, Acl>,
+    /// The `max_queued_messages` of each mosquitto that has such a limit.
+    #[serde(default)]
+    pub queue_limits: BTreeMap<HostName, u64>,
+    /// The brokers that have `queue_qos0_messages`.
+    #[serde(default)]
+    pub queue_qos0: BTreeSet<HostName>,
+}
+
+/// What the settings of a program say about its session.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SubscriberFacts {
+    pub client: ClientId,
+    pub filters: BTreeSet<Filter>,
+    /// Its board, if that is a spare one, which may leave the system.
+    pub spare_board: Option<HostName>,
+}
+
+/// What a relay has not brought across.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RelayGap {
+    /// A message at which rumqttd would close the relay's connection.
+    Message(Refusal),
+    /// The retained messages for this filter beyond those that rumqttd sends, if there are any.
+    Retained(Filter),
+}
+
+impl fmt::Display for RelayGap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Message(refusal) => write!(f, "a message is dropped, because {refusal}"),
+            Self::Retained(filter) => write!(
+                f,
+                "retained messages for {filter} may be missing, because rumqttd sends only \
+                 {MAX_RETAINED} for a filter"
+            ),
+        }
+    }
+}
+
+/// The attempts to connect through a cable while it was cut or silent, or while its broker outside
+/// the lab could not be reached.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Attempts {
+    pub count: u64,
+    pub most_per_second: u32,
+}
+
+/// What was found at the end of a run by asking its brokers, programs and cables.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Conclusion {
+    /// Whether the cables were known to hold no packet.
+    pub is_settled: bool,
+    pub breaches: Vec<(BreachKind, String)>,
+    pub notes: Vec<String>,
+}
+
+impl SystemFacts {
+    pub(crate) fn of(system: &System) -> Self {
+        let mut facts = Self::default();
+        let own_programs = system.programs().filter(|(.., program)| !program.setup.is_built_in());
+        facts.own_programs.extend(own_programs.map(|(_, name, _)| name.clone()));
+        for (index, name, program) in system.programs() {
+            let settings = &program.setup.facts;
+            if program.setup.is_built_in() && !settings.subscribes.is_empty() {
+                let client = settings.session.client_id.clone();
+                let filters =
+                    settings.subscribes.iter().map(|(filter, _)| filter.clone()).collect();
+                let host = &system.hosts[index.host];
+                let spare_board = if host.spare { Some(host.name.clone()) } else { None };
+                facts
+                    .subscribers
+                    .insert(name.clone(), SubscriberFacts { client, filters, spare_board });
+            }
+        }
+        for (_, host, broker) in system.brokers() {
+            facts.packet_limits.insert(host.name.clone(), broker.settings.limits.max_packet_size);
+            if broker.engine == Engine::Rumqttd {
+                facts.rumqttd.insert(host.name.clone());
+            }
+            if broker.is_remote() {
+                facts.remote.insert(host.name.clone());
+                continue;
+            }
+            facts.add_routing(&host.name, broker);
+            // A broker with a standby may get its state back from it.
+            if !broker.settings.persistence && broker.settings.standby.is_none() {
+                facts.without_persistence.insert(host.name.clone());
+            }
+        }
+        facts
+    }
+
+    /// Adds the settings that decide who gets the messages of a broker.
+    fn add_routing(&mut self, board: &HostName, broker: &Broker) {
+        let settings = &broker.settings;
+        let peers = settings.bridges.iter().filter(|bridge| bridge.peer);
+        self.peer_links.extend(peers.map(|bridge| CableName::new(&bridge.name)));
+        if settings.cluster.is_some() {
+            self.cluster_nodes.insert(board.clone());
+        }
+        if broker.engine == Engine::Native
+            && let Some(acl) = &settings.access.common.acl
+        {
+            self.access_lists.insert(board.clone(), acl.clone());
+        }
+        if broker.engine == Engine::Mosquitto && settings.limits.max_queued_messages > 0 {
+            self.queue_limits.insert(board.clone(), settings.limits.max_queued_messages as u64);
+        }
+        if settings.limits.queue_qos0_messages {
+            self.queue_qos0.insert(board.clone());
+        }
+    }
+
+    pub(crate) fn is_remote(&self, broker: &Endpoint) -> bool {
+        broker.as_board().is_some_and(|board| self.remote.contains(board))
+    }
+
+    pub(crate) fn is_rumqttd(&self, broker: &Endpoint) -> bool {
+        broker.as_board().is_some_and(|board| self.rumqttd.contains(board))
+    }
+}

@@ -1,0 +1,143 @@
+//! The reasons why a subscriber has not got a message exactly once. `text.rs` has their words.
+
+use serde::Serialize;
+use twinboard_configuration::system::CableName;
+use twinboard_messaging::broker::event::DropReason;
+
+use crate::trace::Endpoint;
+use crate::verdict::journey::Refusal;
+
+/// What has become of a message that has not arrived exactly once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Outcome {
+    Missed,
+    Duplicated,
+    /// The trace does not show whether it has arrived, or whether it still can.
+    Unknown,
+    OnItsWay,
+    /// It has arrived again because a bridge has sent its retained copy. No QoS forbids that.
+    RetainedAgain,
+}
+
+impl Outcome {
+    pub const ALL: [Self; 5] =
+        [Self::Missed, Self::Duplicated, Self::Unknown, Self::OnItsWay, Self::RetainedAgain];
+    /// The outcomes that rule out "none lost or duplicated".
+    pub const WARNINGS: [Self; 3] = [Self::Missed, Self::Duplicated, Self::Unknown];
+}
+
+/// A reason, and the hop to which it applies.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Cause {
+    pub reason: Reason,
+    /// The broker that sends on this hop. On the publisher's hop, it is the one that receives.
+    pub broker: Endpoint,
+    pub via: Via,
+}
+
+/// Whose connection a hop uses.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Via {
+    Publisher,
+    Bridge(CableName),
+    /// The bridge to this peer, whose generated name says little to the user.
+    LinkTo(Endpoint),
+    Subscriber,
+}
+
+/// If a message has several ways, the one whose reason comes first here decides.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Reason {
+    Wait(Wait),
+    Doubt(Doubt),
+    Miss(Miss),
+    Repeat(Repeat),
+    RetainedAgain,
+}
+
+impl Reason {
+    pub fn outcome(self) -> Outcome {
+        match self {
+            Self::Wait(_) => Outcome::OnItsWay,
+            Self::Doubt(_) => Outcome::Unknown,
+            Self::Miss(_) => Outcome::Missed,
+            Self::Repeat(_) => Outcome::Duplicated,
+            Self::RetainedAgain => Outcome::RetainedAgain,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Wait {
+    InFlight,
+    /// A packet was dropped on a connection that is still open.
+    Stalled,
+    Queued,
+    /// Its publisher has no acknowledgement, and may send it again.
+    Unacknowledged,
+    /// It is in no queue, but the next subscription brings its retained copy.
+    Retained,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Doubt {
+    /// The queue has reached its limit, and the broker does not say which messages it drops.
+    FullQueue,
+    /// The two machines of a pair have different states.
+    Diverged,
+    /// The broker may have a session from before the trace.
+    EarlierSession,
+    RulesChanged,
+    /// The ledger has had to forget the message.
+    Forgotten,
+    /// Packets are missing in the trace.
+    NotRecorded,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Miss {
+    /// There was no connection, and the session is clean.
+    CleanSession,
+    /// There was no connection, and the message has QoS 0 on this hop.
+    Qos0Offline,
+    /// Its PUBLISH, which has QoS 0, was dropped, or lost with its connection.
+    Qos0Dropped,
+    /// Its PUBLISH has passed, but the handshake was never finished.
+    BrokenHandshake,
+    /// Its publisher has got no acknowledgement, and has not sent it again.
+    NotResent,
+    BeforeFirstConnection,
+    NoSubscription,
+    /// The broker has lost the session, because it saves nothing.
+    NoPersistence,
+    /// The broker has lost the session or its queue for another reason.
+    StateLost,
+    SessionEnded,
+    /// Only the machine of a pair that has stepped down had it.
+    SetAside,
+    Dropped(DropReason),
+    Refused(Refusal),
+    RulesChanged,
+    /// Another client with the same id has received it.
+    SameId,
+    /// The broker has had the chance to send it, and has not.
+    NotSent,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Repeat {
+    /// A sender had no PUBACK, and has sent the PUBLISH again.
+    Qos1Resend,
+    /// The fault `repeat` of a cable has sent the packet again.
+    ByCable,
+    /// The publisher has sent it again as a new message.
+    PublishedAgain,
+    /// One end has lost its state, so that nobody could recognize the repeat.
+    ForgottenHandshake,
+    /// It has come to a broker by two ways, or to the subscriber from two brokers.
+    TwoWays,
+    OverlappingFilters,
+    /// The packets show only that the broker has sent it again.
+    SentAgain,
+}

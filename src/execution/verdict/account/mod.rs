@@ -1,0 +1,175 @@
+//! The *account* says what each subscriber got, whether or not MQTT has promised it.
+//!
+//! A subscriber *should get* a message if it had subscribed when the message was published, and the
+//! rules and ACLs of that moment would carry the message to it with everything running and
+//! connected. QoS and sessions decide only the cause of a miss. Each such message has arrived once,
+//! or has one [`Outcome`].
+//!
+//! These are plain values for windows and reports. The ledger fills them (`ledger/account`).
+
+mod cause;
+mod text;
+
+pub use self::cause::{Cause, Doubt, Miss, Outcome, Reason, Repeat, Via, Wait};
+use twinboard_configuration::system::NodeName;
+use twinboard_messaging::mqtt::{ClientId, Filter};
+
+use super::journey::JourneyKey;
+use super::tracker::SessionKey;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Account {
+    /// How many different messages clients have published.
+    pub published: u64,
+    /// Those that should get at least one message, in the order of their first subscriptions.
+    pub subscribers: Vec<SubscriberAccount>,
+}
+
+/// Stays the same when a subscriber restarts, or moves to another broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SubscriberId(pub u64);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SubscriberAccount {
+    pub id: SubscriberId,
+    pub name: SubscriberName,
+    /// Its last session.
+    pub session: SessionKey,
+    /// How many messages it got exactly once.
+    pub once: u64,
+    /// All other messages that it should get.
+    pub exceptions: Vec<Exception>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SubscriberName {
+    Program(NodeName),
+    Client(ClientId),
+    WithoutId,
+    /// All members of a shared subscription.
+    Group(Filter),
+    /// The sum of clients that have left long ago.
+    Former,
+}
+
+/// The messages that a subscriber has not got exactly once, for one cause.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Exception {
+    pub cause: Cause,
+    pub messages: u64,
+    /// How many duplicates have arrived besides the first of each message.
+    pub extra_copies: u64,
+    /// How many retained copies bridges have brought besides those.
+    pub retained_copies: u64,
+    /// The newest message that has had this cause.
+    pub example: JourneyKey,
+}
+
+/// How often one subscriber has got one message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Receipts {
+    pub subscriber: SubscriberId,
+    pub live: u64,
+    /// The retained copies that came in its place, or that bridges have brought besides.
+    pub retained: u64,
+}
+
+impl Exception {
+    pub fn outcome(&self) -> Outcome {
+        self.cause.reason.outcome()
+    }
+}
+
+impl SubscriberAccount {
+    pub(crate) fn should_get(&self) -> u64 {
+        self.once + self.exceptions.iter().map(|exception| exception.messages).sum::<u64>()
+    }
+
+    pub(crate) fn count(&self, outcome: Outcome) -> u64 {
+        let fitting = self.exceptions.iter().filter(|exception| exception.outcome() == outcome);
+        fitting.map(|exception| exception.messages).sum()
+    }
+
+    pub fn is_program(&self, name: &NodeName) -> bool {
+        matches!(&self.name, SubscriberName::Program(own) if own == name)
+    }
+
+    pub(super) fn add(&mut self, more: Exception) {
+        match self.exceptions.binary_search_by(|known| known.cause.cmp(&more.cause)) {
+            Ok(index) => {
+                let known = &mut self.exceptions[index];
+                known.messages += more.messages;
+                known.extra_copies += more.extra_copies;
+                known.retained_copies += more.retained_copies;
+                known.example = known.example.max(more.example);
+            }
+            Err(index) => self.exceptions.insert(index, more),
+        }
+    }
+
+    pub(super) fn subtract(&mut self, fewer: &Exception) {
+        if let Some(known) = self.exceptions.iter_mut().find(|known| known.cause == fewer.cause) {
+            known.messages = known.messages.saturating_sub(fewer.messages);
+            known.extra_copies = known.extra_copies.saturating_sub(fewer.extra_copies);
+            known.retained_copies = known.retained_copies.saturating_sub(fewer.retained_copies);
+        }
+        self.exceptions.retain(|known| known.messages > 0);
+    }
+}
+
+impl Account {
+    /// The sum over all subscribers: a message that two of them have missed counts twice.
+    pub fn count(&self, outcome: Outcome) -> u64 {
+        self.subscribers.iter().map(|subscriber| subscriber.count(outcome)).sum()
+    }
+
+    /// How many messages have arrived, summed over all subscribers. Further copies do not count.
+    pub fn received(&self) -> u64 {
+        let once: u64 = self.subscribers.iter().map(|subscriber| subscriber.once).sum();
+        once + self.count(Outcome::Duplicated) + self.count(Outcome::RetainedAgain)
+    }
+
+    /// The exceptions with these outcomes, in the order of `outcomes`.
+    pub fn exceptions(&self, outcomes: &[Outcome]) -> Vec<(&SubscriberAccount, &Exception)> {
+        let mut found = Vec::new();
+        for outcome in outcomes {
+            for subscriber in &self.subscribers {
+                let fitting = subscriber.exceptions.iter().filter(|one| one.outcome() == *outcome);
+                found.extend(fitting.map(|exception| (subscriber, exception)));
+            }
+        }
+        found
+    }
+
+    pub fn has_reason(&self, reason: Reason) -> bool {
+        let mut all = self.subscribers.iter().flat_map(|subscriber| &subscriber.exceptions);
+        all.any(|exception| exception.cause.reason == reason)
+    }
+
+    /// The part of the account that concerns the chosen subscribers.
+    #[must_use]
+    pub fn of(&self, is_chosen: impl Fn(&SubscriberAccount) -> bool) -> Self {
+        let chosen = self.subscribers.iter().filter(|subscriber| is_chosen(subscriber));
+        Self { published: self.published, subscribers: chosen.cloned().collect() }
+    }
+
+    /// What has happened since an earlier account of the same run. Messages that were on their way
+    /// then still count.
+    #[must_use]
+    pub fn since(&self, earlier: &Self) -> Self {
+        let mut rest = self.clone();
+        rest.published = self.published.saturating_sub(earlier.published);
+        for before in &earlier.subscribers {
+            let found = rest.subscribers.binary_search_by_key(&before.id, |known| known.id);
+            let Ok(index) = found else { continue };
+            let subscriber = &mut rest.subscribers[index];
+            subscriber.once = subscriber.once.saturating_sub(before.once);
+            for exception in &before.exceptions {
+                if exception.outcome() != Outcome::OnItsWay {
+                    subscriber.subtract(exception);
+                }
+            }
+        }
+        rest
+    }
+}

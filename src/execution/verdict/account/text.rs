@@ -1,0 +1,222 @@
+//! Puts the account into words, for all windows and reports. Ids are in backticks; the windows turn
+//! them into names with [`unquoted`](crate::trace::names::unquoted).
+
+use std::fmt;
+
+use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::text::{counted, shortened};
+
+use super::{
+    Account, Cause, Doubt, Exception, Miss, Outcome, Reason, Repeat, SubscriberAccount,
+    SubscriberName, Via, Wait,
+};
+use crate::verdict::journey::Refusal;
+
+/// The most characters of a client id or a filter.
+const MAX_NAME: usize = 60;
+
+impl Outcome {
+    /// The words after a count: "3 missed".
+    pub(crate) fn words(self) -> &'static str {
+        match self {
+            Self::Missed => "missed",
+            Self::Duplicated => "duplicated",
+            Self::Unknown => "unknown",
+            Self::OnItsWay => "on the way",
+            Self::RetainedAgain => "sent again as retained",
+        }
+    }
+}
+
+impl Account {
+    /// "50 missed, 1 duplicated"; `None` if no message has one of these outcomes.
+    pub fn counts_text(&self, outcomes: &[Outcome]) -> Option<String> {
+        let parts = self.each_count_text(outcomes);
+        if parts.is_empty() { None } else { Some(parts.join(", ")) }
+    }
+
+    /// A text such as "50 missed" for each of these outcomes that a message has.
+    pub fn each_count_text(&self, outcomes: &[Outcome]) -> Vec<String> {
+        let mut parts = Vec::new();
+        for outcome in outcomes {
+            let count = self.count(*outcome);
+            if count > 0 {
+                parts.push(format!("{count} {}", outcome.words()));
+            }
+        }
+        parts
+    }
+}
+
+impl Exception {
+    pub fn why(&self) -> String {
+        if self.outcome() == Outcome::Duplicated && self.retained_copies > 0 {
+            let copies = counted(self.retained_copies, "retained message");
+            return format!("{}; a reconnected bridge also sent {copies} again", self.cause);
+        }
+        self.cause.to_string()
+    }
+}
+
+impl SubscriberAccount {
+    /// Who, how many and why, without a full stop.
+    pub fn sentence(&self, exception: &Exception) -> String {
+        format!("{}: {}", self.statement(exception), exception.why())
+    }
+
+    /// Who and how many: "`tally2` missed 50 of 150 messages".
+    pub fn statement(&self, exception: &Exception) -> String {
+        let name = &self.name;
+        let count = exception.messages;
+        let messages = counted(count, "message");
+        match exception.outcome() {
+            Outcome::Missed => {
+                format!("{name} missed {count} of {}", counted(self.should_get(), "message"))
+            }
+            Outcome::Duplicated if exception.extra_copies <= count => {
+                format!("{name} got {messages} twice")
+            }
+            Outcome::Duplicated => format!(
+                "{name} got {messages} more than once ({} extra copies)",
+                exception.extra_copies
+            ),
+            Outcome::Unknown => format!("it is unknown whether {name} gets {messages}"),
+            Outcome::OnItsWay => format!("{name} still waits for {messages}"),
+            Outcome::RetainedAgain => {
+                let copies = exception.retained_copies;
+                let more = if copies > count {
+                    format!(" ({copies} extra copies)")
+                } else {
+                    String::new()
+                };
+                format!("{name} got {} again{more}", counted(count, "retained message"))
+            }
+        }
+    }
+}
+
+impl fmt::Display for SubscriberName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Program(name) => write!(f, "`{name}`"),
+            Self::Client(id) => write!(f, "`{}`", shortened(id.as_str(), MAX_NAME)),
+            Self::WithoutId => f.write_str("a client without an id"),
+            Self::Group(filter) => {
+                write!(f, "the group `{}`", shortened(filter.as_str(), MAX_NAME))
+            }
+            Self::Former => f.write_str("earlier clients"),
+        }
+    }
+}
+
+impl fmt::Display for Via {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Publisher => f.write_str("the publisher"),
+            Self::Bridge(cable) => write!(f, "the bridge `{cable}`"),
+            Self::LinkTo(peer) => write!(f, "the link to `{peer}`"),
+            Self::Subscriber => f.write_str("the subscriber"),
+        }
+    }
+}
+
+impl fmt::Display for Cause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let broker = &format!("the broker of `{}`", self.broker);
+        let via = &self.via;
+        f.write_str(&match self.reason {
+            Reason::Wait(wait) => wait_text(wait, broker, via),
+            Reason::Doubt(doubt) => doubt_text(doubt, broker, via),
+            Reason::Miss(miss) => miss_text(miss, broker, via),
+            Reason::Repeat(repeat) => repeat_text(repeat, broker, via),
+            Reason::RetainedAgain => format!(
+                "{via} sent retained messages again when it connected, which is no failure of QoS"
+            ),
+        })
+    }
+}
+
+fn wait_text(wait: Wait, broker: &str, via: &Via) -> String {
+    match wait {
+        Wait::InFlight => format!("in flight on the connection of {via}"),
+        Wait::Stalled => format!(
+            "the cable of {via} dropped a packet, which MQTT resends only on a new connection"
+        ),
+        Wait::Unacknowledged => format!("{via} has not finished its handshake with {broker}"),
+        Wait::Queued => format!("queued for {via} at {broker}"),
+        Wait::Retained => format!("not queued for {via}, but retained by {broker}"),
+    }
+}
+
+fn doubt_text(doubt: Doubt, broker: &str, via: &Via) -> String {
+    match doubt {
+        Doubt::FullQueue => format!(
+            "the queue for {via} is full, and {broker} does not report which messages it drops"
+        ),
+        Doubt::Diverged => format!("the two machines of {broker} have different states"),
+        Doubt::EarlierSession => {
+            format!("{broker} does not report whether {via} has a session from an earlier start")
+        }
+        Doubt::RulesChanged => format!("the rules of {via} have changed meanwhile"),
+        Doubt::Forgotten => "there were too many messages to remember".to_owned(),
+        Doubt::NotRecorded => "some packets were too fast to be recorded".to_owned(),
+    }
+}
+
+fn miss_text(miss: Miss, broker: &str, via: &Via) -> String {
+    match miss {
+        Miss::CleanSession => format!("{via} was disconnected, and has a clean session"),
+        Miss::Qos0Offline => {
+            format!("{via} was disconnected, and QoS 0 messages are neither queued nor resent")
+        }
+        Miss::Qos0Dropped => {
+            format!("the cable of {via} lost the PUBLISH, and QoS 0 does not resend it")
+        }
+        Miss::BrokenHandshake => {
+            format!("the connection of {via} broke during the handshake, which was not resumed")
+        }
+        Miss::NotResent => {
+            format!("{via} got no acknowledgement from {broker}, and did not resend")
+        }
+        Miss::BeforeFirstConnection => format!("{via} had not made its first connection yet"),
+        Miss::NoSubscription => format!("{via} had no subscription at {broker} at that time"),
+        Miss::NoPersistence => {
+            format!("{broker} saves nothing to disk, and lost the session of {via} when it ended")
+        }
+        Miss::StateLost => format!("{broker} lost the session or the queue of {via}"),
+        Miss::SessionEnded => format!("the session of {via} at {broker} ended first"),
+        Miss::SetAside => format!("one machine of {broker} stepped down, and gave up its queue"),
+        Miss::Dropped(DropReason::QueueFull) => format!("the queue for {via} at {broker} was full"),
+        Miss::Dropped(DropReason::Expired) => {
+            format!("the expiry interval passed in the queue for {via}")
+        }
+        Miss::Dropped(reason) => format!("dropped for {via} by {broker}, because {reason}"),
+        Miss::Refused(Refusal::Reported(reason)) => {
+            format!("refused by {broker}, because {reason}")
+        }
+        Miss::Refused(Refusal::Code(code)) => format!("refused by {broker} ({code})"),
+        Miss::Refused(Refusal::Outdated) => format!("{broker} had a newer retained message"),
+        Miss::Refused(Refusal::Repeated) => {
+            format!("{broker} took the packet id for that of an earlier message")
+        }
+        Miss::RulesChanged => format!("the rules of {via} were changed meanwhile"),
+        Miss::SameId => "another client with the same id had taken over the session".to_owned(),
+        Miss::NotSent => format!("not sent to {via} by {broker}, which gives no reason"),
+    }
+}
+
+fn repeat_text(repeat: Repeat, broker: &str, via: &Via) -> String {
+    match repeat {
+        Repeat::Qos1Resend => {
+            format!("a PUBACK did not arrive on the connection of {via}, and QoS 1 then resends")
+        }
+        Repeat::ByCable => format!("the cable of {via} repeated a PUBLISH"),
+        Repeat::PublishedAgain => "the publisher sent it again as a new message".to_owned(),
+        Repeat::ForgottenHandshake => {
+            format!("after {via} reconnected, one end no longer knew the earlier handshake")
+        }
+        Repeat::TwoWays => format!("a second way leads through {broker}"),
+        Repeat::OverlappingFilters => format!("two subscriptions of {via} match the topic"),
+        Repeat::SentAgain => format!("sent again by {broker}, which gives no reason"),
+    }
+}

@@ -1,0 +1,140 @@
+//! Adds the breaches to the verdict that packets alone cannot show: programs that display something
+//! wrong. It compares the programs in a snapshot with each other, and with the ledger. The state
+//! `true` of a sensor is OK.
+
+use std::collections::BTreeMap;
+
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_configuration::system::name::NodeName;
+use twinboard_messaging::program::{Origin, ProgramState, SensorName};
+
+use super::truth::disagreement;
+use crate::verdict::Breach;
+use crate::verdict::ledger::{Ledger, Transit};
+use crate::world::condition::unsettled_reason;
+use crate::world::snapshot::{BridgeState, BrokerView, NodeView, RunState, Snapshot};
+
+/// For this time after a sensor has changed, its message may exist although no packet shows it.
+const ON_ITS_WAY: std::time::Duration = std::time::Duration::from_millis(10);
+
+/// Finds programs that show different states of a sensor although all nodes are connected and
+/// nothing is under way, false acknowledgements, and lost sensor states.
+pub fn check_programs(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
+    let mut breaches = Vec::new();
+    // An unknown sensor is no breach: its board may not be part of the scenario.
+    if is_at_rest(snapshot)
+        && let Some(difference) = disagreement(snapshot, false, |id| format!("`{id}`"))
+        && !may_keep_message_back(ledger, snapshot)
+    {
+        let description =
+            format!("everything is connected and no message is in flight, but {difference}");
+        breaches.push(Breach::without_entries(BreachKind::Shows, description));
+    }
+    let states = snapshot.programs().map(|(_, program)| (&program.name, &program.state));
+    breaches.extend(false_claims(ledger, states));
+    breaches.extend(lost_sensor_states(ledger, snapshot));
+    breaches
+}
+
+/// Whether a fault may keep a message back. The verdict does not count one with QoS 0 as in flight,
+/// nor one that has not reached its first broker.
+fn may_keep_message_back(ledger: &Ledger, snapshot: &Snapshot) -> bool {
+    let holds_packets = snapshot.cables.iter().any(|cable| !cable.held.is_empty());
+    Transit::of(ledger, holds_packets).is_any_connection_held_up()
+}
+
+/// Whether all nodes run and are connected, and no message waits.
+pub fn is_at_rest(snapshot: &Snapshot) -> bool {
+    let mut nodes = snapshot.hosts.iter().flat_map(|host| &host.nodes);
+    let mut readings =
+        snapshot.lab.history.readings.iter().filter_map(|reading| reading.state.origin);
+    nodes.all(|node| {
+        node.is_of_console() || (*node.run() == RunState::Running && is_settled(node, snapshot))
+    }) && readings.all(|(_, at)| at + ON_ITS_WAY <= snapshot.now)
+        && unsettled_reason(snapshot).is_none()
+}
+
+/// Whether all bridges of a broker are connected, or a program is connected and none of its sensors
+/// has changed just now.
+fn is_settled(node: &NodeView, snapshot: &Snapshot) -> bool {
+    match node {
+        NodeView::Broker(broker) => {
+            let mut bridges = broker.bridges.iter();
+            bridges.all(|bridge| matches!(bridge.state, BridgeState::Connected { .. }))
+        }
+        NodeView::Program(program) => {
+            let mut changes = program.state.own_sensors.iter().filter_map(|sensor| sensor.origin);
+            program.state.connection.is_online()
+                && changes.all(|(_, at)| at + ON_ITS_WAY <= snapshot.now)
+        }
+        NodeView::Balancer(_) => true,
+    }
+}
+
+/// Finds sensors that started as OK by default, although their program had published KO before and
+/// a persistent broker had acknowledged it.
+fn lost_sensor_states(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
+    let mut breaches = Vec::new();
+    let mut sensors = snapshot.programs().flat_map(|(_, program)| &program.state.own_sensors);
+    if !sensors.any(|sensor| matches!(sensor.origin, Some((Origin::Assumed, _)))) {
+        return breaches;
+    }
+    let keeps_state = |broker: &BrokerView| broker.persistent && broker.reports_status;
+    // The acknowledged retained messages, by their broker and their publisher's client id.
+    let mut retained: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for message in ledger.messages().filter(|message| message.retain && message.promised) {
+        let publisher = (message.broker.as_board(), message.publisher.client.as_str());
+        retained.entry(publisher).or_default().push(message);
+    }
+    for board in snapshot.hosts.iter().filter(|host| host.broker().is_some_and(keeps_state)) {
+        for program in board.programs() {
+            for sensor in &program.state.own_sensors {
+                let Some((Origin::Assumed, at)) = sensor.origin else { continue };
+                // The last state that the program had published before it took the default at `at`.
+                let published = retained.get(&(Some(&board.name), program.name.as_str()));
+                let published = published
+                    .into_iter()
+                    .flatten()
+                    .filter(|message| message.incoming_packets.iter().all(|entry| entry.at < at));
+                let mut published =
+                    published.filter_map(|message| switch_in(&message.payload, &sensor.name));
+                let name = &program.name;
+                let title = sensor.name.title();
+                if published.next_back() == Some(false) {
+                    let description = format!(
+                        "`{name}` showed {title} as OK after its start, although it had \
+                         published KO before, and `{}` had acknowledged that",
+                        board.name,
+                    );
+                    breaches.push(Breach::without_entries(BreachKind::Shows, description));
+                }
+            }
+        }
+    }
+    breaches
+}
+
+/// Finds counters that report more acknowledgements than arrived. This is a breach at any time.
+pub fn false_claims<'a>(
+    ledger: &Ledger,
+    states: impl IntoIterator<Item = (&'a NodeName, &'a ProgramState)>,
+) -> Vec<Breach> {
+    let mut breaches = Vec::new();
+    for (name, state) in states {
+        let Some(claimed) = state.shown.answered else { continue };
+        let arrived = ledger.anomalies().answered.get(name).copied().unwrap_or_default();
+        if claimed > arrived {
+            let description = format!(
+                "`{name}` counts {claimed} messages as acknowledged, but only {arrived} acknowledgements arrived"
+            );
+            breaches.push(Breach::without_entries(BreachKind::Claims, description));
+        }
+    }
+    breaches
+}
+
+/// Whether a JSON payload such as `{"sensor_2": false}` has a sensor as OK or as KO.
+fn switch_in(payload: &[u8], sensor: &SensorName) -> Option<bool> {
+    let values: serde_json::Value = serde_json::from_slice(payload).ok()?;
+    values.get(format!("sensor_{sensor}")).or_else(|| values.get(sensor.as_str()))?.as_bool()
+}

@@ -1,0 +1,391 @@
+//! Finds the sensor states that a built-in program has lost by ending, and why, so that the windows
+//! can explain it. For example, the user clicks a sensor to KO while the broker is down, and
+//! restarts the program: the sensor is OK again, because the click was never sent.
+//!
+//! Programs have no disk, so a state survives only in a broker. Such a loss breaks no promise of
+//! MQTT, and the verdict does not count it.
+//!
+//! [`lost_states`] compares each sensor's present state with its [history](crate::world::history).
+//! The reason comes from the journey of the message that carried the change.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use twinboard_configuration::system::{Action, HostName, NodeName};
+use twinboard_messaging::program::{Origin, SensorName, SensorState};
+
+use super::advice::is_bridge_of_mosquitto;
+use crate::trace::{Endpoint, Event};
+use crate::verdict::journey::{self, Journey};
+use crate::world::Snapshot;
+use crate::world::history::{Change, ChangeKind};
+use crate::world::snapshot::{HostView, ProgramView};
+
+/// Threads report in any order, so a packet can be this many entries before the change that it
+/// carries.
+pub const REORDERED_ENTRIES: u64 = 50;
+/// For the same reason, the packet's time can be this much earlier than the time of the change.
+pub const REORDERED_TIME: Duration = Duration::from_millis(5);
+
+/// A state that a sensor had before its program ended, and has not got back.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LostState {
+    pub program: NodeName,
+    pub sensor: SensorName,
+    /// The state that is lost, in words: "KO".
+    pub was: String,
+    /// When the sensor got that state; none if that was before this start of the lab.
+    pub since: Option<Duration>,
+    /// The state that has come back in its place; none while the program has none.
+    pub is: Option<String>,
+    pub reason: LossReason,
+}
+
+/// Why the program has not got the state back. The first three say what became of its message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LossReason {
+    NeverSent,
+    NotAcknowledged,
+    NotRetained,
+    /// The broker of this board has ended since, and has no disk.
+    NoPersistence(HostName),
+    /// This machine's disk was full when the sensor got the state.
+    DiskFull,
+    /// The program has started with its default.
+    NothingRestored,
+    /// A bridge of mosquitto has replaced the retained message by the other broker's copy. It sends
+    /// all that its outgoing rules match at each connection, even those that came in over it.
+    /// [mosquitto 2.1.2, `src/bridge.c`]
+    ReplacedByMosquitto,
+    /// The message from which it has restored had another state.
+    OtherMessage,
+}
+
+/// The sensors at the end of the lab's last start with each engine, by [`engine_of`]. The live world
+/// keeps them in the data folder, for the windows only.
+pub(crate) type LastStates = BTreeMap<String, StatesOfEngine>;
+
+/// By the names of the program and of its sensor.
+pub(crate) type StatesOfEngine = BTreeMap<String, BTreeMap<String, LastState>>;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LastState {
+    /// As [`SensorState::words`].
+    pub value: String,
+    pub unsent: bool,
+    #[serde(default)]
+    pub disk_was_full: bool,
+}
+
+/// The engine in whose data a program's states are. Behind a balancer, that of the first broker
+/// stands for all.
+pub(crate) fn engine_of(snapshot: &Snapshot, program: &ProgramView) -> String {
+    let board = snapshot.broker_of(program);
+    let own = snapshot.system.brokers().find(|(_, host, _)| Some(&host.name) == board);
+    let broker = own.or_else(|| snapshot.system.brokers().next());
+    broker.map(|(.., broker)| broker.engine.to_string()).unwrap_or_default()
+}
+
+/// All states that are lost now. A loss ends when its sensor changes, or comes back unchanged after
+/// another start.
+pub fn lost_states(snapshot: &Snapshot) -> Vec<LostState> {
+    let programs = snapshot.programs().filter(|(_, program)| program.setup.is_built_in());
+    let sensors = programs.flat_map(|(host, program)| {
+        let sensors = program.state.own_sensors.iter();
+        sensors.map(move |state| Sensor { snapshot, host, program, state })
+    });
+    sensors.filter_map(|sensor| sensor.loss()).collect()
+}
+
+/// One of a program's own sensors.
+struct Sensor<'a> {
+    snapshot: &'a Snapshot,
+    host: &'a HostView,
+    program: &'a ProgramView,
+    state: &'a SensorState,
+}
+
+impl Sensor<'_> {
+    /// The state that this sensor has lost, if any.
+    fn loss(&self) -> Option<LostState> {
+        match self.state.origin {
+            _ if !self.program.run.is_alive() && self.state.unsent => self.unsent_click(),
+            None => self.unsent_click(),
+            // The program has started with a state from its broker, or with its default.
+            Some((Origin::Restored | Origin::Assumed, at)) => self.loss_at_restore(at),
+            Some((Origin::Clicked | Origin::Measured | Origin::Live, _)) => None,
+        }
+    }
+
+    /// The changes to a known state, newest first.
+    fn changes(&self) -> impl Iterator<Item = &Change> {
+        let lane = self.snapshot.lab.history.sensor(&self.program.name, &self.state.name);
+        lane.iter().rev().filter(|change| matches!(change.what, ChangeKind::Value(Some(_), _)))
+    }
+
+    /// The loss of the last change, while the program has not restored any state.
+    fn unsent_click(&self) -> Option<LostState> {
+        let mut changes = self.changes();
+        let last = changes.next()?;
+        let is_repeated = changes.next().is_some_and(|earlier| words(earlier) == words(last));
+        // A packet that a cable holds is not in the trace yet.
+        let is_held = self.snapshot.follower().is_holding(self.program.name.as_str());
+        if is_repeated || is_held || self.fate_of(last) != Some(LossReason::NeverSent) {
+            return None;
+        }
+        Some(self.lost(words(last), Some(last.at), None, LossReason::NeverSent))
+    }
+
+    /// The loss, if the state that the program has taken at `restored_at` is not the one that it
+    /// had before.
+    fn loss_at_restore(&self, restored_at: Duration) -> Option<LostState> {
+        let is = self.state.words().to_owned();
+        let (was, since, reason) = match self.changes().find(|change| change.at < restored_at) {
+            Some(change) if words(change) == is => return None,
+            Some(change) => {
+                let reason =
+                    self.fate_of(change).or_else(|| self.replacement(Some(change.at), restored_at));
+                (words(change), Some(change.at), reason)
+            }
+            None => {
+                // The sensor has no earlier change in this start of the lab, so the previous one
+                // counts.
+                let earlier = &self.snapshot.lab.live.as_ref()?.earlier_states;
+                let programs = earlier.get(&engine_of(self.snapshot, self.program))?;
+                let sensors = programs.get(self.program.name.as_str())?;
+                let last = sensors.get(self.state.name.as_str()).filter(|last| last.value != is)?;
+                let reason =
+                    self.earlier_reason(last).or_else(|| self.replacement(None, restored_at));
+                (last.value.clone(), None, reason)
+            }
+        };
+        let reason = reason.unwrap_or(match self.state.origin {
+            Some((Origin::Assumed, _)) => LossReason::NothingRestored,
+            _ => LossReason::OtherMessage,
+        });
+        Some(self.lost(was, since, Some(is), reason))
+    }
+
+    fn lost(
+        &self,
+        was: String,
+        since: Option<Duration>,
+        is: Option<String>,
+        reason: LossReason,
+    ) -> LostState {
+        let program = self.program.name.clone();
+        LostState { program, sensor: self.state.name.clone(), was, since, is, reason }
+    }
+
+    /// Why a state from the lab's previous start is lost; `None` if no reason is known.
+    fn earlier_reason(&self, last: &LastState) -> Option<LossReason> {
+        let board = self.snapshot.broker_of(self.program);
+        if let Some(board) = board.filter(|board| !self.is_persistent(board)) {
+            return Some(LossReason::NoPersistence(board.clone()));
+        }
+        if last.disk_was_full {
+            return Some(LossReason::DiskFull);
+        }
+        last.unsent.then_some(LossReason::NotAcknowledged)
+    }
+
+    /// Why no broker has kept a change; none if the trace does not show a reason.
+    fn fate_of(&self, change: &Change) -> Option<LossReason> {
+        let journey = self.message_with(change);
+        let visit = journey.as_ref().and_then(|journey| journey.visits.first());
+        // A missing message proves something only while the trace reaches back to the change.
+        let is_in_trace = self.snapshot.entries.get(change.number).is_some();
+        match visit {
+            None if journey.is_none() && is_in_trace => return Some(LossReason::NeverSent),
+            None if journey.as_ref().is_some_and(|journey| journey.is_complete) => {
+                return Some(LossReason::NotAcknowledged);
+            }
+            Some(visit) if !visit.is_accepted => return Some(LossReason::NotAcknowledged),
+            _ => {}
+        }
+        let board = visit.and_then(|visit| visit.broker.as_board());
+        let board = board.or(self.snapshot.broker_of(self.program))?;
+        if !self.is_persistent(board) && self.end_after(board.as_str(), change.at).is_some() {
+            return Some(LossReason::NoPersistence(board.clone()));
+        }
+        visit.is_some_and(|visit| !visit.retain).then_some(LossReason::NotRetained)
+    }
+
+    /// The reason, if the program has restored from a message that is older than the change, and
+    /// that a bridge of mosquitto has brought back since. This compares packets, because the journey
+    /// of a retained message may begin only at the broker that holds it. `changed_at` is `None` for a
+    /// change before this start of the lab.
+    fn replacement(
+        &self,
+        changed_at: Option<Duration>,
+        restored_at: Duration,
+    ) -> Option<LossReason> {
+        let entries = self.snapshot.entries.iter();
+        let entries = entries.take_while(|entry| entry.at <= restored_at + REORDERED_TIME);
+        let mut retained = Vec::new();
+        for entry in entries {
+            if let Event::Packet(packet) = &entry.event
+                && let Some(publish) = packet.publish()
+                && publish.retain
+                && packet.outcome.arrived()
+                && packet.topic() == self.state.topic.as_ref()
+            {
+                retained.push((entry.at, packet, &publish.payload));
+            }
+        }
+        let program = Endpoint::Program(self.program.name.clone());
+        let &(_, restored, payload) =
+            retained.iter().rfind(|(_, packet, _)| *packet.receiver() == program)?;
+        retained.retain(|(.., other)| *other == payload);
+        let is_old = changed_at.is_none_or(|changed| retained.iter().any(|(at, ..)| *at < changed));
+        let has_come_back = retained.iter().any(|(at, packet, _)| {
+            Some(*at) > changed_at
+                && packet.receiver() == restored.sender()
+                && is_bridge_of_mosquitto(self.snapshot, packet.connection.cable.as_str())
+        });
+        (is_old && has_come_back).then_some(LossReason::ReplacedByMosquitto)
+    }
+
+    /// The first message that the same process has published after a change.
+    fn message_with(&self, change: &Change) -> Option<Journey> {
+        let name = &self.program.name;
+        let ends = [self.end_after(name.as_str(), change.at), self.power_off_after(change.at)];
+        let ended_at = ends.into_iter().flatten().min().unwrap_or(Duration::MAX);
+        // A program that is stopped may still publish, but it does not connect again.
+        let mut lane = self.snapshot.lab.history.part(name.as_str()).iter();
+        let next_process =
+            lane.find(|next| next.at >= ended_at && matches!(next.what, ChangeKind::Connected(_)));
+        let until = next_process.map_or(Duration::MAX, |connected| connected.at);
+
+        let origin = journey::Origin::Client(Endpoint::Program(name.clone()));
+        let later =
+            self.snapshot.lab.journeys.since(change.number.saturating_sub(REORDERED_ENTRIES));
+        let first = later.take_while(|message| message.at < until).find(|message| {
+            *message.origin == origin
+                && message.is_message()
+                && message.at + REORDERED_TIME >= change.at
+        })?;
+        self.snapshot.follower().journey(first.key)
+    }
+
+    fn is_persistent(&self, board: &HostName) -> bool {
+        self.snapshot.brokers().all(|(host, broker)| host.name != *board || broker.persistent)
+    }
+
+    /// When a program or a broker was first ended after this time. A broker has the name of its
+    /// board.
+    fn end_after(&self, part: &str, after: Duration) -> Option<Duration> {
+        self.command_after(part, after, |command| {
+            matches!(
+                command,
+                Event::Node { action: Action::Stop | Action::Kill | Action::Restart, .. }
+                    | Event::Power { on: false, .. }
+            )
+        })
+    }
+
+    fn power_off_after(&self, after: Duration) -> Option<Duration> {
+        let is_off = |command: &Event| matches!(command, Event::Power { on: false, .. });
+        self.command_after(self.host.name.as_str(), after, is_off)
+    }
+
+    /// The time of the first command to a part that `fits`, from `after` on.
+    fn command_after(
+        &self,
+        part: &str,
+        after: Duration,
+        fits: impl Fn(&Event) -> bool,
+    ) -> Option<Duration> {
+        let mut lane = self.snapshot.lab.history.part(part).iter();
+        Some(lane.find(|change| change.at >= after && change.command().is_some_and(&fits))?.at)
+    }
+}
+
+/// The value of a sensor after a change, as [`SensorState::words`].
+fn words(change: &Change) -> String {
+    let ChangeKind::Value(state, text) = &change.what else { return String::new() };
+    SensorState { state: *state, text: text.clone(), ..SensorState::default() }.words().to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use twinboard_configuration::files::folder::Folder;
+
+    use super::*;
+    use crate::world::fixtures::SimLab;
+
+    /// "card1_monitor 3: KO to OK, NeverSent".
+    fn losses(lab: &mut SimLab) -> Vec<String> {
+        let text = |loss: LostState| {
+            let is = loss.is.unwrap_or("nothing".to_owned());
+            format!("{} {}: {} to {is}, {:?}", loss.program, loss.sensor, loss.was, loss.reason)
+        };
+        lost_states(&lab.snapshot()).into_iter().map(text).collect()
+    }
+
+    #[test]
+    fn a_click_that_was_never_sent_is_lost_from_the_end_of_its_program_until_the_next_click() {
+        let mut lab = SimLab::builtin("dual-board");
+        lab.act("board1", Action::Kill).click("card1_monitor", 3);
+        assert_eq!(losses(&mut lab), [""; 0], "the program can still send it");
+        let unknown = ["card1_monitor 3: KO to nothing, NeverSent"];
+        assert_eq!(losses(lab.act("card1_monitor", Action::Stop)), unknown);
+        assert_eq!(losses(lab.act("card1_monitor", Action::Start)), unknown);
+        lab.act("board1", Action::Start).wait(Duration::from_secs(10));
+        assert_eq!(losses(&mut lab), ["card1_monitor 3: KO to OK, NeverSent"]);
+        assert_eq!(losses(lab.click("card1_monitor", 3)), [""; 0]);
+    }
+
+    #[test]
+    fn a_click_is_lost_behind_a_cut_cable_and_with_the_power() {
+        let mut lab = SimLab::builtin("dual-board");
+        lab.click("card2_monitor", 5).cut("card2_monitor").click("card2_monitor", 5);
+        lab.power("board2", false).mend("card2_monitor").power("board2", true);
+        assert_eq!(losses(&mut lab), ["card2_monitor 5: OK to KO, NeverSent"]);
+    }
+
+    #[test]
+    fn a_click_is_lost_if_its_packet_is_dropped() {
+        let mut lab = SimLab::builtin("dual-board");
+        lab.drop_next("card1_monitor").click("card1_monitor", 1);
+        lab.act("card1_monitor", Action::Kill).act("card1_monitor", Action::Start);
+        assert_eq!(losses(&mut lab), ["card1_monitor 1: KO to OK, NotAcknowledged"]);
+    }
+
+    #[test]
+    fn a_state_that_a_broker_has_kept_is_not_lost() {
+        let mut lab = SimLab::builtin("dual-board");
+        lab.click("card1_monitor", 2).act("board1", Action::Kill);
+        assert_eq!(losses(lab.act("card1_monitor", Action::Restart)), [""; 0]);
+        assert_eq!(losses(lab.act("card1_monitor", Action::Restart)), [""; 0]);
+        assert_eq!(losses(lab.act("board1", Action::Start).wait(Duration::from_secs(10))), [""; 0]);
+        assert_eq!(losses(lab.power("board1", false).power("board1", true)), [""; 0]);
+    }
+
+    #[test]
+    fn a_broker_without_persistence_is_named() {
+        let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
+        for text in folder.files.values_mut() {
+            *text = text.replace("persistence true", "persistence false");
+        }
+        let mut lab = SimLab::of(&folder);
+        lab.click("card2_monitor", 4).power("board2", false).power("board2", true);
+        lab.wait(Duration::from_secs(10));
+        let lost = lost_states(&lab.snapshot());
+        let expected = LossReason::NoPersistence(HostName::new("board2"));
+        assert!(matches!(&lost[..], [state] if state.reason == expected), "{lost:?}");
+    }
+
+    #[test]
+    fn a_retained_message_of_another_client_is_named() {
+        let mut lab = SimLab::builtin("dual-board");
+        lab.click("card1_monitor", 2).act("card1_monitor", Action::Stop);
+        let all_ok = r#"{"sensor_1":true,"sensor_2":true,"sensor_3":true}"#;
+        lab.console(&format!("mosquitto_pub -t sensors/card1 -r -q 2 -m '{all_ok}'"));
+        assert_eq!(
+            losses(lab.act("card1_monitor", Action::Start)),
+            ["card1_monitor 2: KO to OK, OtherMessage"]
+        );
+    }
+}
