@@ -228,7 +228,7 @@ mod tests {
             count += 1;
         }
         assert!(count > 12, "{count}");
-        let page = include_str!("../../../assets/manual/scenario.md");
+        let page = include_str!("../../../../assets/manual/scenario.md");
         for word in twinboard_configuration::conf::scenario::STEP_ACTIONS
             .iter()
             .chain(twinboard_messaging::cable::fault::NAMES)

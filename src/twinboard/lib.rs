@@ -53,7 +53,7 @@
 //!
 //! The other public items are the parts of these. The rest of this page is for those who change the code.
 //!
-#![doc = include_str!("../assets/manual/architecture.md")]
+#![doc = include_str!("../../assets/manual/architecture.md")]
 #![warn(unreachable_pub)]
 
 #[cfg(feature = "live")]
@@ -63,7 +63,7 @@ pub mod cli;
 mod compat;
 pub mod gui;
 #[cfg(test)]
-#[path = "../tests/testing/mod.rs"]
+#[path = "../../tests/testing/mod.rs"]
 mod testing;
 #[cfg(feature = "live")]
 pub mod tui;
