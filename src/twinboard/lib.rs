@@ -51,9 +51,9 @@
 //! | use a broker without sockets | [`broker::Broker`], [`broker::Settings`], [`broker::Input`], [`broker::Output`] |
 //! | work with MQTT | [`mqtt::Topic`], [`mqtt::Filter`], [`mqtt::QoS`], [`mqtt::Message`], [`mqtt::Packet`], [`mqtt::codec`] |
 //!
-//! The other public items are the parts of these. The rest of this page is for those who change the code.
-//!
-#![doc = include_str!("../../assets/manual/architecture.md")]
+//! The other public items are the parts of these. Hidden items serve Twinboard's own crates, and can change in any version.
+//! For those who change the code, `assets/manual/architecture.md` in the repository has a map.
+
 #![warn(unreachable_pub)]
 
 #[cfg(feature = "live")]
