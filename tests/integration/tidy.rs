@@ -8,178 +8,36 @@ use std::path::{Path, PathBuf};
 /// The folders of `src` that are crates.
 const CRATES: [&str; 4] = ["twinboard", "execution", "configuration", "messaging"];
 
-/// The modules, and the other modules that each may import. The order is that of the map
-/// in `assets/manual/architecture.md`: a module imports only modules below it.
+/// The modules, and the other modules of the same crate that each may import. The order is that of
+/// `assets/manual/architecture.md`. Between the crates, the compiler keeps the order.
 const MAP: &[(&str, &[&str])] = &[
-    (
-        "cli",
-        &[
-            "random",
-            "files/localize",
-            "experiment",
-            "files/save",
-            "files/folder",
-            "files/discover",
-            "gui",
-            "tui",
-            "bench",
-            "report",
-            "run",
-            "world",
-            "verdict",
-            "trace",
-            "system",
-            "engine",
-            "net",
-            "store",
-            "lint",
-            "conf",
-            "broker",
-            "program",
-            "cable",
-            "mqtt",
-            "standby",
-        ],
-    ),
-    // It uses brokers through their sockets and their logs only.
-    ("bench", &["broker", "os"]),
-    (
-        "gui",
-        &[
-            "standby",
-            "random",
-            "report",
-            "experiment",
-            "files/save",
-            "files/edit",
-            "files/folder",
-            "files/discover",
-            "run",
-            "world",
-            "verdict",
-            "trace",
-            "system",
-            "lint",
-            "conf",
-            "broker",
-            "program",
-            "cable",
-            "mqtt",
-        ],
-    ),
-    (
-        "tui",
-        &[
-            "report", "run", "world", "verdict", "trace", "system", "conf", "broker", "program",
-            "cable", "mqtt",
-        ],
-    ),
-    (
-        "report",
-        &[
-            "experiment",
-            "files/folder",
-            "run",
-            "world",
-            "verdict",
-            "trace",
-            "system",
-            "lint",
-            "conf",
-            "broker",
-            "program",
-            "cable",
-            "mqtt",
-        ],
-    ),
-    (
-        "run",
-        &[
-            "experiment",
-            "lint",
-            "files/edit",
-            "files/folder",
-            "world",
-            "verdict",
-            "trace",
-            "system",
-            "conf",
-            "broker",
-            "program",
-            "cable",
-            "mqtt",
-            "defect",
-            "random",
-        ],
-    ),
-    (
-        "world",
-        &[
-            "files/folder",
-            "verdict",
-            "trace",
-            "system",
-            "engine",
-            "program/driver",
-            "os",
-            "net",
-            "store",
-            "lint",
-            "conf",
-            "standby",
-            "broker",
-            "balancer",
-            "program",
-            "cable",
-            "mqtt",
-            "defect",
-            "random",
-        ],
-    ),
-    ("verdict", &["trace", "system", "conf", "broker", "program", "cable", "mqtt"]),
-    ("trace", &["system", "conf", "broker", "program", "cable", "mqtt"]),
-    (
-        "lint",
-        &[
-            "experiment",
-            "system",
-            "finding",
-            "files/folder",
-            "files/discover",
-            "conf",
-            "program",
-            "broker",
-            "mqtt",
-        ],
-    ),
-    ("experiment", &["system", "conf", "broker", "cable", "mqtt"]),
-    ("system", &["files/folder", "finding", "conf", "broker", "program", "cable", "mqtt"]),
-    ("engine", &["files/folder", "net", "store", "conf", "broker", "cable", "mqtt", "os"]),
+    // twinboard
+    ("cli", &["bench", "gui", "tui"]),
+    ("bench", &[]),
+    ("gui", &[]),
+    ("tui", &[]),
+    // execution
+    ("report", &["run", "world", "verdict", "trace"]),
+    ("run", &["world", "verdict", "trace"]),
+    ("world", &["verdict", "trace", "engine"]),
+    ("verdict", &["trace"]),
+    ("trace", &[]),
+    ("engine", &[]),
+    // configuration
+    ("lint", &["experiment", "system", "finding", "files/folder", "files/discover", "conf"]),
+    ("experiment", &["system", "conf"]),
+    ("system", &["finding", "files/folder", "conf"]),
+    ("finding", &[]),
+    ("files/save", &["files/edit", "files/folder", "files/localize", "files/discover", "conf"]),
+    ("files/edit", &["files/folder", "files/localize", "files/discover", "conf"]),
+    ("files/folder", &["files/localize", "files/discover", "conf"]),
+    ("files/localize", &["files/discover", "conf"]),
+    ("files/discover", &["conf"]),
+    ("conf", &[]),
+    // messaging
     ("program/driver", &["net", "program", "mqtt", "defect", "os"]),
     ("net", &["store", "standby", "broker", "balancer", "cable", "mqtt", "os"]),
     ("store", &["broker", "mqtt", "os"]),
-    ("finding", &[]),
-    (
-        "files/save",
-        &[
-            "files/discover",
-            "files/edit",
-            "files/folder",
-            "files/localize",
-            "conf",
-            "broker",
-            "program",
-            "mqtt",
-        ],
-    ),
-    (
-        "files/edit",
-        &["files/folder", "files/localize", "files/discover", "conf", "broker", "program", "mqtt"],
-    ),
-    ("files/folder", &["files/localize", "files/discover", "conf", "broker", "random", "os"]),
-    ("files/localize", &["program", "files/discover", "conf", "broker", "mqtt"]),
-    ("files/discover", &["conf", "broker"]),
-    ("conf", &["broker", "program", "cable", "mqtt", "random"]),
     ("standby", &["broker", "mqtt", "defect"]),
     ("broker", &["mqtt", "defect", "random"]),
     ("program", &["mqtt", "defect", "random"]),
@@ -192,7 +50,7 @@ const MAP: &[(&str, &[&str])] = &[
     ("text", &[]),
 ];
 
-/// The modules that all others may import.
+/// The modules that all others of their crate may import.
 const FOR_ALL: [&str; 2] = ["text", "compat"];
 
 /// The file that keeps the public paths of the modules above `conf`.
@@ -391,7 +249,7 @@ fn every_source_file_begins_with_a_doc_header() {
 #[test]
 fn modules_import_only_the_modules_below_them() {
     check(
-        "Imports go downward only (see the map in assets/manual/architecture.md).",
+        "Imports go downward only (see assets/manual/architecture.md), and name the item's own crate.",
         |source, report| {
             let Some((_, below)) = MAP.iter().find(|(module, _)| *module == source.module()) else {
                 if !["compat", "files", "lib", "main", "web"].contains(&source.module()) {
@@ -422,6 +280,24 @@ fn modules_import_only_the_modules_below_them() {
             }
         },
     );
+}
+
+#[test]
+fn the_benchmark_uses_brokers_only_through_their_sockets_and_logs() {
+    check("`bench` must treat all brokers alike.", |source, report| {
+        if source.module() != "bench" {
+            return;
+        }
+        for (line, code) in source.code() {
+            for (_, path) in
+                code.split("twinboard_").skip(1).filter_map(|rest| rest.split_once("::"))
+            {
+                if !["broker", "os", "text"].iter().any(|module| path.starts_with(module)) {
+                    report(line, path.to_owned());
+                }
+            }
+        }
+    });
 }
 
 /// The paths in a tree such as `a::{b, c::{d, e}}`.
