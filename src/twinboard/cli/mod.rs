@@ -49,6 +49,7 @@ use twinboard_messaging::net;
 use twinboard_messaging::text::visible;
 
 use self::process::output::{self, errln};
+use crate::compat::log_filter;
 use crate::gui;
 
 /// A desktop lab for systems with several MQTT brokers.
@@ -221,8 +222,10 @@ pub fn run() -> ExitCode {
 }
 
 fn start_log() {
-    let filter =
-        EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(DEFAULT_LOG_FILTER));
+    let chosen = std::env::var(EnvFilter::DEFAULT_ENV).ok();
+    let filter = chosen
+        .and_then(|text| EnvFilter::builder().parse(log_filter::for_all_crates(&text)).ok())
+        .unwrap_or_else(|| EnvFilter::new(DEFAULT_LOG_FILTER));
     let log = tracing_subscriber::fmt()
         .fmt_fields(output::log_fields())
         .with_env_filter(filter)

@@ -2,5 +2,7 @@
 
 #[cfg(feature = "live")]
 pub(crate) mod data_folders;
+#[cfg(feature = "live")]
+pub(crate) mod log_filter;
 #[cfg(not(target_arch = "wasm32"))]
 pub(crate) mod windows;
