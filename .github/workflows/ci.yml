@@ -8,6 +8,9 @@ on:
     tags: ["v*"]
   pull_request:
   workflow_dispatch:
+  schedule:
+    # Once a week, the long searches run in full.
+    - cron: "17 3 * * 1"
 
 permissions:
   contents: read
@@ -31,7 +34,15 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cargo/registry
+            target
+          key: check-${{ matrix.os }}-${{ env.RUSTUP_TOOLCHAIN }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.ci/*') }}
       - run: .ci/check
+      - name: Keep only the dependencies in the cache
+        run: cargo clean --workspace
 
   check-all:
     # The tests with mosquitto, a browser and a Wayland compositor need Debian's packages.
@@ -40,7 +51,7 @@ jobs:
       image: rust:1.95-bookworm
       # Some tests make user namespaces and mount small disks in them.
       options: --privileged
-    timeout-minutes: 90
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
         with:
@@ -48,10 +59,18 @@ jobs:
           fetch-depth: 0
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - run: rustup target add x86_64-pc-windows-msvc aarch64-apple-darwin
-      - run: .ci/run
+      - uses: actions/cache@v4
+        with:
+          path: |
+            /usr/local/cargo/registry
+            ~/.cache/twinboard-ci
+          key: check-all-${{ env.RUSTUP_TOOLCHAIN }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.ci/*') }}
+      - run: .ci/run ${{ github.event_name == 'schedule' && '--full' || '' }}
+      - name: Keep only the dependencies in the cache
+        run: cargo clean --workspace --target-dir ~/.cache/twinboard-ci/target
 
   package:
-    if: github.event_name != 'pull_request'
+    if: github.event_name != 'pull_request' && github.event_name != 'schedule'
     strategy:
       fail-fast: false
       matrix:

@@ -6,7 +6,7 @@ const STEP: usize = 13;
 /// `cargo test` tries one of so many random cases.
 const RANDOM_STEP: u32 = 6;
 
-/// Whether searches run in full, as in `.ci/run`.
+/// Whether searches run in full, as in `.ci/run --full`.
 pub(crate) fn is_full() -> bool {
     std::env::var_os("TWINBOARD_FULL").is_some()
 }
