@@ -311,7 +311,7 @@ fn an_external_broker_is_used_and_never_stopped() {
     TcpStream::connect(("127.0.0.1", view.port)).expect("the public port of the board is open");
     for action in [Action::Stop, Action::Kill, Action::Restart, Action::Freeze] {
         let error = world.execute(on_broker("board1", action)).expect("an error");
-        assert!(error.contains("Board 1 is remote, at 127.0.0.1:"), "{error}");
+        assert!(error.contains("Board 1 has an external broker, at 127.0.0.1:"), "{error}");
     }
     let off = Command::Power { board: HostName::new("board1"), on: false };
     assert!(world.execute(off).expect("an error").contains("cut its cable"));
@@ -330,7 +330,7 @@ fn an_external_broker_is_used_and_never_stopped() {
         (", but `board1` retains sensors/all = other", &world.snapshot().verdict.notes);
     assert!(notes.iter().any(|note| note.contains(expected)), "{notes:?}");
     world.end();
-    TcpStream::connect(remote.address()).expect("the remote broker still runs");
+    TcpStream::connect(remote.address()).expect("the external broker still runs");
     remote.end(true);
 }
 

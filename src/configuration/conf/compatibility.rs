@@ -141,7 +141,7 @@ pub(crate) fn ignore_logins(engine: &Engine, conf: &ConfText, config: &mut Confi
             )
         }
         Engine::Remote(_) => {
-            let what = "a remote broker ignores `allow_anonymous`, `password_file` and \
+            let what = "an external broker ignores `allow_anonymous`, `password_file` and \
                         `acl_file` of this file: its own settings decide who can connect";
             Mistake::misleading(
                 what,
@@ -240,7 +240,7 @@ fn check_abilities(engine: &Abilities, conf: &ConfText) -> Compatibility {
 
 /// Why an external broker cannot have a bridge to a broker that the lab runs, and what to do.
 pub(crate) fn bridge_of_remote(conf: &ConfText) -> (String, String) {
-    let what = "a remote broker is not started by the lab, so it does not get this bridge";
+    let what = "an external broker is not started by the lab, so it does not get this bridge";
     let help = format!(
         "{}; or remove the bridge here, and let another board connect to this one",
         alternatives(conf)

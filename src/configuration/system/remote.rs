@@ -63,7 +63,7 @@ mod tests {
     fn a_remote_broker_has_no_bridge_to_a_broker_of_the_lab() {
         let error = dual_board_with_remote(&[1]).expect_err("board 2 has the bridge");
         assert!(error.contains("board2.conf:"), "{error}");
-        assert!(error.contains("a remote broker is not started by the lab"), "{error}");
+        assert!(error.contains("an external broker is not started by the lab"), "{error}");
     }
 
     #[test]

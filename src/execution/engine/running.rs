@@ -123,7 +123,7 @@ impl RunningBroker {
             Self::Native(broker) => broker.thaw(),
             Self::Process { process, .. } => process.freeze(frozen)?,
             Self::Remote(_) => {
-                let what = "a remote broker cannot be frozen: all other engines can";
+                let what = "an external broker cannot be frozen: all other engines can";
                 return Err(EngineError::Unsupported(what.to_owned()));
             }
         }
@@ -134,7 +134,7 @@ impl RunningBroker {
         match self {
             Self::Native(_) => Engine::Native.name(),
             Self::Process { engine, .. } => engine.name(),
-            Self::Remote(_) => "a remote broker",
+            Self::Remote(_) => "an external broker",
         }
     }
 }

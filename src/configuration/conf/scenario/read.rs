@@ -309,7 +309,7 @@ impl ScenarioReader<'_> {
         let Some(address) = address else {
             if word == "remote" {
                 let help = "add the address where the broker listens: `address = \"HOST:PORT\"`";
-                self.add_mistake(at, "a remote broker needs an address", Some(help.to_owned()));
+                self.add_mistake(at, "an external broker needs an address", Some(help.to_owned()));
                 return Engine::Native;
             }
             return word.parse().unwrap_or_else(|_| {

@@ -393,7 +393,7 @@ fn engines_and_addresses_are_read() {
     check("conf = 'two.conf'\nengine = 'remote'\naddress = 'far'", "remote:far:1883");
     check("conf = 'two.conf'\nengine = 'mosquito'", "s.toml:10: there is no engine `mosquito`");
     check("conf = 'two.conf'\nengine = 'mosquito'", "help: did you mean `mosquitto`?");
-    check("engine = 'remote'", "s.toml:9: a remote broker needs an address");
+    check("engine = 'remote'", "s.toml:9: an external broker needs an address");
     check("conf = 'two.conf'\naddress = 'far'", "s.toml:10: `address` belongs to a board with");
     check("engine = 'remote'\naddress = 'far:0'", "s.toml:10: `port` must be from 1 to 65535");
     check("engine = 'mosquitto'", "s.toml:8: this board has no config file");

@@ -426,7 +426,7 @@ fn act_on_cable<W: WorldBackend>(
         return Err(format!("there is no cable {name}"));
     }
     if world.system().is_remote_bridge(name.as_str()) {
-        return Err(format!("a remote broker runs the bridge {name}, so it has no cable here"));
+        return Err(format!("an external broker runs the bridge {name}, so it has no cable here"));
     }
     if matches!(command, CableCommand::Set(_) | CableCommand::Reset) {
         world.check_fault(name)?;
@@ -590,7 +590,7 @@ fn check_local_broker(broker: &Broker, host: &Host) -> Result<(), String> {
     let Engine::Remote(address) = &broker.engine else { return Ok(()) };
     let title = &host.title;
     Err(format!(
-        "the broker of {title} is remote, at {address}, and cannot be stopped here: cut its \
+        "{title} has an external broker, at {address}, which cannot be stopped here: cut its \
          cable, or let the lab run it; {}",
         compatibility::alternatives(&broker.conf)
     ))

@@ -152,7 +152,7 @@ fn warning_of_reach(reaches_out: bool) -> String {
 fn engine_title(name: &str) -> &str {
     match name {
         "native" => "Twinboard's own broker",
-        "remote" => "a remote broker",
+        "remote" => "an external broker",
         name => name,
     }
 }

@@ -208,7 +208,7 @@ impl NodeCard {
         }
         let snapshot = sources.cx;
         if let Some(address) = snapshot.system.remote_address(host.name.as_str()) {
-            self.remarks = vec![visible(address), "remote".to_owned()];
+            self.remarks = vec![visible(address), "external".to_owned()];
         }
         if let Some((words, level)) = remote::unreached(snapshot, broker) {
             self.state = (words.to_owned(), level);

@@ -68,7 +68,7 @@ pub(super) fn show(ui: &mut Ui, cx: &ViewContext, name: &CableName, outbox: &Out
             controls::status(ui, level, words);
             controls::remark(
                 ui,
-                "A remote broker runs this bridge. The Lab knows only its notification.",
+                "An external broker runs this bridge. The Lab knows only its notification.",
             );
             return show_rules(ui, cx, host, bridge);
         }
