@@ -44,18 +44,17 @@ differences! {
          later changes. It does not save the will messages of connected clients.",
         "It saves each message before it acknowledges it.";
     ShortQueues in V2_0 | V2_1 =>
-        "It drops messages when a queue has 1,000, even for a bridge or a connected client, and even retained \
-         messages for a new subscription.",
+        "It drops messages when a queue holds 1,000 messages, even for a bridge or a connected client, and even \
+         retained messages for a new subscription.",
         "It slows the publishers down instead, and has [longer queues](#what-is-queued-and-what-is-lost).";
     LateQos2 in V2_0 | V2_1 =>
-        "It delivers a QoS 2 message only after the publisher's PUBREL. While 20 handshakes of a publisher are \
-         open, it acknowledges further messages, but loses them.",
+        "It delivers a QoS 2 message only after the publisher's PUBREL, and \
+         [drops further messages](#qos-2-after-a-cut) while 20 handshakes of that publisher are open.",
         "It delivers the message as soon as it has accepted the PUBLISH.";
     MiscountedWindow in V2_0 | V2_1 =>
-        "A bridge miscounts its messages in flight, because of the notification that it publishes when it connects. \
-         It then sends 21 messages where the remote broker accepts 20, so **after a cut, every 21st QoS 2 message \
-         is lost** ([the fix](#qos-2-after-a-cut)). A second bug has no such fix: each queued QoS 0 message keeps \
-         counting as in flight after it was sent, until the bridge's next reconnection.",
+        "A bridge miscounts its messages in flight, so \
+         **[QoS 2 messages are lost after a cut](#qos-2-after-a-cut)**. It also counts each queued QoS 0 message as \
+         in flight after it was sent, until the next reconnection. The fix for QoS 2 does not help against that.",
         "It counts the messages in flight correctly.";
     ReceiveMaximum in V2_0 | V2_1 =>
         "If the other end announces a Receive Maximum, mosquitto uses that instead of `max_inflight_messages`. It \
@@ -108,8 +107,8 @@ differences! {
          s for a CONNACK.",
         "The bridge tries its addresses one after another without a pause, always beginning with the first.";
     HastyReturn in V2_0 | V2_1 =>
-        "A bridge that uses its second address tests the first one, and drops the working connection after 6 s \
-         unless the first address refuses. A machine without power does not refuse, so this repeats (fix: \
+        "A bridge that uses its second address tests the first address, and drops its working connection after 6 s \
+         unless the test is refused. A machine without power does not refuse, so this repeats (fix: \
          `round_robin true`).",
         "The bridge returns to the first address only when a broker answers there.";
     NeverOnce in V2_0 | V2_1 =>
