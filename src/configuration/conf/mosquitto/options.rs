@@ -261,7 +261,8 @@ pub(super) static OPTIONS: &[ConfOption] = &[
     bridge("remote_clientid", Text).old_name("clientid").once(),
     bridge("remote_password", Text).old_name("password").once().secret(),
     bridge("remote_username", Text).old_name("username").once(),
-    bridge("restart_timeout", Words("BASE [CAP [STABLE]], in seconds")).in_2_0("ignores STABLE"),
+    bridge("restart_timeout", Words("BASE [CAP [STABLE]], in seconds"))
+        .in_2_0("ignores the third value, the time after which a connection counts as stable"),
     bridge("round_robin", Flag),
     bridge("start_type", Choice(&["automatic", "lazy", "once"])),
     bridge("threshold", INT),
