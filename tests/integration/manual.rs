@@ -11,12 +11,13 @@ fn read(path: &Path) -> String {
     std::fs::read_to_string(path).expect("a page").replace('\r', "")
 }
 
-/// Does what a reader of this page would do. A `conf` block that begins with a comment such as `# site/a.conf` is
-/// saved as that file. The commands of a `console` block are run, and must print what follows them.
+/// Does what a reader of this page would do. A `conf` or `toml` block that begins with a comment such as
+/// `# site/a.conf` is saved as that file. The commands of a `console` block are run, and must print what follows
+/// them.
 fn follow(page: &str, folder: &Path) {
     let (text, mut count) = (read(&root().join("assets/manual").join(page)), 0);
     for block in text.split("```").skip(1).step_by(2) {
-        if let Some(file) = block.strip_prefix("conf\n# ") {
+        if let Some(file) = block.strip_prefix("conf\n# ").or(block.strip_prefix("toml\n# ")) {
             let name = file.lines().next().filter(|name| !name.contains(' '));
             if let Some(path) = name.map(|name| folder.join(name)) {
                 std::fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
@@ -84,6 +85,14 @@ fn the_examples_of_the_guide_are_real_output() {
     for page in ["dual-board.md", "own-config.md", "building.md"] {
         follow(page, tempfile::tempdir().expect("a folder").path());
     }
+}
+
+#[test]
+fn the_example_of_a_scenario_passes_when_it_is_copied_whole() {
+    let folder = tempfile::tempdir().expect("a folder");
+    follow("scenario.md", folder.path());
+    let said = execute("twinboard sim example", folder.path());
+    assert!(said.lines().last().is_some_and(|line| line.starts_with("PASSED")), "{said}");
 }
 
 #[test]
