@@ -290,10 +290,10 @@ fn check_and_sim_agree_on_a_store_that_a_container_cannot_write() {
     };
     for folder in ["/data", "C:/mosquitto/"] {
         assert_says(&said(folder, "check"), &["saves nothing", "mount a volume there"], &[]);
-        assert_says(&said(folder, "sim"), &["restarts  lost      50 of 50 lost"], &[]);
+        assert_says(&said(folder, "sim"), &["saves nothing", "50 of 50 lost"], &[]);
     }
     for folder in ["/mosquitto/data", "/mosquitto/", "/mosquitto/config", "/unnamed/"] {
-        assert_says(&said(folder, "sim"), &["PASSED"], &["restarts  lost"]);
+        assert_says(&said(folder, "sim"), &["PASSED"], &["saves nothing"]);
     }
 }
 

@@ -182,6 +182,15 @@ fn a_dockerfile_is_read_with_its_continued_lines() {
         assert_says(&said, &["simulated as mosquitto 2.0"], &[]);
         assert_eq!(said.contains("refuses all clients"), !reads_it, "{dockerfile}{said}");
     }
+    // The answer does not repeat the tag's patch version, but warns only of that version's bugs.
+    let conf = format!("{OPEN}mount_point a/\n");
+    for (version, has_bug) in [("2.0.11", true), ("2.0.12", false)] {
+        let dockerfile = format!("FROM \\\n  eclipse-mosquitto:{version}\n{copy}");
+        let files =
+            [("compose.yaml", compose), ("Dockerfile", &dockerfile), ("mosquitto.conf", &conf)];
+        let said = answer(&files, &["check"]);
+        assert_eq!(said.contains("do not remove the `mount_point`"), has_bug, "{dockerfile}{said}");
+    }
 }
 
 #[test]
