@@ -226,11 +226,13 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<Positi
              message corrects the state."
         );
         let mut hops = last.iter().flat_map(|journey| &journey.hops);
+        let mut caption = Caption::at(id, Tone::Lost, ": overwritten by an older message");
         if hops.any(|hop| is_resent_by_mosquitto(snapshot, hop)) {
+            caption.about_mosquitto = Some(super::AboutMosquitto::HasResentOldMessage);
             why += " Mosquitto's bridge sends old retained messages again when it connects, also \
                     those that came over it.";
         }
-        Caption::at(id, Tone::Lost, ": overwritten by an older message").because(why)
+        caption.because(why)
     };
     Some(Position { caption, since: at, state: None })
 }

@@ -46,6 +46,15 @@ const LAST_PACKETS: Duration = Duration::from_millis(30);
 /// One part of a run, such as a question of a lesson: its steps, and what is waited for after them.
 pub(crate) type Act<'a> = (&'a [Step], &'a [Expectation]);
 
+/// What a caption says about a difference between mosquitto and Twinboard's broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum AboutMosquitto {
+    /// The message has stopped at a bridge, but would arrive with mosquitto.
+    WouldDeliver,
+    /// Mosquitto's bridge has sent an old retained message again, which has overwritten the state.
+    HasResentOldMessage,
+}
+
 #[derive(Debug)]
 pub struct Story {
     /// The system that was played. Its steps are the commands with their times, so a timeline can

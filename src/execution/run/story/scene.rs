@@ -83,6 +83,8 @@ pub struct Caption {
     pub words: String,
     /// The reason, or what happens next; may be empty.
     pub why: String,
+    /// What `why` says about mosquitto, if anything.
+    pub(crate) about_mosquitto: Option<super::AboutMosquitto>,
     pub(super) stop: Option<Stop>,
     pub(super) detail: Option<Detail>,
     /// Whether a program receives a message that it has received before.
@@ -96,6 +98,7 @@ impl Caption {
             tone,
             words: words.into(),
             why: String::new(),
+            about_mosquitto: None,
             stop: None,
             detail: None,
             is_duplicate: false,
@@ -135,7 +138,9 @@ impl Caption {
             Some(name) => Stop::Missed(name),
         };
         let Words { what, why } = text::words(journey, hop, state, system);
-        Self::at(place.unwrap_or_default(), tone, format!(": {what}")).because(why).stops(stop)
+        let caption = Self::at(place.unwrap_or_default(), tone, format!(": {what}"));
+        let about_mosquitto = hop.in_mosquitto.map(|_| super::AboutMosquitto::WouldDeliver);
+        Self { about_mosquitto, ..caption.because(why).stops(stop) }
     }
 
     pub(super) fn because(self, why: impl Into<String>) -> Self {

@@ -2,13 +2,14 @@
 //!
 //! A demo clicks sensors of the dual board, edits its bridge and stops its nodes. Both engines must
 //! end with the same displays and retained messages, unless the Lab says that mosquitto differs: in
-//! the *label* that explains a wrong tile, or in its note about a lost state.
-//! `TWINBOARD_DEMOS=0..200` chooses the seeds.
+//! the *label* that explains a wrong tile, or in its note about a lost state. [`comparison`] has
+//! that rule. `TWINBOARD_DEMOS=0..200` chooses the seeds.
 //!
 //! At the start, the bridge's rule 0 is `sensors/card1 in 2`, and rule 1 is `sensors/all out 2`.
 //! `Click(2)` turns sensor 2 from OK to KO, which must cross by rule 0 to reach `global_display`.
 
 mod actions;
+mod comparison;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -23,6 +24,7 @@ use twinboard_configuration::system::{Command, NodeName};
 use twinboard_messaging::cable::CableState;
 
 use self::actions::{Act, BRIDGE, Files, NODES, sequence};
+use self::comparison::{End, WrongTile, unexplained_difference};
 use super::player::{ScriptPlayer, ScriptTarget, WaitFor};
 use super::story::{Fate, Subject};
 use crate::trace::Event;
@@ -34,20 +36,6 @@ use crate::world::snapshot::{BridgeState, RunState};
 
 /// A system is at rest when no packet has passed for so long.
 const QUIET: Duration = Duration::from_millis(700);
-
-/// How a sequence ends, when all parts run and the bridge is whole again.
-#[derive(Debug, PartialEq, Eq)]
-struct End {
-    /// What each program shows of each sensor.
-    displays: BTreeMap<String, String>,
-    /// The payloads by broker and topic.
-    retained: BTreeMap<String, String>,
-    /// The labels of the tiles that do not show the true state.
-    wrong_tiles: Vec<String>,
-    /// The sensors of which the Lab says that mosquitto's bridge has replaced their state. Their
-    /// owners have restored the old state, so no tile is wrong.
-    replaced_sensors: Vec<String>,
-}
 
 /// Whether all programs that can connect have done so, and the bridge is connected exactly if it
 /// can be.
@@ -142,73 +130,29 @@ fn play(target: &mut impl ScriptTarget<Error = Infallible>, mut files: Files, ac
     let mut losses = lost_states(&end);
     losses.retain(|loss| loss.reason == LossReason::ReplacedByMosquitto);
     let replaced_sensors = losses.iter().map(|loss| loss.sensor.to_string()).collect();
-    End { displays, retained, wrong_tiles: labels_of_wrong_tiles(&end), replaced_sensors }
+    End { displays, retained, wrong_tiles: wrong_tiles(&end), replaced_sensors }
 }
 
-fn labels_of_wrong_tiles(snapshot: &Snapshot) -> Vec<String> {
+fn wrong_tiles(snapshot: &Snapshot) -> Vec<WrongTile> {
     let tiles = truth::tiles(snapshot);
-    let wrong = tiles.iter().filter(|tile| tile.is_wrong());
-    let fates = wrong.map(|tile| Fate::of(&snapshot.follower(), &tiles, &Subject::of(tile)));
-    let label =
-        |fate: Fate| format!("{}{}. {}", fate.subject, fate.caption.words, fate.caption.why);
-    fates.map(|fate| fate.map_or_else(String::new, label)).collect()
+    let wrong = tiles.iter().filter(|tile| tile.is_wrong()).map(|tile| {
+        let fate = Fate::of(&snapshot.follower(), &tiles, &Subject::of(tile));
+        WrongTile {
+            viewer: tile.viewer.name.to_string(),
+            sensor: tile.shown.name.to_string(),
+            about_mosquitto: fate.as_ref().and_then(|fate| fate.caption.about_mosquitto),
+            label: fate.map_or_else(String::new, |Fate { subject, caption, .. }| {
+                format!("{subject}{}. {}", caption.words, caption.why)
+            }),
+        }
+    });
+    wrong.collect()
 }
 
 fn simulate(engine: Engine, acts: &[Act]) -> End {
     let files = Files::new(engine);
     let mut world = World::new(Arc::new(files.system().0), 1).expect("a world");
     play(&mut world, files, acts)
-}
-
-/// Whether two payloads agree, except in these sensors. A client shortens long payloads, so a field
-/// at the end that has lost its value does not count.
-fn agree_except(sensors: &[String], ours: &str, theirs: &str) -> bool {
-    let counts = |field: &&str| {
-        field.contains(':')
-            && !sensors.iter().any(|sensor| field.contains(&format!("sensor_{sensor}")))
-    };
-    ours.split(',').filter(counts).eq(theirs.split(',').filter(counts))
-}
-
-/// What differs although the Lab does not say why.
-fn unexplained_difference(ours: &End, mosquitto: &End) -> Option<String> {
-    let mut labels = ours.wrong_tiles.iter().chain(&mosquitto.wrong_tiles);
-    if labels.any(|label| label.to_lowercase().contains("mosquitto")) {
-        return None;
-    }
-    let mut lines = Vec::new();
-    let replaced = &mosquitto.replaced_sensors;
-    for (tile, state) in &ours.displays {
-        let is_explained = replaced.iter().any(|sensor| tile.ends_with(&format!(" {sensor}")));
-        if *state != mosquitto.displays[tile] && !is_explained {
-            lines.push(format!("{tile}: {state}, mosquitto: {}", mosquitto.displays[tile]));
-        }
-    }
-    // Mosquitto also sends back what has come over its bridge. That leaves copies under prefixes,
-    // which nobody reads, and can replace a copy by an older one.
-    for (topic, publisher) in [("sensors/card1", "board1"), ("sensors/all", "board2")] {
-        let newest = ours.retained.get(&format!("{publisher} {topic}"));
-        for key in ["board1", "board2"].map(|board| format!("{board} {topic}")) {
-            let our_payload = ours.retained.get(&key);
-            let their_payload = mosquitto.retained.get(&key);
-            if !replaced.is_empty()
-                && let (Some(ours), Some(theirs)) = (our_payload, their_payload)
-                && agree_except(replaced, ours, theirs)
-            {
-                continue;
-            }
-            // At the receiving broker, a difference is accepted if ours has the newest payload.
-            if our_payload != their_payload && (our_payload != newest || key.starts_with(publisher))
-            {
-                lines.push(format!("{key}: {our_payload:?}, mosquitto: {their_payload:?}"));
-            }
-        }
-    }
-    if lines.is_empty() {
-        return None;
-    }
-    let labels = [&ours.wrong_tiles, &mosquitto.wrong_tiles].map(|labels| labels.first());
-    Some(format!("{}\nlabels: {labels:?}", lines.join("\n")))
 }
 
 fn simulated_difference(acts: &[Act]) -> Option<String> {
@@ -273,7 +217,9 @@ fn the_label_says_that_mosquitto_keeps_a_removed_rule_only_where_it_does() {
     ] {
         let mosquitto = simulate(Engine::Mosquitto, acts);
         assert_eq!(mosquitto.displays["global_display 2"] == "KO", is_kept, "{acts:?}");
-        let label = &simulate(Engine::Native, acts).wrong_tiles[0];
+        let ours = simulate(Engine::Native, acts);
+        let WrongTile { label, about_mosquitto, .. } = &ours.wrong_tiles[0];
+        assert_eq!(about_mosquitto.is_some(), is_kept, "{label}");
         assert_eq!(label.contains("Mosquitto would still forward it"), is_kept, "{label}");
     }
 }
