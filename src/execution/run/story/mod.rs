@@ -36,6 +36,7 @@ use super::player::{Progress, ScriptPlayer};
 use super::script::Script;
 use super::slices::end_slice;
 use crate::trace::names;
+use crate::verdict::journey::InMosquitto;
 use crate::world::Snapshot;
 use crate::world::sim::World;
 use crate::world::snapshot::BridgeState;
@@ -50,7 +51,7 @@ pub(crate) type Act<'a> = (&'a [Step], &'a [Expectation]);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum AboutMosquitto {
     /// The message has stopped at a bridge, but would arrive with mosquitto.
-    WouldDeliver,
+    WouldDeliver(InMosquitto),
     /// Mosquitto's bridge has sent an old retained message again, which has overwritten the state.
     HasResentOldMessage,
 }

@@ -139,7 +139,7 @@ impl Caption {
         };
         let Words { what, why } = text::words(journey, hop, state, system);
         let caption = Self::at(place.unwrap_or_default(), tone, format!(": {what}"));
-        let about_mosquitto = hop.in_mosquitto.map(|_| super::AboutMosquitto::WouldDeliver);
+        let about_mosquitto = hop.in_mosquitto.map(super::AboutMosquitto::WouldDeliver);
         Self { about_mosquitto, ..caption.because(why).stops(stop) }
     }
 

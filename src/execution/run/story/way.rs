@@ -13,6 +13,7 @@ use twinboard_configuration::system::HostName;
 use twinboard_messaging::mqtt::BridgeRule;
 use twinboard_messaging::text::capitalized;
 
+use super::AboutMosquitto;
 use super::scene::{Caption, Tone};
 use crate::trace::{Endpoint, names};
 use crate::verdict::account::{Exception, Outcome, SubscriberAccount, SubscriberName, Via};
@@ -414,7 +415,12 @@ impl<'a> Way<'a> {
         let caption = &mut position.caption;
         if exception.outcome() == Outcome::Missed && !is_shown {
             if caption.tone != Tone::Lost {
+                let about_mosquitto = caption.about_mosquitto;
                 *caption = self.caption_of(subscriber, exception);
+                if let Some(AboutMosquitto::WouldDeliver(reason)) = about_mosquitto {
+                    caption.why += reason.sentence();
+                    caption.about_mosquitto = about_mosquitto;
+                }
             }
         } else if caption.tone == Tone::Delivered {
             caption.why = self.sentence(subscriber, exception);

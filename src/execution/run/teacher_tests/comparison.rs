@@ -5,7 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::run::story::AboutMosquitto;
+use crate::run::story::AboutMosquitto::{self, HasResentOldMessage, WouldDeliver};
+use crate::verdict::journey::InMosquitto;
 
 /// How a sequence ends, when all parts run and the bridge is whole again.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -30,13 +31,6 @@ pub(super) struct WrongTile {
     pub about_mosquitto: Option<AboutMosquitto>,
 }
 
-impl End {
-    /// The wrong tiles whose labels say this about mosquitto.
-    fn tiles_that_say(&self, what: AboutMosquitto) -> impl Iterator<Item = &WrongTile> {
-        self.wrong_tiles.iter().filter(move |tile| tile.about_mosquitto == Some(what))
-    }
-}
-
 /// Whether two payloads agree, except in these sensors. A client shortens long payloads, so a field
 /// at the end that has lost its value does not count.
 fn agree_except(sensors: &[&String], ours: &str, theirs: &str) -> bool {
@@ -49,10 +43,10 @@ fn agree_except(sensors: &[&String], ours: &str, theirs: &str) -> bool {
 
 /// What differs although the Lab does not say why.
 pub(super) fn unexplained_difference(ours: &End, mosquitto: &End) -> Option<String> {
-    let excused: Vec<_> = ours
-        .tiles_that_say(AboutMosquitto::WouldDeliver)
-        .chain(mosquitto.tiles_that_say(AboutMosquitto::HasResentOldMessage))
-        .collect();
+    let would_arrive = |tile: &&WrongTile| matches!(tile.about_mosquitto, Some(WouldDeliver(_)));
+    let is_overwritten = |tile: &&WrongTile| tile.about_mosquitto == Some(HasResentOldMessage);
+    let mut excused: Vec<_> = ours.wrong_tiles.iter().filter(would_arrive).collect();
+    excused.extend(mosquitto.wrong_tiles.iter().filter(is_overwritten));
     let replaced = &mosquitto.replaced_sensors;
     let mut lines = Vec::new();
     for (key, state) in &ours.displays {
@@ -109,8 +103,7 @@ fn end(ko: &[&str], [one, two]: [bool; 2]) -> End {
 
 #[test]
 fn a_label_excuses_only_the_difference_that_it_names() {
-    use AboutMosquitto::{HasResentOldMessage, WouldDeliver};
-
+    let would_deliver = WouldDeliver(InMosquitto::OldSubscription);
     let with_label = |end: &End, about_mosquitto| {
         let tile = WrongTile {
             viewer: "global_display".to_owned(),
@@ -127,14 +120,14 @@ fn a_label_excuses_only_the_difference_that_it_names() {
     let other_field = end(&["global_display 2"], [false, false]);
     // Columns: mosquitto's end, what our label and mosquitto's say, and whether that excuses it.
     for (mosquitto, our_label, their_label, is_excused) in [
-        (&named, Some(WouldDeliver), None, true),
+        (&named, Some(would_deliver), None, true),
         (&named, None, Some(HasResentOldMessage), true),
         (&named, None, None, false),
         // That mosquitto would deliver a message does not explain why it has not.
-        (&named, None, Some(WouldDeliver), false),
-        (&other_sensor, Some(WouldDeliver), Some(HasResentOldMessage), false),
-        (&other_viewer, Some(WouldDeliver), Some(HasResentOldMessage), false),
-        (&other_field, Some(WouldDeliver), Some(HasResentOldMessage), false),
+        (&named, None, Some(would_deliver), false),
+        (&other_sensor, Some(would_deliver), Some(HasResentOldMessage), false),
+        (&other_viewer, Some(would_deliver), Some(HasResentOldMessage), false),
+        (&other_field, Some(would_deliver), Some(HasResentOldMessage), false),
     ] {
         let (ours, mosquitto) = (with_label(&ours, our_label), with_label(mosquitto, their_label));
         let difference = unexplained_difference(&ours, &mosquitto);

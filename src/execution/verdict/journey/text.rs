@@ -44,21 +44,27 @@ pub(crate) fn words(journey: &Journey, hop: &Hop, state: &HopState, system: &Sys
 /// Like [`words`], but `to` may name several receivers that all have this state.
 fn words_for(journey: &Journey, hop: &Hop, state: &HopState, to: &str, system: &System) -> Words {
     let mut words = words_of_state(journey, hop, state, to, system);
-    words.why += match hop.in_mosquitto {
-        Some(InMosquitto::OldSubscription) => {
-            " Mosquitto would still forward it, because it keeps the subscription of a removed \
-             rule."
-        }
-        Some(InMosquitto::CancelledRule) => {
-            " The later \"out\" rule cancels the \"in\" rule, but mosquitto would still bring the \
-             retained message each time its bridge connects."
-        }
-        Some(InMosquitto::RetainedAgain) => {
-            " Only mosquitto brings a message that it has already sent again, as a retained copy."
-        }
-        None => "",
-    };
+    words.why += hop.in_mosquitto.map_or("", InMosquitto::sentence);
     words
+}
+
+impl InMosquitto {
+    /// It begins with a space, because it follows another sentence.
+    pub(crate) fn sentence(self) -> &'static str {
+        match self {
+            Self::OldSubscription => {
+                " Mosquitto would still forward it, because it keeps the subscription of a removed \
+                 rule."
+            }
+            Self::CancelledRule => {
+                " The later \"out\" rule cancels the \"in\" rule, but mosquitto would still bring the \
+                 retained message each time its bridge connects."
+            }
+            Self::RetainedAgain => {
+                " Only mosquitto brings a message that it has already sent again, as a retained copy."
+            }
+        }
+    }
 }
 
 fn words_of_state(
