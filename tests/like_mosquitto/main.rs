@@ -13,6 +13,9 @@ mod play;
 #[path = "../integration/common/process.rs"]
 mod process;
 mod routes;
+#[expect(dead_code, reason = "other tests use the rest")]
+#[path = "../testing/sample.rs"]
+mod sample;
 #[cfg(target_os = "linux")]
 mod saves;
 mod system;
@@ -26,7 +29,8 @@ use twinboard::random::Random;
 
 /// Systems that are played at the same time. They wait most of the time.
 const AT_ONCE: usize = 40;
-const SYSTEMS: u64 = 60;
+/// The systems of a full search.
+const SYSTEMS: u32 = 60;
 /// How often parts are left out, each time as many as possible.
 const MAX_ROUNDS: usize = 8;
 /// Of so many differences, the smallest system is found.
@@ -110,18 +114,18 @@ fn in_parallel<T: Sync, R: Send>(all: &[T], function: impl Fn(&T) -> R + Sync) -
 }
 
 /// The mosquitto to compare with, and the seeds of the systems.
-fn mosquitto_and_seeds() -> (String, Vec<u64>) {
+fn mosquitto_and_seeds(count: u32) -> (String, Vec<u64>) {
     let mosquitto =
         std::env::var("TWINBOARD_MOSQUITTO").expect("TWINBOARD_MOSQUITTO names a mosquitto 2.1");
     let first = number("TWINBOARD_SEED").unwrap_or(1);
-    let systems = number("TWINBOARD_SYSTEMS").unwrap_or(SYSTEMS);
+    let systems = number("TWINBOARD_SYSTEMS").unwrap_or(count.into());
     (mosquitto, (first..first + systems).collect())
 }
 
 #[test]
 #[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
 fn users_see_the_same_as_with_mosquitto() {
-    let (mosquitto, seeds) = mosquitto_and_seeds();
+    let (mosquitto, seeds) = mosquitto_and_seeds(sample::count(SYSTEMS));
     let systems = seeds.len();
     let random = |seed: u64| System::random(&mut Random(seed));
     let differences = in_parallel(&seeds, |seed| {
@@ -143,7 +147,7 @@ fn users_see_the_same_as_with_mosquitto() {
 #[test]
 #[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
 fn messages_go_where_check_says() {
-    let (mosquitto, seeds) = mosquitto_and_seeds();
+    let (mosquitto, seeds) = mosquitto_and_seeds(sample::count(SYSTEMS));
     let systems = seeds.len();
     let wrong = in_parallel(&seeds, |seed| {
         let system = routes::quiet_system(*seed);
@@ -159,7 +163,7 @@ fn messages_go_where_check_says() {
 #[test]
 #[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
 fn bursts_lose_what_they_lose_with_mosquitto() {
-    let (mosquitto, seeds) = mosquitto_and_seeds();
+    let (mosquitto, seeds) = mosquitto_and_seeds(sample::count(SYSTEMS));
     let differing = in_parallel(&seeds, |seed| {
         let burst = bursts::Burst::random(&mut Random(*seed));
         let theirs = burst.play(&mosquitto).expect("a run with mosquitto");
@@ -176,7 +180,8 @@ fn bursts_lose_what_they_lose_with_mosquitto() {
 #[test]
 #[ignore = "needs mosquitto, and mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
 fn nothing_is_worse_after_check_fix() {
-    let (newest, seeds) = mosquitto_and_seeds();
+    // A sample would be too small for the last assertion.
+    let (newest, seeds) = mosquitto_and_seeds(SYSTEMS);
     let results = in_parallel(&seeds, |seed| {
         let case = fixes::Case::random(&mut Random(*seed));
         let mosquitto = if seed % 2 == 0 { &newest } else { "mosquitto" };
