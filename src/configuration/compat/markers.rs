@@ -16,7 +16,7 @@ pub(crate) fn unreadable(what: impl Display, why: impl Display) -> String {
     format!("{what} {UNREADABLE}{why}").trim_start().to_owned()
 }
 
-/// Whether the message of a `Mistake` or a `Finding` was made with [`unreadable`]. What it quotes does not count.
+/// Whether the message of a `Mistake` or a `Finding` was made with `unreadable`. What it quotes does not count.
 pub fn is_about_unreadable(message: &str) -> bool {
     message.split('`').step_by(2).any(|unquoted| unquoted.contains(UNREADABLE))
 }

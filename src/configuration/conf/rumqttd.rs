@@ -13,14 +13,14 @@ use twinboard_messaging::mqtt::{QoS, Topic};
 /// The most bytes of a packet, without its fixed header.
 pub const MAX_PACKET_BYTES: usize = 1024 * 1024;
 /// The most messages with QoS 1 or 2 that it sends before it waits for an acknowledgement. Retained
-/// messages that find no room are left out. [`router/iobufs.rs`]
+/// messages that find no room are left out. [rumqttd 0.20, `router/iobufs.rs`]
 pub const MAX_INFLIGHT: usize = 100;
-/// The most retained messages that it sends for a filter with QoS 0. [`router/routing.rs`]
+/// The most retained messages that it sends for a filter with QoS 0. [rumqttd 0.20, `router/routing.rs`]
 pub const MAX_RETAINED: usize = 200;
 
 /// Each filter has one log for all its subscribers, which also keeps the delivered messages. The
 /// log consists of segments, and the oldest one is dropped when a new one begins.
-/// [`segments/mod.rs`]
+/// [rumqttd 0.20, `segments/mod.rs`]
 ///
 /// A segment holds at least one message of any size, so many small segments also hold many large
 /// messages.
@@ -29,7 +29,7 @@ pub const SEGMENTS: usize = 128;
 pub const SEGMENT_BYTES: usize = 16 * 1024;
 
 /// How much of a segment a message fills, in bytes. It takes several hundred more in memory.
-/// [`router/logs.rs`]
+/// [rumqttd 0.20, `router/logs.rs`]
 pub fn size_in_log(topic: &Topic, payload: &[u8]) -> usize {
     (4 + topic.as_str().len() + payload.len()).min(SEGMENT_BYTES)
 }
@@ -41,17 +41,17 @@ pub enum Refusal {
     /// The client uses this protocol level, but the listener speaks only MQTT 3.1.1.
     Version(u8),
     NoKeepAlive,
-    /// rumqttd refuses this id, and would panic at the next attempt. [`server/broker.rs`]
+    /// rumqttd refuses this id, and would panic at the next attempt. [rumqttd 0.20, `server/broker.rs`]
     ClientId(String),
     /// rumqttd would panic at this topic, because it looks at its first byte alone.
-    /// [`protocol/mod.rs`]
+    /// [rumqttd 0.20, `protocol/mod.rs`]
     Topic(String),
     /// The message on this topic has more than [`MAX_PACKET_BYTES`].
     TooLarge(String),
     /// rumqttd refuses this filter, because it begins with `$`.
     DollarFilter(String),
     /// rumqttd would panic if the last client of this group left with an unacknowledged message.
-    /// [`router/routing.rs`]
+    /// [rumqttd 0.20, `router/routing.rs`]
     SharedFilter(String),
 }
 

@@ -7,7 +7,7 @@
 //! one Failure -----------------------------------------'
 //! ```
 //!
-//! The test messages, called *probes*, run on [`net`]. That takes a fraction of a millisecond, so
+//! The test messages, called *probes*, run on `net`. That takes a fraction of a millisecond, so
 //! the linter can repeat it for each fix that it tries. A test compares the outcomes with those of
 //! a simulated world.
 

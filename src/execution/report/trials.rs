@@ -1,5 +1,5 @@
 //! Formats the results of `twinboard test` for a terminal, as a [`Report`], as HTML and as JUnit
-//! XML. All formats take the overall result from [`Results::ruling`], so they agree.
+//! XML. All formats take the overall result from `Results::ruling`, so they agree.
 
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 //! files, and no `scenario.toml`. The commands, the windows and the web version all open such a
 //! folder through this module, which changes nothing and starts nothing.
 //!
-//! Each broker is a [`Found`]. If several files describe one broker, only one of these [`variants`]
+//! Each broker is a `Found`. If several files describe one broker, only one of these `variants`
 //! is used.
 //!
 //! ```text
@@ -85,7 +85,7 @@ impl Project {
         Self::read_changed(targets, choices, host, &BTreeMap::new())
     }
 
-    /// Works as [`Project::read`], as if the `changed` files had these texts. Their paths are
+    /// Works as `Project::read`, as if the `changed` files had these texts. Their paths are
     /// absolute.
     ///
     /// # Errors

@@ -1,7 +1,7 @@
 //! Saves several files as one change: after an error or a kill, all are old or all are new.
 //!
 //! The *journal* is a file that lists the targets, and shows that all texts are
-//! [staged](super::staged).
+//! [staged].
 //!
 //! ```text
 //! stage each new text ---> write the journal ---> replace each file ---> remove the journal

@@ -36,7 +36,7 @@ pub struct Client {
     pub connection: Option<u64>,
     /// Since when it is connected, or disconnected.
     pub since: Duration,
-    /// The subscriptions of its last connection, at most [`MAX_SUBSCRIPTIONS`].
+    /// The subscriptions of its last connection, at most `MAX_SUBSCRIPTIONS`.
     pub subscriptions: Arc<Subscriptions>,
     pub published: u64,
     pub received: u64,

@@ -1,7 +1,7 @@
 //! How each sensor and each part of a system (a board, a node or a cable) has changed over time.
 //! The timeline shows it, and `reading` asks it what state a part had earlier.
 //!
-//! [`History::record`] fills a [`Lane`] for each from the trace, with changes such as "connected"
+//! `History::record` fills a `Lane` for each from the trace, with changes such as "connected"
 //! or "killed". Lanes reach further back than the trace, because they have no single messages. Each
 //! lane forgets its oldest changes, so its memory is bounded.
 

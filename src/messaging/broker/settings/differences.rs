@@ -1,6 +1,6 @@
 //! Where mosquitto differs from this broker. With `like_mosquitto`, the broker does what mosquitto does.
 //!
-//! Code asks [`Limits::has`] for one difference. Each has a test in `tests/differences.rs`, which also writes the
+//! Code asks `Limits::has` for one difference. Each has a test in `tests/differences.rs`, which also writes the
 //! manual's table. The facts are from mosquitto 2.0.21 and 2.1.2, as Debian builds them.
 
 /// The mosquitto for which a broker with `like_mosquitto` stands.

@@ -2,7 +2,7 @@
 //! as plain text. A device reports a failed sensor with `null` or `nan`. From a board that passes on the values of
 //! others, null only means that it does not know a value.
 //!
-//! [`parse`] finds the values at the keys that the topic's settings name (`air.celsius`), and
+//! `parse` finds the values at the keys that the topic's settings name (`air.celsius`), and
 //! converts each to its sensor's type, so that `"ON"` becomes `true`. If that fails, an [`Unread`]
 //! tells the user which setting would help.
 //!
@@ -98,7 +98,7 @@ pub(crate) fn parse(
         .collect()
 }
 
-/// As [`parse`], for a payload that may be from a device. A sensor that has failed gets the value [`FAILED`].
+/// As `parse`, for a payload that may be from a device. A sensor that has failed gets the value `FAILED`.
 pub fn parse_with_failures(
     payload: &[u8],
     topic: &SensorTopic,
