@@ -39,7 +39,7 @@ jobs:
           path: |
             ~/.cargo/registry
             target
-          key: check-${{ matrix.os }}-${{ env.RUSTUP_TOOLCHAIN }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.ci/*') }}
+          key: check-${{ matrix.os }}-${{ env.RUSTUP_TOOLCHAIN }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'src/*/Cargo.toml', '.ci/*') }}
       - run: .ci/check
       - name: Keep only the dependencies in the cache
         run: cargo clean --workspace
@@ -64,7 +64,7 @@ jobs:
           path: |
             /usr/local/cargo/registry
             ~/.cache/twinboard-ci
-          key: check-all-${{ env.RUSTUP_TOOLCHAIN }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.ci/*') }}
+          key: check-all-${{ env.RUSTUP_TOOLCHAIN }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'src/*/Cargo.toml', '.ci/*') }}
       - run: .ci/run ${{ github.event_name == 'schedule' && '--full' || '' }}
       - name: Keep only the dependencies in the cache
         run: cargo clean --workspace --target-dir ~/.cache/twinboard-ci/target

@@ -135,8 +135,8 @@ fn all_brokers_are_optimized_alike() {
     let manifest: toml::Table = include_str!("../../Cargo.toml").parse().expect("TOML");
     let exceptions = |name: &str| manifest["profile"][name]["package"].as_table().expect("a table");
     // The crates that a message passes through, in either broker or in the clients.
-    let used = "* twinboard rumqttd rumqttc tokio mio bytes flume crossbeam-channel parking_lot slab hashbrown \
-        smallvec rpds tracing metrics rusqlite libsqlite3-sys";
+    let used = "* twinboard twinboard-execution twinboard-messaging rumqttd rumqttc tokio mio bytes flume \
+        crossbeam-channel parking_lot slab hashbrown smallvec rpds tracing metrics rusqlite libsqlite3-sys";
     for name in used.split(' ') {
         assert_eq!(exceptions("release").get(name), None, "{name}");
     }
