@@ -1,4 +1,4 @@
-//! The part of a snapshot that is private to this crate: topics, history, diagnoses, the console,
+//! The part of a snapshot that is not released: topics, history, diagnoses, the console,
 //! and the state of the user's own programs. Mostly the windows read it.
 //!
 //! `Snapshot` is a public struct with public fields, so a new field there would break programs that

@@ -167,7 +167,7 @@ pub fn start(system: System, options: Options) -> std::io::Result<RunningWorld> 
     start_with(LabOptions::default(), system, options)
 }
 
-/// As [`start`], with the options that are private to this crate.
+/// As [`start`], with the options that are not released.
 #[doc(hidden)]
 pub fn start_with(
     lab: LabOptions,

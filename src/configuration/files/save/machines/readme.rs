@@ -1,7 +1,7 @@
 //! Writes `machines/README.md`, when a system is saved for real machines.
 //!
 //! The page has a section for each machine, which the owner can paste there as a whole. What only
-//! some owners want, such as real pins, has sections of its own. Fixed texts are in `assets/machines`.
+//! some owners want, such as real pins, has sections of its own. Fixed texts are in `templates`.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Makes the shell scripts in a machine's folder, from those in `assets/machines`. They install its
+//! Makes the shell scripts in a machine's folder, from those in `templates`. They install its
 //! broker's files, run its programs as services, and undo both.
 
 use super::Files;
