@@ -27,7 +27,7 @@ pub struct TopicTable {
     topics: RedBlackTreeMapSync<Topic, TopicState>,
     #[doc(hidden)]
     pub from_disk: FromDisk,
-    /// How many sessions and queued messages a standby has in its copy. It has no [`Status::sessions`](super::Status).
+    /// How many sessions and queued messages a standby has in its copy. It has no [`Status::sessions`](crate::broker::Status).
     #[doc(hidden)]
     pub copy: CopyCounts,
 }
