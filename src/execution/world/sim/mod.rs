@@ -10,9 +10,9 @@
 //!
 //! ```
 //! use std::time::Duration;
-//! use twinboard::broker::Settings;
-//! use twinboard::world::sim::{PacketFault, Sim, client::Client};
-//! use twinboard::mqtt::{Message, QoS, Topic};
+//! use twinboard_messaging::broker::Settings;
+//! use twinboard_execution::world::sim::{PacketFault, Sim, client::Client};
+//! use twinboard_messaging::mqtt::{Message, QoS, Topic};
 //!
 //! let mut sim = Sim::new();
 //! let broker = sim.add_broker(1883, Settings { persistence: true, ..Settings::default() });
