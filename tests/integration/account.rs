@@ -66,12 +66,64 @@ fn the_last_line_names_a_bridge_that_never_connects() {
     assert_says(last, &["`bridge_to_broker1` is not connected", "localhost:1893"], &[]);
 }
 
+const AGREE: &str = "wait_until = { agree = true }\nwithin = 60";
+const QUIET: &str = "wait_until = { quiet = true }\nwithin = 60";
+const CLICK: &str = "toggle = { program = 'card1_monitor', sensor = 1 }";
+const BRIDGE_IS_UP: &str = "wait_until = { connected = 'bridge_to_broker1' }\nwithin = 60";
+const BRIDGE_IS_DOWN: &str = "wait_until = { disconnected = 'bridge_to_broker1' }\nwithin = 60";
+
+fn without_persistence(steps: &[&str]) -> TempDir {
+    let folder = with_script("dual-board", steps);
+    for file in ["board1.conf", "board2.conf"] {
+        replace(&folder, file, "\npersistence true", "\npersistence false");
+    }
+    folder
+}
+
+fn on_rumqttd(folder: &TempDir, more: &[&str]) -> String {
+    let arguments = ["run", "--engine=rumqttd", "--ports=auto", "--data=data"];
+    answer_in(folder.path(), &[&arguments, more].concat()).0
+}
+
+fn break_at(packet: &str) -> String {
+    format!("fault = {{ cable = 'bridge_to_broker1', cut_before = {{ packet = '{packet}' }} }}")
+}
+
+#[test]
+fn a_loss_at_a_cut_is_counted_once_and_called_rumqttds_fault() {
+    let fault = break_at("PUBREL");
+    // The verdict calls a message lost two seconds after the broker could have sent it.
+    let steps = [AGREE, QUIET, &fault, CLICK, BRIDGE_IS_DOWN, BRIDGE_IS_UP, "wait = 4"];
+    let said = on_rumqttd(&without_persistence(&steps), &[]);
+    assert_says(&said, &["broken  1 lost", "rumqttd then forgets the message"], &["disk"]);
+}
+
+#[test]
+#[ignore = "needs mosquitto"]
+fn a_resend_of_rumqttd_that_mosquitto_delivers_once_is_no_duplicate() {
+    let fault = break_at("PUBREC");
+    let steps = [AGREE, QUIET, &fault, CLICK, BRIDGE_IS_DOWN, AGREE];
+    let said = on_rumqttd(&without_persistence(&steps), &["--engine=board2=mosquitto"]);
+    assert_says(&said, &["PASSED"], &["duplicated", "twice"]);
+}
+
+/// At rumqttd, a restarted monitor has a second connection for a moment.
+#[test]
+fn a_monitor_stays_in_the_account_after_its_restart_on_rumqttd() {
+    let missed =
+        "message = { program = 'card1_monitor', topic = 'sensors/card1', payload = '{}', qos = 2 }";
+    let restart = "restart = { program = 'card2_monitor' }";
+    let cut = "cut = 'bridge_to_broker1'";
+    let steps = [AGREE, QUIET, restart, AGREE, QUIET, cut, BRIDGE_IS_DOWN, missed, "wait = 4"];
+    let folder = with_script("dual-board", &steps);
+    replace(&folder, "board2.conf", "\nrestart_timeout", "\ncleansession true\nrestart_timeout");
+    let monitor = account_of(&on_rumqttd(&folder, &["--format=json"]), "card2_monitor");
+    assert_eq!(monitor["missed"], 1, "{monitor}");
+}
+
 /// rumqttd resends under new packet ids, and each second click of a sensor has the same payload.
 #[test]
 fn equal_messages_after_a_resend_of_rumqttd_are_not_called_missed() {
-    let click = "toggle = { program = 'card1_monitor', sensor = 1 }";
-    let agree = "wait_until = { agree = true }\nwithin = 60";
-    let quiet = "wait_until = { quiet = true }\nwithin = 60";
     let fault = "fault = { cable = 'bridge_to_broker1', direction = 'in', cut_before = { packet = 'PUBLISH' } }";
     let shows = |state| {
         format!(
@@ -79,9 +131,8 @@ fn equal_messages_after_a_resend_of_rumqttd_are_not_called_missed() {
         )
     };
     let (ko, ok) = (&*shows("ko"), &*shows("ok"));
-    let steps = [agree, quiet, click, ko, quiet, fault, click, ok, click, ko, click, ok];
-    let folder = with_script("dual-board", &steps);
-    let arguments = ["run", "--engine=rumqttd", "--ports=auto", "--data=data", "--format=json"];
-    let monitor = account_of(&answer_in(folder.path(), &arguments).0, "card2_monitor");
+    let steps = [AGREE, QUIET, CLICK, ko, QUIET, fault, CLICK, ok, CLICK, ko, CLICK, ok];
+    let folder = without_persistence(&steps);
+    let monitor = account_of(&on_rumqttd(&folder, &["--format=json"]), "card2_monitor");
     assert!(monitor["missed"] == 0 && monitor["duplicated"] == 0, "{monitor}");
 }

@@ -325,11 +325,11 @@ fn a_finding_names_the_line_that_the_user_must_change() {
 #[test]
 fn an_engine_refuses_only_lines_that_the_user_has_written() {
     let main = format!("{LOCAL}include_dir conf.d\n");
-    let files = [("mosquitto.conf", &*main), ("conf.d/more.conf", "\nmax_keepalive 10\n")];
+    let files = [("mosquitto.conf", &*main), ("conf.d/more.conf", "\nretain_available false\n")];
     let said = answer(&files, &["run", "--engine", "rumqttd", "--show-conf", "mosquitto"]);
     assert_says(
         &said,
-        &["more.conf:2: rumqttd does not support `max_keepalive`"],
+        &["more.conf:2: rumqttd does not support `retain_available`"],
         &["like_mosquitto"],
     );
 }

@@ -90,7 +90,8 @@ fn check_lifecycle(system: System, name: &str, engine: &str, persistent: bool) {
     let data = tempfile::tempdir().expect("a folder");
     let mut world = World::start(system, data.path());
     let view = broker(world.snapshot(), name);
-    assert!(view.engine.starts_with(engine) && !view.reports_status, "{view:?}");
+    assert!(view.engine.starts_with(engine), "{view:?}");
+    assert_eq!(view.reports_status, engine == "rumqttd" && persistent);
     world.set(CARD1, 1, false);
     world.wait_until_shows(DISPLAY, 1, false);
     for gracefully in [true, false] {
@@ -160,7 +161,9 @@ fn mosquitto_with_a_bridge_can_be_stopped_killed_and_frozen() {
 
 #[test]
 fn rumqttd_can_be_stopped_killed_and_frozen() {
-    check_lifecycle(without_private(&["board1=rumqttd"]), "board1", "rumqttd", false);
+    let system = without_private(&["board1=rumqttd"]);
+    check_lifecycle(system.clone(), "board1", "rumqttd", true);
+    check_lifecycle(system.without_journals(), "board1", "rumqttd", false);
 }
 
 #[test]

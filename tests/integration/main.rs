@@ -59,6 +59,7 @@ mod reports;
 mod restarts;
 mod rumqttd;
 mod rumqttd_crashes;
+mod rumqttd_journal;
 mod rumqttd_limits;
 mod said_once;
 mod scripts;

@@ -1,4 +1,5 @@
-//! The dual board on rumqttd, where a relay runs the bridge.
+//! The dual board on rumqttd, where a relay runs the bridge. Most tests run with and without the
+//! journal.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -18,8 +19,8 @@ use twinboard::world::snapshot::BridgeState;
 use crate::common::client::{Client, ClientEvent};
 use crate::common::world::{BRIDGE, CARD1, DISPLAY, World, bridge, broker, dual_board_on, sensor};
 
-const CARD2: &str = "card2_monitor";
-const PAIRS: [&[&str]; 3] = [&["rumqttd"], &["board1=rumqttd"], &["board2=rumqttd"]];
+pub const CARD2: &str = "card2_monitor";
+pub const PAIRS: [&[&str]; 3] = [&["rumqttd"], &["board1=rumqttd"], &["board2=rumqttd"]];
 
 /// The dual board with more lines in its `connection` section.
 pub fn with_lines(engines: &[&str], lines: &str) -> Result<System, String> {
@@ -29,7 +30,17 @@ pub fn with_lines(engines: &[&str], lines: &str) -> Result<System, String> {
     System::new("dual-board", folder.open_with("host", &engines).expect("valid files"))
 }
 
-pub fn run(system: System, test: impl FnOnce(&mut World)) {
+/// Runs a test with the journal, and without it.
+pub fn run(system: System, test: impl Fn(&mut World)) {
+    run_once(system.clone(), &test);
+    run_plain(system, test);
+}
+
+pub fn run_plain(system: System, test: impl Fn(&mut World)) {
+    run_once(system.without_journals(), test);
+}
+
+fn run_once(system: System, test: impl Fn(&mut World)) {
     let data = tempfile::tempdir().expect("a folder");
     let mut world = World::start(system, data.path());
     world.wait_until_agreed();
@@ -37,7 +48,7 @@ pub fn run(system: System, test: impl FnOnce(&mut World)) {
     world.end();
 }
 
-/// Waits until no handshake is open, because rumqttd loses or duplicates the message of one that is cut.
+/// Waits until no handshake is open, because plain rumqttd loses or duplicates the message of one that is cut.
 pub fn at_rest(world: &mut World, command: Command) {
     world.execute_ok(Command::Judge);
     world.wait_until("no handshake is open", |snapshot| {
@@ -103,7 +114,7 @@ fn each_program_restores_its_state() {
     }
 }
 
-/// rumqttd does not report its queues, so only the verdict knows of an open delivery.
+/// Plain rumqttd does not report its queues, so only the verdict knows of an open delivery.
 #[test]
 fn a_delivery_that_has_just_begun_is_not_quiet() {
     run(dual_board_on(&["rumqttd"]), |world| {
@@ -263,7 +274,7 @@ fn a_backlog_reaches_mosquitto_whole() {
 #[test]
 fn a_restart_is_a_loss_with_its_reason_and_the_relay_brings_the_retained_messages_again() {
     for (board, topic) in [("board1", "sensors/all"), ("board2", "sensors/card1")] {
-        run(dual_board_on(&["rumqttd"]), |world| {
+        run_plain(dual_board_on(&["rumqttd"]), |world| {
             act(world, CARD1, Action::Stop);
             act(world, CARD2, Action::Stop);
             act(world, board, Action::Restart);
@@ -278,7 +289,7 @@ fn a_restart_is_a_loss_with_its_reason_and_the_relay_brings_the_retained_message
                         .verdict
                         .notes
                         .iter()
-                        .any(|note| note.contains(board) && note.contains("rumqttd has no disk"))
+                        .any(|note| note.contains(board) && note.contains("has no persistence"))
             });
         });
     }
@@ -304,8 +315,11 @@ fn an_option_that_a_relay_cannot_honour_is_refused_by_name() {
     }
 }
 
-fn change_lines(world: &mut World, engines: &[&str], lines: &str) {
-    let system = with_lines(engines, lines).expect("a system");
+pub fn change_lines(world: &mut World, engines: &[&str], lines: &str) {
+    let mut system = with_lines(engines, lines).expect("a system");
+    if world.snapshot().system.brokers().any(|(.., broker)| broker.is_plain_rumqttd()) {
+        system = system.without_journals();
+    }
     let files = Folder::builtin("dual-board").expect("built in");
     at_rest(world, Command::ChangeSystem(Arc::new(system), Arc::new(files)));
 }
@@ -372,7 +386,7 @@ fn a_changed_qos_takes_effect_and_keeps_the_queue() {
 #[test]
 fn without_the_bridge_flag_a_cause_says_that_the_qos_stays() {
     let lines = |level| format!("try_private false\ntopic n in {level}\n");
-    run(with_lines(&["rumqttd"], &lines(2)).expect("a system"), |world| {
+    run_plain(with_lines(&["rumqttd"], &lines(2)).expect("a system"), |world| {
         change_lines(world, &["rumqttd"], &lines(0));
         world.wait_until("the cause is told", |snapshot| {
             snapshot.verdict.notes.iter().any(|note| note.contains("may ignore the new QoS"))

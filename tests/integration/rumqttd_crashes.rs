@@ -31,7 +31,7 @@ fn the_lab_shows_the_line_of_a_panic_and_starts_the_broker_again() {
     let mut write = SystemCommand::new("sh");
     write.args(["-c", "printf %s \"$0\" >plain; chmod +x plain", &script]);
     assert!(write.current_dir(data.path()).status().expect("a shell").success());
-    let mut system = dual_board_on(&["rumqttd"]);
+    let mut system = dual_board_on(&["rumqttd"]).without_journals();
     // The relay of the second board needs the adapter.
     system.hosts.truncate(1);
     let options =

@@ -14,7 +14,7 @@ use crate::common::answer::{OPEN, assert_says};
 use crate::common::client::{Client, ClientEvent};
 use crate::common::live;
 use crate::common::world::{World, broker};
-use crate::rumqttd::{act, run, subscriber, topics_until_end, with_lines};
+use crate::rumqttd::{act, run, run_plain, subscriber, topics_until_end, with_lines};
 
 pub fn address(world: &World, board: &str) -> SocketAddr {
     (Ipv4Addr::LOCALHOST, broker(world.snapshot(), board).port).into()
@@ -42,7 +42,7 @@ pub fn wait_for_cause(world: &mut World, words: &[&str]) {
 }
 
 /// One board `hub` with this engine. `more` follows its table in `scenario.toml`.
-fn hub(engine: &str, conf: &str, more: &str) -> Result<System, String> {
+pub fn hub(engine: &str, conf: &str, more: &str) -> Result<System, String> {
     let scenario = format!(
         "title = 'Hub'\n[[board]]\nname = 'hub'\nconf = 'hub.conf'\nengine = '{engine}'\n{more}\n"
     );
@@ -54,15 +54,22 @@ fn hub(engine: &str, conf: &str, more: &str) -> Result<System, String> {
     System::new("hub", opened)
 }
 
-fn run_hub(test: impl FnOnce(&mut World)) {
+/// Runs a test without the journal, and with it.
+fn run_hub(test: impl Fn(&mut World)) {
+    run_hub_with("", &test);
+    run_hub_with("persistence true", test);
+}
+
+fn run_hub_with(conf: &str, test: impl Fn(&mut World)) {
     let data = tempfile::tempdir().expect("a folder");
-    let mut world = World::of(live::start(hub("rumqttd", "", "").expect("a system"), data.path()));
+    let mut world =
+        World::of(live::start(hub("rumqttd", conf, "").expect("a system"), data.path()));
     test(&mut world);
     world.end();
 }
 
 /// Publishes on `prefix/0`, `prefix/1` and so on, and returns these topics when all are acknowledged.
-fn publish_many(
+pub fn publish_many(
     writer: &mut Client,
     prefix: &str,
     count: usize,
@@ -111,7 +118,7 @@ fn what_a_scenario_shows_in_advance_is_refused_by_name() {
 #[test]
 fn the_advice_names_only_engines_that_can_run_the_file() {
     for (conf, named, not_named) in [
-        ("max_queued_messages 5", "native and mosquitto support", "no engine"),
+        ("retain_available false", "native and mosquitto support", "no engine"),
         ("cluster_node one", "engine native supports", "mosquitto support"),
         (
             "connection b\naddress localhost:1999\ntopic # in 1\npeer true",
@@ -146,11 +153,12 @@ fn more_than_200_retained_messages_are_not_lost_and_no_disk_is_blamed() {
         let mut writer = subscriber(world, "hub", "writer");
         publish_many(&mut writer, "r", 220, "1", QoS::AtLeastOnce, true);
         let mut reader = subscriber(world, "hub", "r/#");
-        for _ in 0..100 {
+        let copies = if broker(world.snapshot(), "hub").persistent { 200 } else { 100 };
+        for _ in 0..copies {
             while !matches!(reader.receive().expect("a packet"), ClientEvent::Arrived(_)) {}
         }
         // This takes longer than the second in which the verdict does not check a new retained message.
-        wait_for_cause(world, &["120 of the 220", "rumqttd"]);
+        wait_for_cause(world, &[&format!(" {} of the 220", 220 - copies), "rumqttd"]);
         world.execute_ok(Command::Judge);
         let verdict = format!("{:?}", world.snapshot().verdict);
         assert_says(&verdict, &["breaches: []", "more than the 200"], &["disk", "persistence"]);
@@ -195,7 +203,9 @@ fn a_queue_holds_almost_2_mib_and_its_limits_are_named() {
     run_hub(|world| {
         let (sent, received) = backlog(world, "fits", 1_900, 1_000);
         assert_eq!(received, sent);
-        wait_for_cause(world, &["packet id", "rumqttd"]);
+        if !broker(world.snapshot(), "hub").persistent {
+            wait_for_cause(world, &["packet id", "rumqttd"]);
+        }
         assert!(!has_note(world.snapshot(), &["dropped the oldest"]));
         let (sent, received) = backlog(world, "overflows", 200, 20_000);
         assert!(received.len() < sent.len() && sent.ends_with(&received));
@@ -231,7 +241,7 @@ fn a_will_that_the_keep_alive_timer_holds_back_has_its_cause() {
 fn check_retained_after_restart(from: &str, to: &str, more_lines: &str) {
     let rules = "topic a/# both 1\ntopic b/# both 1\ntopic c/# both 1\ntopic d/# both 1\n";
     let system = with_lines(&["rumqttd"], &format!("{rules}{more_lines}")).expect("a system");
-    run(system, |world| {
+    run_plain(system, |world| {
         let mut writer = subscriber(world, from, "writer");
         let mut missing = BTreeSet::new();
         for (prefix, count) in [("a", 199), ("b", 150), ("c", 201), ("d", 1)] {
@@ -281,7 +291,7 @@ fn the_relay_keeps_a_fatal_topic_from_rumqttd() {
 
 #[test]
 fn a_pubrel_from_an_earlier_connection_does_not_lock_its_client_out() {
-    run_hub(|world| {
+    run_hub_with("", |world| {
         let mut reader = subscriber(world, "hub", "later/#");
         let mut writer = Client::new("writer", false);
         writer.connect(address(world, "hub")).expect("it connects");

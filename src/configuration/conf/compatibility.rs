@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use twinboard_messaging::broker::{Access, BridgeSettings};
+use twinboard_messaging::broker::{Access, BridgeSettings, Limits};
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
 
 use crate::conf::mosquitto::options::{self, Support};
@@ -30,6 +30,8 @@ struct Abilities {
     supported: &'static [&'static str],
     /// Options that the engine does not support, but can run without, and what is missing then.
     degraded: &'static [(&'static str, &'static str)],
+    /// Limits that the engine cannot apply, and runs without. Nothing about logins belongs here.
+    ignored_limits: &'static [&'static str],
     /// Why the engine has no bridges; none if Twinboard runs them for it (see `conf/relay.rs`).
     no_bridge: Option<&'static str>,
 }
@@ -37,16 +39,26 @@ struct Abilities {
 const RUMQTTD: Abilities = Abilities {
     name: "rumqttd",
     supported: &[],
-    degraded: &[
-        (
-            "persistence",
-            "rumqttd keeps everything in memory only: it is lost when the broker stops",
-        ),
-        (
-            "retained_persistence",
-            "rumqttd keeps everything in memory only: it is lost when the broker stops",
-        ),
-        ("sys_interval", "rumqttd publishes nothing under $SYS"),
+    degraded: &[("sys_interval", "rumqttd publishes nothing under $SYS")],
+    ignored_limits: &[
+        "global_max_clients",
+        "global_max_connections",
+        "max_connections",
+        "max_inflight_bytes",
+        "max_inflight_messages",
+        "max_keepalive",
+        "max_packet_size",
+        "max_qos",
+        "max_queued_bytes",
+        "max_queued_messages",
+        "max_subscriptions_per_client",
+        "max_topic_alias",
+        "max_topic_alias_broker",
+        "maximum_qos",
+        "memory_limit",
+        "message_size_limit",
+        "persistent_client_expiration",
+        "queue_qos0_messages",
     ],
     // Its own bridge subscribes with packet id 0, keeps no session, and drops QoS 2.
     // [rumqttd 0.20, `link/bridge.rs`]
@@ -57,6 +69,7 @@ const NATS: Abilities = Abilities {
     name: "nats-server",
     supported: &["cluster_listener", "cluster_node", "cluster_secret", "cluster_seeds"],
     degraded: &[("sys_interval", "nats-server publishes nothing under $SYS")],
+    ignored_limits: &[],
     no_bridge: Some("nats-server has no bridges to other MQTT brokers"),
 };
 
@@ -173,6 +186,14 @@ pub(crate) fn ignore_logins(engine: &Engine, conf: &ConfText, config: &mut Confi
     }
 }
 
+/// Removes the limits that rumqttd ignores from `config`, so that nothing expects them to hold.
+pub(crate) fn ignore_limits(engine: &Engine, config: &mut Config) {
+    if *engine == Engine::Rumqttd {
+        let limits = &mut config.settings.limits;
+        *limits = Limits { like_mosquitto: limits.like_mosquitto, ..Limits::default() };
+    }
+}
+
 /// Why a board with this engine refuses a bridge, and what to do; none if it accepts the bridge.
 ///
 /// The bridge bit turns protocol level 4 into 132. nats-server answers that it does not know this
@@ -227,6 +248,9 @@ fn check_abilities(engine: &Abilities, conf: &ConfText) -> Compatibility {
             if !matches!(line.value, "false" | "0") {
                 result.warnings.push(mistake(&line, (*why).to_owned(), None));
             }
+        } else if engine.ignored_limits.contains(&option) {
+            let what = format!("{} ignores `{option}`, and applies its own limits", engine.name);
+            result.warnings.push(mistake(&line, what, None));
         } else if !SUPPORTED.contains(&option)
             && !engine.supported.contains(&option)
             && !is_bridge_option(option)
@@ -275,17 +299,20 @@ mod tests {
             );
         };
         check("listener 1883\nallow_anonymous true\nlog_type all\npersistence_file x\n", "", "");
-        check("\npersistence true\n", "", "b.conf:2: rumqttd keeps everything in memory only");
+        check("\npersistence true\n", "", "");
         check("persistence false\n", "", "");
         check(
             "sys_interval 0\nsys_interval 5",
             "",
             "b.conf:2: rumqttd publishes nothing under $SYS",
         );
+        check("max_queued_messages 10", "", "b.conf:1: rumqttd ignores `max_queued_messages`");
+        check("max_inflight_messages 0", "", "b.conf:1: rumqttd ignores `max_inflight_messages`");
+        check("acl_file acl", "b.conf:1: rumqttd does not support `acl_file`", "");
         check(
-            "max_queued_messages 10",
-            "b.conf:1: rumqttd does not support `max_queued_messages`\n    \
-             max_queued_messages 10\n    \
+            "password_file pw",
+            "b.conf:1: rumqttd does not support `password_file`\n    \
+             password_file pw\n    \
              help: the engines native and mosquitto support it: `engine = \"native\"`, or `--engine BOARD=native`",
             "",
         );

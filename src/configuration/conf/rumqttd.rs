@@ -8,7 +8,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel};
-use twinboard_messaging::mqtt::{QoS, Topic};
+use twinboard_messaging::mqtt::{Packet, QoS, Topic};
+
+/// What people read for a rumqttd whose state Twinboard saves.
+pub const WITH_JOURNAL: &str = "rumqttd with Twinboard's journal";
 
 /// The most bytes of a packet, without its fixed header.
 pub const MAX_PACKET_BYTES: usize = 1024 * 1024;
@@ -53,6 +56,18 @@ pub enum Refusal {
     /// rumqttd would panic if the last client of this group left with an unacknowledged message.
     /// [rumqttd 0.20, `router/routing.rs`]
     SharedFilter(String),
+}
+
+/// Whether rumqttd accepts a packet from a client with this kind of session.
+pub fn check_packet(packet: &Packet, is_clean_session: bool) -> Result<(), Refusal> {
+    match packet {
+        Packet::Connect(connect) => check_connect(connect),
+        Packet::Publish(publish) => check_message(&publish.topic, &publish.payload, publish.qos),
+        Packet::Subscribe(request) => request.filters.iter().try_for_each(|(filter, options)| {
+            check_subscription(filter.as_str(), options.qos > QoS::AtMostOnce, is_clean_session)
+        }),
+        _ => Ok(()),
+    }
 }
 
 pub fn check_connect(connect: &Connect) -> Result<(), Refusal> {

@@ -157,13 +157,8 @@ impl Program {
     /// As [`System::new_program`]. `target` is the node to which it connects.
     #[doc(hidden)]
     pub fn start(&self, target: Option<&Node>, seed: u64) -> Box<dyn program::Program> {
-        let broker = target.and_then(Node::as_broker);
-        let mut bridges = broker.iter().flat_map(|broker| &broker.settings.bridges);
-        let bridge = bridges.find(|bridge| bridge.notifications);
-        // rumqttd closes the connection of a client that subscribes to a topic with `$`.
-        let is_rumqttd = broker.is_some_and(|broker| broker.engine == Engine::Rumqttd);
-        let topic = bridge.map(BridgeSettings::notification_topic);
-        self.setup.start(seed, topic.filter(|topic| !(is_rumqttd && topic.is_dollar())))
+        let bridge = target.and_then(Node::as_broker).and_then(Broker::notifying_bridge);
+        self.setup.start(seed, bridge.map(|(_, bridge)| bridge.notification_topic()))
     }
 }
 
@@ -418,6 +413,34 @@ impl System {
         }
     }
 
+    /// Replaces each rumqttd that has a journal by Twinboard's own broker, which can be simulated and
+    /// keeps the same through a restart.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_simulated_journals(mut self) -> Self {
+        for node in self.hosts.iter_mut().flat_map(|host| &mut host.nodes) {
+            if let Role::Broker(broker) = &mut node.role
+                && broker.has_journal()
+            {
+                broker.engine = Engine::Native;
+                broker.settings.limits.queue_qos0_messages = true;
+            }
+        }
+        self
+    }
+
+    /// Lets each rumqttd run as it is, to show or measure what it does by itself.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_journals(mut self) -> Self {
+        for node in self.hosts.iter_mut().flat_map(|host| &mut host.nodes) {
+            if let Role::Broker(broker) = &mut node.role {
+                broker.conf.origins.deployment.is_without_journal = true;
+            }
+        }
+        self
+    }
+
     /// The place of a host.
     ///
     /// # Errors
@@ -493,8 +516,35 @@ impl Broker {
         match self.engine {
             Engine::Native | Engine::Mosquitto => self.settings.persistence,
             Engine::Nats => true,
-            Engine::Rumqttd | Engine::Remote(_) => false,
+            Engine::Rumqttd => self.has_journal(),
+            Engine::Remote(_) => false,
         }
+    }
+
+    /// Whether it is a rumqttd whose state Twinboard saves.
+    #[doc(hidden)]
+    pub fn has_journal(&self) -> bool {
+        self.engine == Engine::Rumqttd
+            && self.settings.persistence
+            && !self.conf.origins.deployment.is_without_journal
+    }
+
+    /// Whether it is a rumqttd without a journal, which forgets the handshakes of each connection.
+    #[doc(hidden)]
+    pub fn is_plain_rumqttd(&self) -> bool {
+        self.engine == Engine::Rumqttd && !self.has_journal()
+    }
+
+    /// Its warnings without the lines of the config file that they quote.
+    #[doc(hidden)]
+    pub fn short_warnings(&self) -> impl Iterator<Item = &str> {
+        self.warnings.iter().filter_map(|warning| warning.lines().next())
+    }
+
+    /// The bridge whose state its programs follow, with its index.
+    #[doc(hidden)]
+    pub fn notifying_bridge(&self) -> Option<(usize, &BridgeSettings)> {
+        self.settings.bridges.iter().enumerate().find(|(_, bridge)| bridge.notifications)
     }
 
     /// Whether it has a listener at an address of this machine.

@@ -19,6 +19,11 @@ impl System {
         self.target_broker(target).is_some_and(|broker| broker.engine == Engine::Rumqttd)
     }
 
+    #[doc(hidden)]
+    pub fn is_plain_rumqttd(&self, target: &Target) -> bool {
+        self.target_broker(target).is_some_and(Broker::is_plain_rumqttd)
+    }
+
     /// Whether a relay stands in for the bridge with this index.
     #[doc(hidden)]
     pub fn is_relay(&self, broker: &Broker, bridge: usize) -> bool {

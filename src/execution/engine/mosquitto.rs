@@ -98,6 +98,7 @@ pub async fn start(options: StartOptions<'_>) -> Result<(Process, Vec<SocketAddr
     let addresses: Vec<_> =
         ports.iter().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, *port))).collect();
     let process = ProcessOptions {
+        stdio: std::process::Stdio::null,
         engine: "mosquitto",
         program: &program,
         arguments: vec!["-c".into(), conf.into()],

@@ -119,6 +119,7 @@ pub async fn start(options: StartOptions<'_>) -> Result<(Process, SocketAddr), E
         .map_err(io_error(format!("cannot write {}", conf.display())))?;
     let mut on_event = options.on_event;
     let process = ProcessOptions {
+        stdio: std::process::Stdio::null,
         engine: "nats",
         program: &program,
         arguments: vec!["-c".into(), conf.into()],

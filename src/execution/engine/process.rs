@@ -10,6 +10,7 @@
 use std::ffi::OsString;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::process::{ChildStdin, ChildStdout, Stdio};
 use std::time::Duration;
 
 use tokio::net::TcpStream;
@@ -29,6 +30,10 @@ const STOP_RETRY: Duration = Duration::from_millis(200);
 /// The time between two checks of a process that starts or ends.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(3);
 
+/// rumqttd logs each ordinary end of a connection as an error, and a second CONNECT with its
+/// password. Twinboard's part of its process logs why a packet is refused, and any panic.
+const LOG_FILTER: &str = "warn,rumqttd=off";
+
 /// What [`Process::start`] needs.
 pub(super) struct ProcessOptions<'a> {
     /// The engine's name for errors and the log.
@@ -42,6 +47,8 @@ pub(super) struct ProcessOptions<'a> {
     /// Where the broker will listen.
     pub addresses: Vec<SocketAddr>,
     pub on_event: ProcessEventHandler,
+    /// Makes its standard input and output.
+    pub stdio: fn() -> Stdio,
 }
 
 /// A broker that runs as a process. Dropping it kills it.
@@ -53,9 +60,13 @@ impl Process {
     pub(super) async fn start(options: ProcessOptions<'_>) -> Result<Self, EngineError> {
         let mut command =
             die_with_parent::command(options.own_executable, options.program, &options.arguments);
-        command.current_dir(options.folder);
-        let process =
-            BrokerProcess::start(options.engine, command.env("RUST_LOG", "warn"), options.on_event);
+        command.current_dir(options.folder).env("RUST_LOG", LOG_FILTER);
+        let process = BrokerProcess::start_with(
+            options.engine,
+            &mut command,
+            options.stdio,
+            options.on_event,
+        );
         let mut process =
             Self(process.map_err(io_error(format!("{} does not start", options.engine)))?);
         process.wait_until_listening(&options.addresses).await?;
@@ -87,6 +98,11 @@ impl Process {
 
     fn failure(&self, reason: &str) -> EngineError {
         EngineError::Failed(self.0.failure(reason))
+    }
+
+    /// Its standard input and output, if they are pipes.
+    pub(crate) fn take_pipes(&mut self) -> Option<(ChildStdin, ChildStdout)> {
+        self.0.child.stdin.take().zip(self.0.child.stdout.take())
     }
 
     pub fn id(&self) -> u32 {

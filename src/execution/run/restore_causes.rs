@@ -120,7 +120,7 @@ impl Restart {
     /// The restart that ended with the command in the entry `number`. Without such a command, all
     /// boards lose their power.
     pub fn of(snapshot: &Snapshot, number: u64) -> Self {
-        let system = snapshot.system.without_spares();
+        let system = snapshot.system.without_spares().with_simulated_journals();
         let commands = commands_of_restart(snapshot, &system, number);
         let began = commands.first().map_or(snapshot.now, |entry| entry.at);
         let ended = commands.last().map_or(snapshot.now, |entry| entry.at);

@@ -117,6 +117,9 @@ pub struct SystemFacts {
     /// The brokers that are rumqttd, whose losses have known causes.
     #[serde(default)]
     pub rumqttd: BTreeSet<HostName>,
+    /// Those of them that have Twinboard's journal.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub with_journal: BTreeSet<HostName>,
     /// The brokers that run outside the lab, and have clients that it does not see.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub remote: BTreeSet<HostName>,
@@ -211,6 +214,9 @@ impl SystemFacts {
             if broker.engine == Engine::Rumqttd {
                 facts.rumqttd.insert(host.name.clone());
             }
+            if broker.has_journal() {
+                facts.with_journal.insert(host.name.clone());
+            }
             if broker.is_remote() {
                 facts.remote.insert(host.name.clone());
                 continue;
@@ -247,6 +253,10 @@ impl SystemFacts {
 
     pub(crate) fn is_remote(&self, broker: &Endpoint) -> bool {
         broker.as_board().is_some_and(|board| self.remote.contains(board))
+    }
+
+    pub(crate) fn has_journal(&self, broker: &Endpoint) -> bool {
+        broker.as_board().is_some_and(|board| self.with_journal.contains(board))
     }
 
     pub(crate) fn is_rumqttd(&self, broker: &Endpoint) -> bool {

@@ -42,7 +42,7 @@ pub enum Cause {
     NodeRemoved,
     /// A standby has held messages of text clients, and has not taken over.
     LinesDropped,
-    /// rumqttd has ended.
+    /// A rumqttd without a journal has ended.
     NoDisk,
     /// A connection of rumqttd has ended in the middle of a handshake of QoS 2.
     CutHandshake,
@@ -474,11 +474,13 @@ impl Cause {
             Self::Rumqttd(
                 RumqttdLimit::Connect | RumqttdLimit::Subscribe | RumqttdLimit::Publish,
             ) => "change that in the client, or use the engine native or mosquitto",
-            Self::NoDisk | Self::CutHandshake | Self::Rumqttd(_) => {
-                "use the engine native or mosquitto"
+            Self::Rumqttd(_) => "use the engine native or mosquitto",
+            Self::CutHandshake => {
+                "use the engine native or mosquitto, or let Twinboard's journal do rumqttd's \
+                 handshakes, with `persistence true`"
             }
             Self::StoreFails => "give the broker a disk that has free space and can be written",
-            Self::InMemory => "write `persistence true` in its config file",
+            Self::InMemory | Self::NoDisk => "write `persistence true` in its config file",
             Self::SameId => "give each client an id of its own",
             Self::IdOfBuiltIn => {
                 "stop the built-in program if yours takes its place, or else give yours another id"

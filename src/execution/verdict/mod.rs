@@ -38,7 +38,7 @@ use serde::{Deserialize, Serialize};
 
 pub use breach::Breach;
 #[doc(hidden)]
-pub use causes::{Cause, Diagnosis};
+pub use causes::{Cause, Diagnosis, RumqttdLimit};
 #[doc(hidden)]
 pub use clients::Client;
 pub use protocol::UnfinishedMessage;

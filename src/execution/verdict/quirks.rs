@@ -21,6 +21,9 @@ pub(super) enum Quirk {
     QueuesQos0,
     /// It sends a message with the QoS of the subscription, even if that is higher.
     RaisesQos,
+    /// Like Twinboard's own broker, it saves and forwards a QoS 2 message at its PUBLISH, and gives
+    /// an inventory at each start. But it does not report which message a packet has.
+    SavesWithoutEvents,
 }
 
 const OF_RUMQTTD: [Quirk; 7] = [
@@ -33,8 +36,14 @@ const OF_RUMQTTD: [Quirk; 7] = [
     Quirk::RaisesQos,
 ];
 
+const WITH_JOURNAL: [Quirk; 4] =
+    [Quirk::RetainedOnlyOnce, Quirk::LimitsRetained, Quirk::QueuesQos0, Quirk::SavesWithoutEvents];
+
 impl SystemFacts {
     pub(super) fn has_quirk(&self, broker: &Endpoint, quirk: Quirk) -> bool {
+        if self.has_journal(broker) {
+            return WITH_JOURNAL.contains(&quirk);
+        }
         self.is_rumqttd(broker) && OF_RUMQTTD.contains(&quirk)
     }
 

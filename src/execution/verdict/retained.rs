@@ -20,6 +20,7 @@ use twinboard_messaging::mqtt::{
 };
 
 use super::breach::Breach;
+use super::ledger::DeliveryStatus;
 use super::ledger::{BrokerState, DeliveryProgress, Ledger, Message, Transit};
 use super::quirks::Quirk;
 use crate::trace::{BridgeFacts, Endpoint, Event, payload_preview};
@@ -356,8 +357,18 @@ pub fn stale_retained(
             let newest = published.iter().rfind(|message| message.promised);
             let has_ended =
                 newest.is_some_and(|message| ledger.has_ended_since(broker, message.first_entry()));
+            let forgotten = newest.filter(|message| ledger.is_forgotten_at_cut(message));
+            // Its loss is counted already, with a delivery.
+            if forgotten.is_some_and(|message| {
+                let mut deliveries = message.deliveries.iter();
+                deliveries.any(|it| transit.final_status(message, it) == DeliveryStatus::Lost)
+            }) {
+                continue;
+            }
             let (kind, suffix) = if is_durable {
                 (BreachKind::Conduct, " [MQTT-3.3.1-5]")
+            } else if forgotten.is_some() {
+                (BreachKind::Lost, ", because rumqttd forgot that message with its connection")
             } else if has_ended {
                 (BreachKind::Lost, ", because it had not saved that message to disk")
             } else {

@@ -11,10 +11,13 @@ use std::time::Duration;
 
 use time::OffsetDateTime;
 use twinboard_configuration::compat::markers::cause_note;
+use twinboard_configuration::conf::Engine;
+use twinboard_configuration::conf::rumqttd::WITH_JOURNAL;
 use twinboard_configuration::system::System;
 use twinboard_configuration::system::name::{CableName, HostName};
 use twinboard_messaging::broker::status::Role;
 use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::text::joined;
 
 use super::commands::membership::Membership;
 use super::console::Transcript;
@@ -53,6 +56,23 @@ fn durable_boards(snapshot: &Snapshot) -> BTreeSet<&HostName> {
         broker.persistent && broker.reports_status && !like_mosquitto.contains(&host.name)
     });
     durable.map(|(host, _)| &host.name).collect()
+}
+
+/// Says which results are not those of rumqttd alone, and which lines it has ignored.
+fn rumqttd_notes(system: &System) -> Vec<String> {
+    let mut notes = Vec::new();
+    let with_journal = system.brokers().filter(|(.., broker)| broker.has_journal());
+    let boards: Vec<_> = with_journal.map(|(_, host, _)| format!("`{}`", host.name)).collect();
+    if !boards.is_empty() {
+        let boards = joined(boards, "and");
+        notes.push(format!(
+            "{boards} ran {WITH_JOURNAL}, which saves its state and does its handshakes"
+        ));
+    }
+    for (.., broker) in system.brokers().filter(|(.., broker)| broker.engine == Engine::Rumqttd) {
+        notes.extend(broker.short_warnings().map(str::to_owned));
+    }
+    notes
 }
 
 /// How much a world remembers. The handler of its entries gets all of them in both cases.
@@ -201,6 +221,7 @@ impl WorldRecord {
             let unpublished = snapshot.unpublished_numbers(&self.ledger.account());
             notes.extend(unpublished.iter().map(|numbers| cause_note(numbers.sentence())));
         }
+        notes.extend(rumqttd_notes(&snapshot.system));
         Fact::Concluded(Conclusion { is_settled, breaches, notes }).into()
     }
 

@@ -11,6 +11,7 @@ use time::OffsetDateTime;
 use crate::trace::{Endpoint, Entry, EntryLog};
 use crate::verdict::{Breach, UnfinishedMessage, Verdict};
 pub use crate::world::lab_view::LabView;
+use twinboard_configuration::conf::Engine;
 use twinboard_configuration::system::System;
 use twinboard_configuration::system::command::DiskFault;
 use twinboard_configuration::system::name::{BridgeName, CableName, HostName, NodeName};
@@ -122,8 +123,8 @@ pub struct BrokerView {
     pub run: RunState,
     /// The engine, with its version if it is another program: "native", "mosquitto 2.0.11".
     pub engine: String,
-    /// Whether the broker reports what it holds. Only the native engine does. For others, the
-    /// cables show who is connected.
+    /// Whether the broker reports what it holds. The native engine does, and rumqttd with
+    /// Twinboard's journal. For others, the cables show who is connected.
     pub reports_status: bool,
     /// Its public port on loopback.
     pub port: u16,
@@ -141,6 +142,14 @@ pub struct BrokerView {
     pub sessions: Vec<SessionView>,
     /// The bridges that this broker dials.
     pub bridges: Vec<BridgeView>,
+}
+
+impl BrokerView {
+    /// Whether it is Twinboard's own broker, which also reports what it does with each message.
+    #[doc(hidden)]
+    pub fn is_native(&self) -> bool {
+        self.engine.parse() == Ok(Engine::Native)
+    }
 }
 
 /// How much a broker holds. A fresh start takes this away.

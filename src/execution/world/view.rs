@@ -2,8 +2,8 @@
 //!
 //! Each world collects the present state of its nodes in a [`HostInfo`] for each host. This file
 //! joins that state with the configuration in the `System`, so that both worlds give the same kind
-//! of snapshot. Only the native engine reports a status. For other brokers, the views use what the
-//! packets on their cables show.
+//! of snapshot. Only the native engine and rumqttd's journal report a status. For other brokers, the
+//! views use what the packets on their cables show.
 
 use std::collections::BTreeMap;
 
@@ -52,7 +52,7 @@ pub(super) struct BrokerInfo {
     /// The name of the broker's software, with its version if that is known.
     pub(super) engine: String,
     pub(super) run: RunState,
-    /// `None` if the broker does not run or is not native.
+    /// `None` if the broker does not run or reports none.
     pub(super) status: Option<Status>,
     /// What the packets show of a broker without a status.
     pub(super) observed_topics: TopicTable,
@@ -142,10 +142,8 @@ fn node_view(
             let mut bridges: Vec<_> = (0..broker.bridges.len())
                 .map(|index| bridge_view(names, broker, index, info, hosts, cable, observed))
                 .collect();
-            // Programs subscribe to the notification of the first bridge that has one.
             if broker.is_remote()
-                && let Some(index) =
-                    broker.settings.bridges.iter().position(|bridge| bridge.notifications)
+                && let Some((index, _)) = broker.notifying_bridge()
             {
                 bridges[index].state = notified_state(system, hosts, &node.name);
             }
@@ -265,6 +263,10 @@ pub(super) fn broker_counts(broker: &Broker, status: &Status) -> BrokerCounts {
     }
 }
 
+pub(super) fn reports_status(broker: &Broker) -> bool {
+    broker.engine == Engine::Native || broker.has_journal()
+}
+
 fn broker_view(
     names: &Names<'_>,
     node: &Node,
@@ -273,7 +275,7 @@ fn broker_view(
     bridges: Vec<BridgeView>,
     observed: &ObservedConnections,
 ) -> BrokerView {
-    let reports_status = broker.engine == Engine::Native;
+    let reports_status = reports_status(broker);
     let sessions = if reports_status {
         let sessions = info.status.iter().flat_map(|status| &status.sessions);
         let sessions =

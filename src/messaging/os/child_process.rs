@@ -12,6 +12,8 @@ use parking_lot::Mutex;
 const LOG_TAIL_LINES: usize = 8;
 /// The exit status of a broker that has panicked: `EX_SOFTWARE` of sysexits(3). The last line of its log is the panic.
 pub const CRASH_STATUS: i32 = 70;
+/// The exit status of a broker that cannot go on: `EX_IOERR` of sysexits(3). The last line of its log says why.
+pub const FAILURE_STATUS: i32 = 74;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProcessEvent {
@@ -48,12 +50,21 @@ impl BrokerProcess {
         command: &mut Command,
         on_event: ProcessEventHandler,
     ) -> io::Result<Self> {
+        Self::start_with(name, command, Stdio::null, on_event)
+    }
+
+    /// As [`Self::start`]. `stdio` makes the standard input and output of the process.
+    ///
+    /// # Errors
+    /// As [`Self::start`].
+    pub fn start_with(
+        name: &str,
+        command: &mut Command,
+        stdio: fn() -> Stdio,
+        on_event: ProcessEventHandler,
+    ) -> io::Result<Self> {
         // The log must have no escape codes for colours.
-        command
-            .env("NO_COLOR", "1")
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::piped());
+        command.env("NO_COLOR", "1").stdin(stdio()).stdout(stdio()).stderr(Stdio::piped());
         let mut child = spawn(command)?;
         let stderr = child.stderr.take();
         let log_tail = Arc::default();
@@ -75,12 +86,12 @@ impl BrokerProcess {
         if self.reader_thread.take().is_some_and(|thread| thread.join().is_err()) {
             tracing::error!(engine = self.name, "the thread that reads a broker's log panicked");
         }
-        if status.code() == Some(CRASH_STATUS)
-            && let Some(panic) = self.log_tail.lock().back()
-        {
-            return Some(format!("{} has crashed ({panic})", self.name));
-        }
-        Some(self.failure(&format!("ended by itself ({status})")))
+        let last_line = self.log_tail.lock().back().cloned();
+        Some(match (status.code(), last_line) {
+            (Some(CRASH_STATUS), Some(panic)) => format!("{} has crashed ({panic})", self.name),
+            (Some(FAILURE_STATUS), Some(reason)) => format!("{} has ended: {reason}", self.name),
+            _ => self.failure(&format!("ended by itself ({status})")),
+        })
     }
 
     /// An error with the end of the log. `reason` is the predicate of a sentence about the broker.

@@ -155,7 +155,7 @@ fn check(folder: &Folder, offset: UtcOffset) -> anyhow::Result<Vec<Mistake>> {
             Options { data, auto_ports: true, offset, program_path, changed, entries: None };
         let (stop, stopped) = bounded(1);
         signals::on_stop(move || drop(stop))?;
-        let live = live::start(system, options)?;
+        let live = live::start(system.without_journals(), options)?;
         let mut target = LiveTarget { live: &live, stopped, started: Instant::now() };
         let found = lesson::check_engine(folder, &parsed, &engine, &mut target);
         live.end();

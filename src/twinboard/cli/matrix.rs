@@ -147,7 +147,7 @@ fn run_trial(
         Err(error) => return cannot(error.to_string()),
     };
     let system = match System::build("trial", opened) {
-        Ok(system) => system,
+        Ok(system) => system.without_journals(),
         Err(why) => return cannot(why),
     };
     // With the relay in place of bridges, the trial would measure Twinboard's own clients.

@@ -139,6 +139,9 @@ enum Command {
         /// Also accept the relays of a lab
         #[arg(long, conflicts_with = "v5")]
         board: bool,
+        /// Keep a journal in the working folder, and answer the lab on the standard input and output
+        #[arg(long, requires = "board")]
+        journal: bool,
     },
     /// Replace this process by another program, which ends when the parent process ends
     #[command(hide = true)]
@@ -268,7 +271,14 @@ fn dispatch(cli: Cli, offset: UtcOffset) -> anyhow::Result<ExitCode> {
         Some(Command::Balancer(balancer)) => balancer::balancer(&balancer),
         Some(Command::Matrix(matrix)) => matrix::run(&matrix, offset),
         Some(Command::Bench(bench)) => bench::run(&bench),
-        Some(Command::Rumqttd { port, v5, board }) => {
+        Some(Command::Rumqttd { port, journal: true, .. }) => {
+            process::crash::exit_at_panic();
+            if let Err(error) = rumqttd::run_with_journal(port) {
+                process::crash::exit_with_reason(&error.to_string());
+            }
+            Ok(ExitCode::SUCCESS)
+        }
+        Some(Command::Rumqttd { port, v5, board, journal: false }) => {
             process::crash::exit_at_panic();
             let ended = if board { rumqttd::run_for_board(port) } else { rumqttd::run(port, v5) };
             ended.context("rumqttd cannot be started").map(|()| ExitCode::SUCCESS)

@@ -387,13 +387,17 @@ fn show_simulated(
     let worker = timeline::play(timeline, net::page_address(net::PAGE_PORT), changed)
         .context("the simulation cannot be started")?;
     signals::on_stop_of_simulation(quit(&worker.requests))?;
-    let data_keeper = keeper.map(|keeper| Arc::new(keeper) as Arc<dyn DataKeeper>);
+    let keeper = keeper.map(Arc::new);
+    let data_keeper = keeper.clone().map(|keeper| keeper as Arc<dyn DataKeeper>);
     let private = gui::PrivateOptions { only: None, data_keeper };
     let shown =
         gui::open_with(options, private, worker.snapshots.clone(), worker.requests.clone(), ready);
     worker.end();
     match shown? {
-        Some(next) => open_next(&next, &[], &[]),
+        Some(next) => {
+            let engines = keeper.map(|keeper| keeper.engines_for(&next)).unwrap_or_default();
+            open_next(&next, &engines, &[])
+        }
         None => Ok(ExitCode::SUCCESS),
     }
 }

@@ -229,7 +229,8 @@ impl Client {
         }
     }
 
-    fn handle(&mut self, packet: Packet) -> io::Result<ClientEvent> {
+    /// Answers a packet that [`Self::read`] has returned.
+    pub fn handle(&mut self, packet: Packet) -> io::Result<ClientEvent> {
         match packet {
             Packet::Publish(publish) => match (publish.qos, publish.packet_id) {
                 (QoS::AtLeastOnce, Some(id)) => {
@@ -294,7 +295,7 @@ impl Client {
         self.connection.as_mut().ok_or(ErrorKind::NotConnected)?.send(packet)
     }
 
-    fn read(&mut self, timeout: Duration) -> io::Result<Option<Packet>> {
+    pub fn read(&mut self, timeout: Duration) -> io::Result<Option<Packet>> {
         self.connection.as_mut().ok_or(ErrorKind::NotConnected)?.next(timeout)
     }
 

@@ -147,6 +147,7 @@ impl Folder {
         text.text = joined.text;
         text.origins = joined.origins;
         crate::conf::compatibility::ignore_logins(engine, text, &mut conf);
+        crate::conf::compatibility::ignore_limits(engine, &mut conf);
         text.origins.settings.text_listeners.clone_from(&conf.origins.settings.text_listeners);
         text.origins.settings.holds_text_clients = conf.origins.settings.holds_text_clients;
         mistakes.extend(self.leaving_bridges(&conf));

@@ -14,8 +14,6 @@
 //! repeated PUBREL [`router/routing.rs`]. A persistent client would never get in again. So such a
 //! PUBREL becomes a PINGREQ, whose answer becomes the PUBCOMP. Its message stays lost.
 //!
-//! rumqttd checks no login here, but logs a second CONNECT whole. So it is given no password.
-//!
 //! [`Guarded`] does all this by wrapping rumqttd's codec, through which each packet passes.
 
 use std::cell::{Cell, RefCell};
@@ -110,10 +108,15 @@ impl<P: Protocol> Protocol for Guarded<P> {
             return Ok(self.ping(Ping::AfterConnack));
         }
         let qos2_id = peek_qos2_id(stream);
-        let mut packet = self.protocol.read_mut(stream, max_size)?;
-        if let Packet::Connect(connect, .., login) = &mut packet {
-            *login = None;
-            // rumqttd ignores a second CONNECT.
+        let mut packet = self.protocol.read_mut(stream, max_size).inspect_err(|error| {
+            if !matches!(error, Error::InsufficientBytes(_)) {
+                tracing::warn!("rumqttd cannot read a packet, and closes its connection: {error}");
+            }
+        })?;
+        if let Packet::Connect(connect, ..) = &packet {
+            if self.client.is_some() {
+                tracing::warn!("rumqttd ignores a second CONNECT, as `{}`", connect.client_id);
+            }
             self.client.get_or_insert_with(|| Client {
                 id: connect.client_id.clone(),
                 is_clean_session: connect.clean_session,

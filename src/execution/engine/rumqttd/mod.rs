@@ -1,10 +1,11 @@
-//! Runs rumqttd 0.20, in one of two ways. It does not depend on boards and cables.
+//! Runs rumqttd 0.20, in one of three ways. It does not depend on boards and cables.
 //!
 //! - To be measured, it runs as it is, with settings for high load: large segments, so that a slow
 //!   subscriber still finds old messages, and one thread for each processor, which is faster for
 //!   most loads than the single one of its own program.
 //! - For a board, it has small segments, accepts the lab's relays (`bridge_flag`), and is kept from
 //!   known crashes (`guard`).
+//! - For a board with `persistence true`, the `journal` does that, and also saves its state.
 //!
 //! rumqttd has no call to stop it, so its process is ended. It refuses keep-alive 0. A listener
 //! accepts one version of MQTT: for a board 3.1.1, the default of the boards' programs and bridges.
@@ -13,16 +14,18 @@ mod ack_order;
 mod bridge_flag;
 mod bridge_qos;
 mod guard;
+pub(crate) mod journal;
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
+use std::process::Stdio;
 
 use rumqttd::protocol::Protocol;
 use rumqttd::protocol::v4::V4;
 use rumqttd::protocol::v5::V5;
 use rumqttd::{ConnectionSettings, LinkType, Router, RouterConfig, Server, ServerSettings};
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Runtime};
 
 pub(crate) use self::ack_order::AckOrder;
 use twinboard_configuration::conf::rumqttd::{
@@ -55,6 +58,7 @@ const BOARD_SEGMENTS: Segments = Segments { count: SEGMENTS, bytes: SEGMENT_BYTE
 #[doc(hidden)]
 pub enum Purpose {
     Board,
+    BoardWithJournal,
     Measurement,
 }
 
@@ -74,11 +78,21 @@ pub fn run(port: u16, mqtt5: bool) -> io::Result<()> {
 /// As [`run`] for MQTT 3.1.1, but for a board.
 #[doc(hidden)]
 pub fn run_for_board(port: u16) -> io::Result<()> {
+    runtime_for_board()?.block_on(serve(port, Guarded::<WithBridgeFlag>::default(), BOARD_SEGMENTS))
+}
+
+/// As [`run_for_board`], with a journal in the working folder. It returns after a stop.
+#[doc(hidden)]
+pub fn run_with_journal(port: u16) -> io::Result<()> {
+    let file = std::env::current_dir()?.join(journal::FILE);
+    journal::run(runtime_for_board()?, router(BOARD_SEGMENTS), server_settings(port), &file)
+}
+
+fn runtime_for_board() -> io::Result<Runtime> {
     // A new connection blocks its thread until the router has accepted it. With a second thread,
     // another connection could take it over or close it meanwhile, and rumqttd would panic at the
     // next CONNECT with that client id.
-    let runtime = Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(serve(port, Guarded::<WithBridgeFlag>::default(), BOARD_SEGMENTS))
+    Builder::new_current_thread().enable_all().build()
 }
 
 /// Starts rumqttd for a board, as a second process of this program, whose file is `own_executable`,
@@ -94,7 +108,7 @@ pub async fn start(
     start_for(Purpose::Board, own_executable, state, on_event).await
 }
 
-/// As [`start`], for either purpose.
+/// As [`start`], for any purpose.
 pub(crate) async fn start_for(
     purpose: Purpose,
     own_executable: &Path,
@@ -106,8 +120,10 @@ pub(crate) async fn start_for(
     let port = free_ports(1)?[0];
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let mut arguments = ["rumqttd", "--port", &port.to_string()].map(Into::into).to_vec();
-    if purpose == Purpose::Board {
-        arguments.push("--board".into());
+    match purpose {
+        Purpose::Board => arguments.push("--board".into()),
+        Purpose::BoardWithJournal => arguments.extend(["--board".into(), "--journal".into()]),
+        Purpose::Measurement => {}
     }
     let process = ProcessOptions {
         engine: "rumqttd",
@@ -117,6 +133,7 @@ pub(crate) async fn start_for(
         own_executable,
         addresses: vec![address],
         on_event,
+        stdio: if purpose == Purpose::BoardWithJournal { Stdio::piped } else { Stdio::null },
     };
     Ok((Process::start(process).await?, address))
 }
@@ -126,14 +143,23 @@ async fn serve<P: Protocol + Clone + Send + 'static>(
     protocol: P,
     segments: Segments,
 ) -> io::Result<()> {
-    let router = RouterConfig {
+    let mut server = Server::new(server_settings(port), router(segments).spawn(), protocol);
+    server.start(LinkType::Remote).await.map_err(|error| io::Error::other(error.to_string()))
+}
+
+fn router(segments: Segments) -> Router {
+    let config = RouterConfig {
         max_connections: CONNECTIONS,
         max_outgoing_packet_count: MAX_RETAINED as u64,
         max_segment_size: segments.bytes,
         max_segment_count: segments.count,
         ..RouterConfig::default()
     };
-    let settings = ServerSettings {
+    Router::new(0, config)
+}
+
+fn server_settings(port: u16) -> ServerSettings {
+    ServerSettings {
         name: "rumqttd".to_owned(),
         listen: SocketAddr::from((Ipv4Addr::LOCALHOST, port)),
         tls: None,
@@ -146,9 +172,7 @@ async fn serve<P: Protocol + Clone + Send + 'static>(
             external_auth: None,
             dynamic_filters: true,
         },
-    };
-    let mut server = Server::new(settings, Router::new(0, router).spawn(), protocol);
-    server.start(LinkType::Remote).await.map_err(|error| io::Error::other(error.to_string()))
+    }
 }
 
 #[cfg(test)]

@@ -123,6 +123,7 @@ fn without_events(mut snapshot: Snapshot) -> Snapshot {
     for node in snapshot.hosts.iter_mut().flat_map(|host| &mut host.nodes) {
         if let NodeView::Broker(broker) = node {
             broker.reports_status = false;
+            broker.engine = "mosquitto".to_owned();
         }
     }
     snapshot.lab.journeys = ledger.journeys();

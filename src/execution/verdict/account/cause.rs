@@ -103,6 +103,8 @@ pub enum Miss {
     Qos0Offline,
     /// Its PUBLISH, which has QoS 0, was dropped, or lost with its connection.
     Qos0Dropped,
+    /// A rumqttd without a journal has acknowledged it, and has lost it with that connection.
+    ForgottenByRumqttd,
     /// Its PUBLISH has passed, but the handshake was never finished.
     BrokenHandshake,
     /// Its publisher has got no acknowledgement, and has not sent it again.

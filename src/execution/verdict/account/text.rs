@@ -175,6 +175,9 @@ fn miss_text(miss: Miss, broker: &str, via: &Via) -> String {
         Miss::BrokenHandshake => {
             format!("the connection of {via} broke during the handshake, which was not resumed")
         }
+        Miss::ForgottenByRumqttd => format!(
+            "the connection of {via} broke during the handshake, and rumqttd then forgets the message"
+        ),
         Miss::NotResent => {
             format!("{via} got no acknowledgement from {broker}, and did not resend")
         }

@@ -286,7 +286,7 @@ impl Retaining {
         if is_at_rumqttd {
             return client.report(causes, Cause::Rumqttd(RumqttdLimit::Retained), || {
                 format!(
-                    "{}: rumqttd sends at most {} for a filter, {} with QoS 1 or 2, and none for \
+                    "{}: rumqttd sends at most {} for a filter, {} with QoS 1 or 2 and no journal, and none for \
                      a subscription that the session already has",
                     missing(),
                     rumqttd::MAX_RETAINED,

@@ -12,7 +12,7 @@ use twinboard_messaging::mqtt::{Packet, PacketId, QoS};
 
 use super::Ledger;
 use super::connections::ConnectionEnd;
-use super::message::{DeliveryProgress, MessageKey};
+use super::message::{DeliveryProgress, Message, MessageKey};
 use super::outgoing::PublishPacket;
 use super::session::DeliveryKey;
 use crate::trace::{Endpoint, Entry, Event};
@@ -95,6 +95,8 @@ impl Ledger {
                         self.brokers.take_used_id((*end.session).clone(), ack.id);
                         self.add_packet(message, entry);
                         self.mark_due(message);
+                    } else if self.has_quirk(&end.session.broker, Quirk::SavesWithoutEvents) {
+                        self.brokers.take_used_id((*end.session).clone(), ack.id);
                     }
                 }
                 if let Some(end) = receiver {
@@ -240,6 +242,17 @@ impl Ledger {
         for message in promised {
             self.mark_due(message);
         }
+    }
+
+    /// Whether a broker has acknowledged a message, and has forgotten it with the connection on
+    /// which it awaited the PUBREL. No disk would have saved that message.
+    pub(in crate::verdict) fn is_forgotten_at_cut(&self, message: &Message) -> bool {
+        let Some(publish) = message.last_publish() else { return false };
+        self.has_quirk(&message.broker, Quirk::ForgetsHandshakes)
+            && message.promised
+            && message.qos_on_arrival() == QoS::ExactlyOnce
+            && !message.has_pubrel()
+            && self.tracker().connection(publish.connection.number).is_none()
     }
 
     /// The remote broker has lost the session, so the bridge sends its unfinished messages again,

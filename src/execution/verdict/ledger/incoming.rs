@@ -49,6 +49,14 @@ impl Ledger {
         if super::is_brokers_own(sent_topic) && !is_for_bridge(sent_topic) {
             return;
         }
+        let has_no_events = self.has_quirk(&end.session.broker, Quirk::SavesWithoutEvents);
+        // Only a resend can repeat a message from before the trace, whose content is not known.
+        if let Some(id) = publish.packet_id
+            && has_no_events
+            && !publish.dup
+        {
+            self.brokers.take_used_id((*end.session).clone(), id);
+        }
         if let Some((parent, _)) = delivery {
             self.note_reused_id(&end.session, packet, parent);
         }
@@ -64,10 +72,15 @@ impl Ledger {
             session.incoming.insert(id, unfinished);
             let was_refused =
                 self.messages.get(message).is_some_and(|earlier| earlier.passed_on == 0);
-            if publish.qos == QoS::AtLeastOnce || was_refused {
+            let is_forwarded = publish.qos == QoS::AtLeastOnce || was_refused;
+            if is_forwarded {
                 self.count_forward(message);
             }
             self.add_packet(message, entry);
+            if has_no_events && is_forwarded {
+                self.doubts.clear(message);
+                self.renew_deliveries(message);
+            }
             return Recorder::of(self).follow_arrival(&end.session, packet, message);
         }
         // At the broker that owns a bridge, an `in` rule must match, and may rename the topic.

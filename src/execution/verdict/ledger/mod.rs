@@ -309,6 +309,11 @@ impl Ledger {
         self.is_in_memory(broker) || self.has_quirk(broker, Quirk::NoDisk)
     }
 
+    /// Whether a broker is taken to forward a QoS 2 message only at its PUBREL, as mosquitto does.
+    fn forwards_at_pubrel(&self, broker: &Endpoint) -> bool {
+        !self.brokers.reports(broker) && !self.has_quirk(broker, Quirk::SavesWithoutEvents)
+    }
+
     pub(super) fn has_quirk(&self, broker: &Endpoint, quirk: Quirk) -> bool {
         self.system.has_quirk(broker, quirk)
     }

@@ -215,8 +215,11 @@ impl Ledger {
             let session = broker.sessions.entry(delivery.to.client.clone()).or_default();
             session.add_pending((key, index), (delivery.topic.clone(), message.payload.clone()));
             // The queue is estimated only for QoS 1 and 2, at brokers that do not report a full
-            // one.
-            if delivery.qos == QoS::AtMostOnce || broker.reports_refusals {
+            // one. The limit of rumqttd's journal is known, and has an estimate of its own.
+            if delivery.qos == QoS::AtMostOnce
+                || broker.reports_refusals
+                || self.system.has_journal(&delivery.to.broker)
+            {
                 continue;
             }
             let copies = session.count_matching(&delivery.topic).try_into().unwrap_or(u64::MAX);

@@ -117,6 +117,7 @@ impl WorldBackend for World {
             reports,
             program_path,
             rumqttd: self.rumqttd,
+            relay_memory: &self.relay_memory,
             nats_nodes,
             folder,
             has_one_client,
@@ -213,13 +214,15 @@ impl WorldBackend for World {
         let LiveNode::Broker(broker) = self.node(index) else { return Ok(()) };
         let Some(running) = &broker.running else { return Ok(()) };
         let Some(input) = broker.relays.intercept(input) else { return Ok(()) };
+        if let (Some(journal), broker::Input::EndSession { client }) = (&broker.journal, &input) {
+            return journal.end_session(client.clone()).map_err(|error| error.to_string());
+        }
         running.send(input).map_err(|error| error.to_string())
     }
 
     async fn broker_status(&self, index: NodeIndex) -> Option<broker::Status> {
         let LiveNode::Broker(broker) = self.node(index) else { return None };
-        let Some(RunningBroker::Native(handle)) = &broker.running else { return None };
-        handle.status().await
+        broker.status().await
     }
 
     fn connection(&self, index: NodeIndex) -> ConnectionState {
@@ -437,6 +440,7 @@ impl World {
     /// Removes what belongs to the old state, and records its last reports before new ones come.
     pub(super) fn forget_old_state(&mut self) {
         self.ran_built_in.clear();
+        self.relay_memory.clear();
         self.archived_states = self.data.archived_states();
         self.last_states = LastStatesFile::open(&self.data, self.clock.now());
         for node in self.hosts.iter_mut().flat_map(|host| &mut host.nodes) {

@@ -18,7 +18,7 @@ use twinboard_messaging::broker::inventory::Inventory;
 use twinboard_messaging::broker::status::TopicTable;
 use twinboard_messaging::broker::transport::{Authorities, BridgeTls, TlsVersion};
 use twinboard_messaging::broker::{
-    Access, Address, BridgeNumber, BridgeSettings, Settings, StoredState,
+    Access, Address, BridgeNumber, BridgeSettings, Settings, Status, StoredState,
 };
 use twinboard_messaging::net::{
     self, BrokerHandle, Disk, StartOptions, Target, TextHold, Translator,
@@ -30,7 +30,8 @@ use super::WorldContext;
 use super::cables::{DialledCable, FrontCable, ObserverFactory};
 use super::ends::ENDED_BY_BUG;
 use super::ports::{PortChoice, PublicPorts};
-use super::rumqttd_relay::{LocalBroker, Relays};
+use super::rumqttd_relay::{LocalBroker, Relays, list_as_bridges};
+use crate::engine::rumqttd::journal::{JournalEvent, JournalHandle, SavedState};
 use crate::engine::{
     EngineError, Process, ProcessEvent, ProcessEventHandler, RunningBroker, free_ports, mosquitto,
     nats, rumqttd,
@@ -44,10 +45,12 @@ use crate::world::snapshot::{BrokerCounts, RunState};
 pub(crate) struct BrokerNode {
     /// `None` while it does not run.
     pub running: Option<RunningBroker>,
+    /// Set while it runs, if it is a rumqttd with a journal.
+    pub journal: Option<JournalHandle>,
     pub run: RunState,
     /// How much it holds, or held when it last ran.
     pub counts: BrokerCounts,
-    /// What the packets since its start show, if it is not native.
+    /// What the packets since its start show, if it reports no status.
     pub observed_topics: TopicTable,
     /// The cable at its public ports.
     pub front: FrontCable,
@@ -104,6 +107,7 @@ impl BrokerNode {
         });
         Ok(Self {
             running: None,
+            journal: None,
             run: RunState::Stopped,
             counts: BrokerCounts::default(),
             observed_topics: TopicTable::default(),
@@ -162,8 +166,23 @@ impl BrokerNode {
                 self.running = Some(running);
                 self.run = RunState::Running;
             }
-            Err(why) => self.run = RunState::Failed(why),
+            Err(why) => {
+                self.journal = None;
+                self.run = RunState::Failed(why);
+            }
         }
+    }
+
+    /// What the broker holds; `None` if it does not run, or its engine does not tell.
+    pub(crate) async fn status(&self) -> Option<Status> {
+        if let Some(RunningBroker::Native(handle)) = &self.running {
+            return handle.status().await;
+        }
+        let journal = self.journal.as_ref()?;
+        if self.run != RunState::Frozen {
+            journal.refresh().await;
+        }
+        Some(journal.status())
     }
 
     /// Opens the public ports, starts the engine, and lets the ports lead to it.
@@ -201,6 +220,7 @@ impl BrokerNode {
         let running = match &broker.engine {
             Engine::Native => RunningBroker::Native(self.open_native(broker, disk, hold, context)?),
             Engine::Remote(address) => RunningBroker::Remote(remote_target(address, broker)),
+            Engine::Rumqttd if broker.has_journal() => self.open_journal(broker, context).await?,
             engine => {
                 if self.starts_empty(broker, context) {
                     let mut report_change = self.change_reporter(context);
@@ -358,6 +378,37 @@ impl BrokerNode {
         Ok((process, vec![address]))
     }
 
+    /// Starts rumqttd with what its journal has saved, and tells the trace what that is.
+    async fn open_journal(
+        &mut self,
+        broker: &Broker,
+        context: &WorldContext<'_>,
+    ) -> Result<RunningBroker, String> {
+        let folder = context.data.engine(&self.host, broker.engine.name());
+        let mut saved = SavedState::read(&folder).map_err(|error| error.to_string())?;
+        let purpose = rumqttd::Purpose::BoardWithJournal;
+        let (mut process, address) =
+            rumqttd::start_for(purpose, context.program_path, &folder, self.log_forwarder(context))
+                .await
+                .map_err(|error| error.to_string())?;
+        let mut inventory = std::mem::take(&mut saved.inventory);
+        list_as_bridges(&mut inventory, broker);
+        let clock = context.clock;
+        let mut report_change = self.change_reporter(context);
+        report_change(clock.now(), StateChange::Restored(inventory));
+        let reports = context.reports.clone();
+        let on_event = move |event| match event {
+            JournalEvent::StatusChanged => reports.signal_change(),
+            JournalEvent::SessionEnded(client) => {
+                report_change(clock.now(), StateChange::SessionEnded(client));
+            }
+        };
+        let pipes = process.take_pipes().expect("it was started with pipes");
+        let journal = JournalHandle::new(pipes, saved, clock, on_event);
+        self.journal = Some(journal.map_err(|error| error.to_string())?);
+        Ok(RunningBroker::Process { engine: Engine::Rumqttd, process, addresses: vec![address] })
+    }
+
     async fn open_nats(
         &self,
         broker: &Broker,
@@ -411,6 +462,7 @@ impl BrokerNode {
         } else {
             running.kill().await;
         }
+        self.journal = None;
         self.front.close().await;
     }
 
@@ -439,6 +491,7 @@ impl BrokerNode {
     /// Marks the broker as failed and closes its ports, after it has ended by itself.
     pub(crate) async fn mark_failed(&mut self, why: String) {
         self.running = None;
+        self.journal = None;
         self.relays = Relays::default();
         self.target = Target::Nowhere;
         self.run = RunState::Failed(why);

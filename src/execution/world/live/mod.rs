@@ -12,6 +12,7 @@
 
 mod backend;
 mod balancer;
+mod bridge_state;
 mod broker;
 mod cables;
 mod command;
@@ -249,6 +250,7 @@ struct WorldContext<'a> {
     reports: &'a ReportSender,
     program_path: &'a Path,
     rumqttd: rumqttd::Purpose,
+    relay_memory: &'a rumqttd_relay::RelayMemory,
     nats_nodes: &'a BTreeMap<HostName, broker::NatsNode>,
     folder: &'a Path,
     has_one_client: bool,
@@ -308,6 +310,7 @@ struct World {
     breaches: Vec<Breach>,
     program_path: PathBuf,
     rumqttd: rumqttd::Purpose,
+    relay_memory: rumqttd_relay::RelayMemory,
     /// Read only when they may have changed, not for each snapshot.
     archived_states: Vec<PathBuf>,
     /// Saves what the sensors show, so that the next start can name the states that it has lost.
@@ -366,6 +369,7 @@ impl World {
             breaches: Vec::new(),
             program_path,
             rumqttd: lab.rumqttd,
+            relay_memory: rumqttd_relay::RelayMemory::default(),
             archived_states: data.archived_states(),
             last_states: LastStatesFile::open(&data, clock.now()),
             data,

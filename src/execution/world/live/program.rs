@@ -6,12 +6,14 @@ use std::io;
 use tokio::sync::watch;
 use twinboard_configuration::system::NodeName;
 use twinboard_configuration::system::{Program, System, Target};
+use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::program::driver::ClientKind;
 use twinboard_messaging::program::{ConnectionState, ProgramState, driver};
 use twinboard_messaging::text::joined;
 
 use super::WorldContext;
+use super::bridge_state::{WithBridgeState, notification, unpublished_state};
 use super::broker::seed;
 use super::cables::{DialledCable, ObserverFactory};
 use super::remote_client::RemoteClient;
@@ -28,6 +30,8 @@ pub(crate) struct ProgramNode {
     /// What it showed when it last ran.
     state: ProgramState,
     pub cable: DialledCable,
+    /// Whether its bridge is connected, as the lab has last told its present process.
+    told_bridge_state: Option<bool>,
 }
 
 impl ProgramNode {
@@ -50,7 +54,7 @@ impl ProgramNode {
         }
         let run = RunState::Stopped;
         let state = ProgramState::default();
-        Ok(Self { handle: None, run, state, cable })
+        Ok(Self { handle: None, run, state, cable, told_bridge_state: None })
     }
 
     /// What it shows, or showed when it last ran.
@@ -88,7 +92,8 @@ impl ProgramNode {
         } else if !program.setup.facts.sensors.is_empty()
             && program.targets().any(|target| context.system.is_rumqttd(target))
         {
-            ClientKind::RumqttcAtRumqttd
+            let is_plain = program.targets().all(|target| context.system.is_plain_rumqttd(target));
+            ClientKind::RumqttcAtRumqttd { keeps_handshakes: !is_plain }
         } else {
             ClientKind::Rumqttc
         };
@@ -98,6 +103,7 @@ impl ProgramNode {
         let handle =
             driver::spawn_session(link.limits(), program, session, kind, addresses, clock, report);
         self.handle = Some(handle);
+        self.told_bridge_state = None;
         self.run = RunState::Running;
     }
 
@@ -107,7 +113,11 @@ impl ProgramNode {
         program: &Program,
     ) -> Box<dyn twinboard_messaging::program::Program> {
         let system = context.system;
-        let process = system.new_program(program, seed());
+        let mut process = system.new_program(program, seed());
+        if let Some((_, topic)) = system.target_broker(&program.target).and_then(unpublished_state)
+        {
+            process = Box::new(WithBridgeState::new(process, topic));
+        }
         let addresses = system.remote_targets(program);
         if addresses.is_empty() {
             return process;
@@ -162,6 +172,17 @@ impl ProgramNode {
         }
         handle.gate.freeze(frozen);
         self.run = if frozen { RunState::Frozen } else { RunState::Running };
+    }
+
+    /// Tells the program a state of its bridge that is new to it. If the program is too busy, the
+    /// next call tries again.
+    pub(super) fn tell_bridge_state(&mut self, topic: &Topic, is_connected: bool) {
+        if let Some(handle) = &self.handle
+            && self.told_bridge_state != Some(is_connected)
+            && handle.send(driver::Command::Input(notification(topic, is_connected))).is_ok()
+        {
+            self.told_bridge_state = Some(is_connected);
+        }
     }
 
     /// Lets the program dial at once, if it waits.

@@ -7,7 +7,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use twinboard_configuration::conf::Engine;
+use twinboard_configuration::conf::rumqttd::WITH_JOURNAL;
 use twinboard_configuration::system::DiskFault;
 use twinboard_configuration::system::{Broker, HostName, NodeIndex, Role};
 use twinboard_messaging::broker::Input;
@@ -21,7 +21,7 @@ use super::World;
 use super::broker::BrokerNode;
 use super::host::{Host, LiveNode};
 use crate::engine;
-use crate::engine::{RunningBroker, mosquitto};
+use crate::engine::mosquitto;
 use crate::trace::fact::Fact;
 use crate::trace::{CableEnds, Endpoint, Event};
 use crate::verdict::LOST_AFTER;
@@ -109,7 +109,7 @@ impl World {
             && packet.message().is_some()
         {
             for (index, host, broker) in self.system.brokers() {
-                if broker.engine != Engine::Native
+                if !view::reports_status(broker)
                     && let LiveNode::Broker(node) = &mut self.hosts[index.host].nodes[index.node]
                 {
                     observed::add_topic(&mut node.observed_topics, &host.name, broker, at, packet);
@@ -235,6 +235,7 @@ impl World {
 
     /// The present state of the world. It also records how many reports were lost since the last.
     pub(super) async fn snapshot(&mut self) -> Snapshot {
+        self.tell_bridge_states();
         self.record_totals();
         let lost = self.report_sender.take_lost();
         if lost > 0 {
@@ -304,21 +305,21 @@ impl World {
         else {
             unreachable!("called only for brokers");
         };
-        let status = match &broker.running {
-            Some(running @ RunningBroker::Native(_)) => {
-                let mut status = running.status().await;
-                broker.relays.add_to(&mut status, settings);
-                Some(status)
-            }
-            _ => None,
-        };
+        let mut status = broker.status().await;
+        if let Some(status) = &mut status {
+            broker.relays.add_to(status, settings);
+        }
         // A stopped broker without persistence holds nothing, like the default status.
         if broker.running.is_some() || !settings.settings.persistence {
             let status = status.as_ref().unwrap_or(&Status::default()).clone();
             broker.counts = view::broker_counts(settings, &status);
         }
         let info = BrokerInfo {
-            engine: engine::name_and_version(&settings.engine),
+            engine: if settings.has_journal() {
+                WITH_JOURNAL.to_owned()
+            } else {
+                engine::name_and_version(&settings.engine)
+            },
             run: broker.run.clone(),
             status,
             observed_topics: broker.observed_topics.clone(),

@@ -13,9 +13,11 @@ use crate::broker::storage::durable::Stage;
 use crate::mqtt::{ClientId, Filter, Message, QoS, Topic};
 
 /// How many retained messages a status has.
-pub(in crate::broker) const MAX_RETAINED: usize = 200;
+#[doc(hidden)]
+pub const MAX_RETAINED: usize = 200;
 /// How many waiting messages a status has for each session.
-pub(in crate::broker) const MAX_WAITING: usize = 20;
+#[doc(hidden)]
+pub const MAX_WAITING: usize = 20;
 
 /// A broker at one moment.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -70,7 +70,9 @@ pub enum Report {
 pub enum ClientKind {
     Rumqttc,
     /// For a program that must restore its state from rumqttd: see [`RetainedQuery::on_behalf_of`].
-    RumqttcAtRumqttd,
+    RumqttcAtRumqttd {
+        keeps_handshakes: bool,
+    },
     /// See `session_client`.
     Session,
 }
@@ -138,11 +140,10 @@ pub fn spawn_session(
         let task = Task { limits, host, client, addresses, commands, reads_retained_as: None };
         tokio::spawn(gate.clone().run(task.run()))
     } else {
-        let reads_retained_as =
-            (kind == ClientKind::RumqttcAtRumqttd).then(|| session.options.client_id.clone());
+        let reads_retained_as = matches!(kind, ClientKind::RumqttcAtRumqttd { .. })
+            .then(|| session.options.client_id.clone());
         let mut client = Client::new(session.options, session.link, session.keep_alive);
-        // rumqttd keeps no open handshake, and closes the connection at a PUBREL without one.
-        client.releases_old_ids = kind == ClientKind::Rumqttc;
+        client.releases_old_ids = kind != ClientKind::RumqttcAtRumqttd { keeps_handshakes: false };
         let task = Task { limits, host, client, reads_retained_as, addresses, commands };
         tokio::spawn(gate.clone().run(task.run()))
     };

@@ -6,23 +6,29 @@ use std::io::Write;
 use std::panic::PanicHookInfo;
 use std::path::{Path, PathBuf};
 
-use twinboard_messaging::os::child_process::CRASH_STATUS;
+use twinboard_messaging::os::child_process::{CRASH_STATUS, FAILURE_STATUS};
 use twinboard_messaging::text::visible;
 
 use super::output;
 
 /// From now on, a panic prints one line, and ends the process with [`CRASH_STATUS`].
 pub(in crate::cli) fn exit_at_panic() {
-    std::panic::set_hook(Box::new(|panic| {
-        // The lock is never released, so no other thread writes a line after this one.
-        let mut log = output::stderr().0.lock();
-        let status = match writeln!(log, "{}", visible(describe(panic))) {
-            Ok(()) => CRASH_STATUS,
-            // `CRASH_STATUS` would make the parent take an older line for the panic.
-            Err(_) => 1,
-        };
-        std::process::exit(status);
-    }));
+    std::panic::set_hook(Box::new(|panic| exit_with_last_line(CRASH_STATUS, &describe(panic))));
+}
+
+/// Ends the process with [`FAILURE_STATUS`], because its broker cannot go on.
+pub(in crate::cli) fn exit_with_reason(reason: &str) -> ! {
+    exit_with_last_line(FAILURE_STATUS, reason)
+}
+
+fn exit_with_last_line(status: i32, line: &str) -> ! {
+    // The lock is never released, so no other thread writes a line after this one.
+    let mut log = output::stderr().0.lock();
+    match writeln!(log, "{}", visible(line)) {
+        Ok(()) => std::process::exit(status),
+        // With `status`, the parent would take an older line for the cause.
+        Err(_) => std::process::exit(1),
+    }
 }
 
 fn describe(panic: &PanicHookInfo<'_>) -> String {

@@ -7,6 +7,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use egui::{ThemePreference, Ui};
+use twinboard_configuration::conf::Engine;
 use twinboard_configuration::files::folder::Folder;
 
 use super::lessons::{LessonChoice, Lessons};
@@ -70,6 +71,10 @@ pub(crate) struct Chooser {
     pub discarded: Vec<String>,
     /// Whether the user has asked to forget all lessons, until the Lab has done its part.
     pub begins_afresh: bool,
+    /// Whether the application can start a system with another engine.
+    pub offers_engines: bool,
+    /// The engine that belongs to the last [`Choice`], whose released type has no field for it.
+    pub chosen_engine: Option<Engine>,
 }
 
 impl Chooser {
@@ -98,8 +103,10 @@ impl Chooser {
     }
 
     pub(crate) fn open(&mut self) {
-        self.systems =
-            self.scenarios.as_ref().map(|scenarios| Systems::new(scenarios, &self.discarded));
+        self.systems = self
+            .scenarios
+            .as_ref()
+            .map(|scenarios| Systems::new(scenarios, &self.discarded, self.offers_engines));
     }
 
     pub(crate) fn open_lessons(&mut self) {
@@ -147,6 +154,7 @@ impl Chooser {
         let shown = dialog::show(ui, "Open a system", dialog::LARGE, |ui| {
             systems.show(ui, scenarios, &mut self.discarded)
         });
+        self.chosen_engine = systems.chosen_engine.take();
         if shown.is_closed || shown.inner.is_some() {
             self.systems = None;
         }

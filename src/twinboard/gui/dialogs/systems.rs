@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use egui::{Align2, Key, Rect, Role, Sense, Stroke, StrokeKind, Ui, WidgetInfo, vec2};
 use lucide_icons::Icon;
-use twinboard_configuration::conf::builtin;
+use twinboard_configuration::conf::rumqttd::WITH_JOURNAL;
 use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
+use twinboard_configuration::conf::{Engine, builtin};
 use twinboard_configuration::files::folder::{Folder, draft_time};
 use twinboard_configuration::files::save::draft::Draft;
 use twinboard_configuration::files::save::in_place;
@@ -34,6 +35,7 @@ const PICTURE: egui::Vec2 = vec2(96.0, 64.0);
 const CARD_WIDTH: f32 = 380.0;
 /// So many drafts are listed at first. Each reset of an edited system adds one.
 const FIRST_DRAFTS: usize = 4;
+const DUAL_BOARD: &str = "dual-board";
 
 #[derive(Debug)]
 pub(super) struct Systems {
@@ -42,6 +44,10 @@ pub(super) struct Systems {
     /// system.
     previews: Option<Job<Vec<Card>>>,
     mode: Mode,
+    /// Whether the application can start a system with another engine.
+    offers_engines: bool,
+    /// The engine of the card that the user has chosen, if it names one.
+    pub(super) chosen_engine: Option<Engine>,
     /// The path that the user has typed.
     folder: String,
     picker: FolderPicker,
@@ -59,7 +65,10 @@ pub(super) struct Systems {
 #[derive(Debug)]
 struct Card {
     name: &'static str,
-    system: Arc<System>,
+    /// It replaces the engines of the system, as `--engine` does.
+    engine: Option<Engine>,
+    title: String,
+    description: String,
     picture: Picture,
 }
 
@@ -87,7 +96,7 @@ pub(super) fn check(
 }
 
 impl Systems {
-    pub(super) fn new(scenarios: &Scenarios, discarded: &[String]) -> Self {
+    pub(super) fn new(scenarios: &Scenarios, discarded: &[String], offers_engines: bool) -> Self {
         let recent = scenarios.recent.iter().filter(|path| !discarded.contains(path));
         // An unsaved system that was saved since has no folder any more.
         let recent = recent.map(|path| (path.clone(), draft_label(scenarios, path)));
@@ -97,6 +106,8 @@ impl Systems {
             cards: Vec::new(),
             previews: Some(Job::new(cards())),
             mode: if IN_BROWSER { Mode::Simulated } else { Mode::Real },
+            offers_engines,
+            chosen_engine: None,
             folder: String::new(),
             picker: FolderPicker::default(),
             recent: recent.collect(),
@@ -265,11 +276,15 @@ impl Systems {
     }
 
     /// Returns the name of the built-in system that is chosen.
-    fn show_cards(&self, ui: &mut Ui) -> Option<&'static str> {
+    fn show_cards(&mut self, ui: &mut Ui) -> Option<&'static str> {
         let mut chosen = None;
         let columns = how_many(ui.available_width(), CARD_WIDTH);
         let step = (ui.available_width() - space::S) / times(columns);
-        for row in self.cards.chunks(columns) {
+        // Only Twinboard's own broker runs in simulated time.
+        let has_engines = self.offers_engines && self.mode == Mode::Real;
+        let cards: Vec<_> =
+            self.cards.iter().filter(|card| has_engines || card.engine.is_none()).collect();
+        for row in cards.chunks(columns) {
             let texts: Vec<_> =
                 row.iter().map(|card| card.description(ui, step - space::S)).collect();
             let height = texts.iter().map(|text| text.size().y).fold(0.0, f32::max)
@@ -283,6 +298,7 @@ impl Systems {
                 );
                 if card.show(ui, rect, text) {
                     chosen = Some(card.name);
+                    self.chosen_engine.clone_from(&card.engine);
                 }
             }
         }
@@ -293,10 +309,11 @@ impl Systems {
 async fn cards() -> Vec<Card> {
     let mut cards = Vec::new();
     for name in builtin::NAMES {
-        if let Some(card) = Card::new(name) {
-            cards.push(card);
-        }
+        cards.extend(Card::new(name));
         end_slice().await;
+        if *name == DUAL_BOARD && !IN_BROWSER {
+            cards.extend(Card::new(name).map(Card::on_rumqttd));
+        }
     }
     cards
 }
@@ -305,18 +322,31 @@ impl Card {
     fn new(name: &'static str) -> Option<Self> {
         let system = Arc::new(System::build(name, Folder::builtin(name)?.open(HOST).ok()?).ok()?);
         let mut world = World::with_fixed_latency(Arc::clone(&system), 1).ok()?;
-        Some(Self { name, system, picture: Picture::of(world.snapshot()) })
+        Some(Self {
+            name,
+            engine: None,
+            title: system.title.clone(),
+            description: system.description.clone(),
+            picture: Picture::of(world.snapshot()),
+        })
+    }
+
+    fn on_rumqttd(self) -> Self {
+        Self {
+            engine: Some(Engine::Rumqttd),
+            title: format!("{} on rumqttd", self.title),
+            description: format!(
+                "The same boards, whose brokers are {WITH_JOURNAL}. The journal saves what \
+                 rumqttd would lose at a restart. Each engine keeps its own states of the sensors."
+            ),
+            ..self
+        }
     }
 
     fn description(&self, ui: &Ui, width: f32) -> Arc<egui::Galley> {
         let font = theme::sizes(ui).small_font();
         let colour = theme::palette(ui).weak;
-        ui.painter().layout(
-            self.system.description.clone(),
-            font,
-            colour,
-            width - PICTURE.x - space::XL,
-        )
+        ui.painter().layout(self.description.clone(), font, colour, width - PICTURE.x - space::XL)
     }
 
     /// Returns whether the user chooses it.
@@ -324,9 +354,9 @@ impl Card {
         let palette = theme::palette(ui);
         let sizes = theme::sizes(ui);
         let painter = ui.painter();
-        let response = ui.interact(rect, ui.scope_id().with(self.name), Sense::click());
+        let response = ui.interact(rect, ui.scope_id().with(&self.title), Sense::click());
         response.widget_info(|| {
-            WidgetInfo::labeled(Role::Button, true, format!("Open {}", self.system.title))
+            WidgetInfo::labeled(Role::Button, true, format!("Open {}", self.title))
         });
         if response.gained_focus() {
             response.scroll_to_me(None);
@@ -335,8 +365,7 @@ impl Card {
         painter.rect_stroke(rect, radius::M, Stroke::new(1.0, edge), StrokeKind::Inside);
         self.picture.paint(ui, Rect::from_min_size(rect.min + vec2(space::XS, space::M), PICTURE));
         let corner = rect.min + vec2(PICTURE.x + space::M, space::M);
-        let title =
-            text::line(painter, &self.system.title, sizes.bold_font(), rect.right() - corner.x);
+        let title = text::line(painter, &self.title, sizes.bold_font(), rect.right() - corner.x);
         text::put(painter, corner, Align2::LEFT_TOP, title, palette.text);
         painter.galley(corner + vec2(0.0, sizes.line()), description, palette.weak);
         response.on_hover_cursor(egui::CursorIcon::PointingHand).clicked()

@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
+use twinboard_configuration::conf::Engine;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::files::save::draft::Draft;
 
@@ -34,6 +35,9 @@ pub(crate) trait DataKeeper: std::fmt::Debug + Send + Sync {
     /// Makes room for the data of a system that was just saved in a new folder. Returns its data
     /// folder.
     fn saved_as(&self, folder: &Path) -> Result<PathBuf, String>;
+
+    /// Notes the engine that the user has chosen together with the next system, if any.
+    fn choose_engine(&self, engine: Option<Engine>);
 
     /// The options that a later start needs to find the present data.
     fn options(&self) -> Vec<String>;

@@ -161,6 +161,7 @@ impl Lab {
     /// Lists these scenarios in the chooser, and prepares the notice about what the start has found.
     pub(crate) fn offer(&mut self, scenarios: Scenarios) {
         self.chooser.offer(scenarios);
+        self.chooser.offers_engines = self.editor.data_keeper().is_some();
         if let Some(files) = self.editor.files().filter(|files| files.is_resumed) {
             self.earlier_work.edits = Some(format!(
                 "{}.{} \"Reset\" returns to the original.",

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use twinboard_configuration::system::{NodeName, System, Target};
+use twinboard_configuration::system::{NodeName, System};
 use twinboard_execution::world::reading::lost_states::{LossReason, LostState};
 use twinboard_messaging::program::SensorName;
 use twinboard_messaging::program::sensor::list;
@@ -96,11 +96,6 @@ fn reason(system: &System, losses: &[&LostState]) -> String {
             )
         }
         LossReason::NoPersistence(board) => {
-            let broker = NodeName::new(board.as_str());
-            if system.is_rumqttd(&Target::Node(broker.clone())) {
-                return "rumqttd has no disk, so it forgets its retained messages when it ends."
-                    .to_owned();
-            }
             if losses.iter().any(|loss| loss.reason != losses[0].reason) {
                 let text = "The brokers have no persistence, so they forgot their retained \
                             messages when they ended.";
@@ -108,7 +103,7 @@ fn reason(system: &System, losses: &[&LostState]) -> String {
             }
             format!(
                 "{} has no persistence, so it forgot its retained messages when it ended.",
-                names::part(system, broker.as_str())
+                names::part(system, board.as_str())
             )
         }
         LossReason::DiskFull => {

@@ -281,7 +281,11 @@ impl Lab {
         self.chooser
             .follow_draft(self.editor.files().and_then(|files| files.source.draft.as_deref()));
         self.chooser.open_dropped(ui, cx.run_status.is_some());
-        self.chooser.show(ui)
+        let choice = self.chooser.show(ui)?;
+        if let Some(keeper) = self.editor.data_keeper() {
+            keeper.choose_engine(self.chooser.chosen_engine.take());
+        }
+        Some(choice)
     }
 
     /// Shows the map, and carries out what the user does on it: a button, a new bridge, a

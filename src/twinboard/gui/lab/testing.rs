@@ -95,7 +95,7 @@ fn subject(cx: &ViewContext, part: &Selection) -> Option<Subject> {
         }
         Selection::Host(_) | Selection::Cable(_) | Selection::Http(_) => return None,
     };
-    let is_native = cx.brokers().any(|(host, broker)| host.name == *board && broker.reports_status);
+    let is_native = cx.brokers().any(|(host, broker)| host.name == *board && broker.is_native());
     is_native.then(|| Subject { board: board.clone(), who })
 }
 

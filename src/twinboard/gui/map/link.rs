@@ -92,7 +92,7 @@ impl Condition {
 }
 
 /// The words for a cable that is cut without closing its connection. They say whether the
-/// connecting end has noticed the cut. Only Twinboard's broker reports this of its bridges.
+/// connecting end has noticed the cut. Not every broker reports this of its bridges.
 pub(super) fn silent_cut(
     snapshot: &Snapshot,
     cable: &CableView,

@@ -152,10 +152,12 @@ fn break_in_real_time(engine: &str) {
         let first = world.snapshots.recv().expect("a first snapshot");
         let mut teacher =
             Teacher { app: TestApp::sized(&first, BESIDE_WINDOWS), live: Some((world, first)) };
-        // Towards rumqttd, the relay resends no PUBREL.
+        // Towards plain rumqttd, the relay resends no PUBREL.
         let (packets, count) = match (engine, packets) {
-            ("rumqttd", BREAK_AT_PUBREL) => ("PUBLISH PUBREC PUBREL!", 0),
-            ("rumqttd", BREAK_AT_PUBCOMP) => ("PUBLISH PUBREC PUBREL PUBCOMP!", 1),
+            (other_engines::PLAIN_RUMQTTD, BREAK_AT_PUBREL) => ("PUBLISH PUBREC PUBREL!", 0),
+            (other_engines::PLAIN_RUMQTTD, BREAK_AT_PUBCOMP) => {
+                ("PUBLISH PUBREC PUBREL PUBCOMP!", 1)
+            }
             _ => (packets, count),
         };
         teacher.play(packets, count);
@@ -173,6 +175,7 @@ fn the_diagram_agrees_with_real_mosquitto() {
 #[ignore = "needs the built program"]
 fn the_diagram_agrees_with_real_rumqttd() {
     break_in_real_time("rumqttd");
+    break_in_real_time(other_engines::PLAIN_RUMQTTD);
 }
 
 #[test]

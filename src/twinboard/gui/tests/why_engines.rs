@@ -1,14 +1,10 @@
-//! Tests the dialog *Why?* in real time, on brokers that do not report what they do. mosquitto has
-//! a disk, and rumqttd has none.
+//! Tests the dialog *Why?* in real time, on brokers that do not report what they do.
 
 use std::time::Instant;
 
-use twinboard_configuration::system::System;
-use twinboard_execution::world::live::data::Data;
-use twinboard_execution::world::live::{self, Options};
 use twinboard_execution::world::snapshot::BridgeState;
 
-use super::table::other_engines::built_program;
+use super::table::other_engines::{PLAIN_RUMQTTD, start};
 use super::*;
 
 /// Whether all is connected that can be, and the programs that run agree on all states.
@@ -38,18 +34,8 @@ fn has_click(snapshot: &Snapshot) -> bool {
 /// The dialog after a power failure of board 2, during which sensor 2 was clicked.
 fn why_after_power_failure(engine: &str) -> TestApp {
     let folder = Folder::builtin("dual-board").expect("a scenario");
-    let opened = folder.open_with("host", &[engine.parse().expect("an engine")]);
-    let system = System::build("lab", opened.expect("valid files")).expect("a system");
     let root = tempfile::tempdir().expect("a folder");
-    let options = Options {
-        data: Data::new(Some(root.path()), "lab").expect("a root is given"),
-        auto_ports: true,
-        offset: ::time::UtcOffset::UTC,
-        program_path: built_program(),
-        changed: Box::new(|| {}),
-        entries: None,
-    };
-    let world = live::start(system, options).expect("threads");
+    let world = start(folder, engine, root.path());
     let deadline = Instant::now() + Duration::from_mins(1);
     let settle = |done: u64| loop {
         let snapshot = world.snapshots.recv_deadline(deadline).expect("the system settles");
@@ -84,11 +70,22 @@ fn the_states_on_mosquitto_come_from_the_disk_and_the_bridges_queue() {
 
 #[test]
 #[ignore = "needs the built program"]
-fn the_states_on_rumqttd_come_from_defaults_and_the_relays_queue() {
-    let app = why_after_power_failure("rumqttd");
+fn the_states_on_plain_rumqttd_come_from_defaults_and_the_relays_queue() {
+    let app = why_after_power_failure(PLAIN_RUMQTTD);
     app.expect(&[
         "sensor 6 OK. Source: Default",
         "Source: Board 1's broker, queued for the bridge",
     ]);
     assert!(!app.shows_part("Board 2's disk") && !app.shows_part("simulated with"));
+}
+
+#[test]
+#[ignore = "needs the built program"]
+fn the_states_on_rumqttd_come_from_the_journal_and_the_relays_queue() {
+    why_after_power_failure("rumqttd").expect(&[
+        "sensor 6 OK. Source: Board 2's disk",
+        "Source: Board 1's broker, queued for the bridge",
+        "simulated on Twinboard's own broker",
+        "Without the brokers' disks: sensors 4, 5, 6 lost.",
+    ]);
 }

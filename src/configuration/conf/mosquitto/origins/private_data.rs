@@ -74,6 +74,8 @@ pub struct Deployment {
     pub other_broker: Option<&'static str>,
     /// Whether the file only describes a broker that runs outside the lab.
     pub is_external: bool,
+    /// Whether rumqttd runs as it is, even with `persistence true`.
+    pub is_without_journal: bool,
     /// The authority of its certificate, if it runs outside the lab and has TLS.
     pub cafile: Option<PathBuf>,
     pub reach: Vec<Reach>,

@@ -125,7 +125,7 @@ impl<'a> Teller<'a> {
         // packet.
         let mut brokers =
             self.end.brokers().filter(|(host, _)| event.receiver().as_board() == Some(&host.name));
-        if brokers.any(|(_, broker)| !broker.reports_status) {
+        if brokers.any(|(_, broker)| !broker.is_native()) {
             self.tell_arrival(entry, Some(entry.number));
         }
     }

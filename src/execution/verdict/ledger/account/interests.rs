@@ -19,9 +19,17 @@ use crate::verdict::ledger::{Ledger, SessionKey};
 use crate::verdict::tracker::TrackedConnection;
 
 impl Ledger {
-    /// Who a connection belongs to; `None` for a broker, and for an HTTP request.
+    /// Who a connection belongs to; `None` for a broker, for an HTTP request, and for the second
+    /// connection on which a program reads the retained messages of rumqttd.
     fn identify(&self, connection: &TrackedConnection) -> Option<(Identity, SubscriberName)> {
         if connection.ends.dialer.as_board().is_some() || http::is_for_http(&connection.connect) {
+            return None;
+        }
+        if let Endpoint::Program(name) = &connection.ends.dialer
+            && let Some(program) = self.system.subscribers.get(name)
+            && connection.session.client.as_str().strip_suffix(ClientId::RETAINED_SUFFIX)
+                == Some(program.client.as_str())
+        {
             return None;
         }
         let by_session = Identity::Session(SessionKey::clone(&connection.session));

@@ -18,6 +18,7 @@ use crate::verdict::journey::{JourneyKey, Refusal};
 use crate::verdict::ledger::journey_log::JourneyRecord;
 use crate::verdict::ledger::journeys::HopStates;
 use crate::verdict::ledger::{Ledger, Message, SessionKey, Transit};
+use crate::verdict::quirks::Quirk;
 
 /// What has become of an open item. Of several ways, the one that comes first here decides.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -231,8 +232,15 @@ impl Walk<'_> {
             }
             if !is_taken_over(ledger, message) {
                 let with_sender = self.with_sender(stop, message);
+                if ledger.is_forgotten_at_cut(message)
+                    && with_sender.as_ref().is_some_and(|finding| finding.is(Outcome::Missed))
+                {
+                    let reason = Reason::Miss(Miss::ForgottenByRumqttd);
+                    return Some(Finding::Cause(ledger.cause_before(message, reason)));
+                }
                 // Only the acknowledgement may have been lost.
                 let may_have_it = message.number.is_some()
+                    || ledger.has_quirk(&message.broker, Quirk::SavesWithoutEvents)
                     || (!ledger.brokers.reports(&message.broker)
                         && message.qos_on_arrival() == QoS::AtLeastOnce);
                 let here = if may_have_it { hop.finding() } else { None };
@@ -323,7 +331,9 @@ fn is_frozen(ledger: &Ledger, message: &Message) -> bool {
 
 /// Whether a broker has chosen the receivers of a message, and its sender will not repeat it.
 fn is_taken_over(ledger: &Ledger, message: &Message) -> bool {
-    if message.promised && message.number.is_some() {
+    let is_forwarded =
+        message.number.is_some() || ledger.has_quirk(&message.broker, Quirk::SavesWithoutEvents);
+    if message.promised && is_forwarded {
         return true;
     }
     match message.qos_on_arrival() {

@@ -4,7 +4,9 @@
 //! A native broker reports which message it sends, and then the match is *exact*. For other
 //! brokers, it is the oldest pending delivery with the same topic and payload.
 
+use twinboard_messaging::broker::MessageId;
 use twinboard_messaging::broker::event::Cause;
+use twinboard_messaging::broker::inventory::PayloadDigest;
 use twinboard_messaging::mqtt::{ClientId, QoS};
 
 use super::PublishPacket;
@@ -71,6 +73,32 @@ impl Ledger {
             return None;
         }
         Some((message_key, index))
+    }
+
+    /// The number of the message from before the trace that this PUBLISH delivers, at a broker that
+    /// lists such messages, but does not report when it sends them.
+    pub(super) fn find_restored(
+        &self,
+        to: &SessionKey,
+        sent: &PublishPacket<'_>,
+    ) -> Option<MessageId> {
+        if !self.has_quirk(&to.broker, Quirk::SavesWithoutEvents) {
+            return None;
+        }
+        let opening = self.restarts.opening(&to.broker)?;
+        let payload = &sent.publish.payload;
+        for &(key, index) in self.find_session(to)?.pending.iter().take(MAX_SEARCHED_DELIVERIES) {
+            // Those messages come first.
+            let message = self.messages.get(key).filter(|message| message.is_restored())?;
+            let has_payload = match opening.awaited_payload(key) {
+                Some(digest) => digest == PayloadDigest::of(payload),
+                None => message.payload == payload,
+            };
+            if has_payload && message.deliveries[index].topic == *sent.topic {
+                return message.number;
+            }
+        }
+        None
     }
 
     fn evidence_by_report(
@@ -246,7 +274,7 @@ impl Ledger {
         let Some(message) = self.messages.get(key) else { return false };
         let is_unreleased = message.qos_on_arrival() == QoS::ExactlyOnce
             && !message.has_pubrel()
-            && !self.brokers.reports(&message.broker);
+            && self.forwards_at_pubrel(&message.broker);
         let connection = message.last_publish().map(|packet| packet.connection.number);
         if is_unreleased && connection.is_some_and(|it| self.tracker().connection(it).is_none()) {
             return true;

@@ -54,13 +54,17 @@ impl Ledger {
             return None;
         }
         self.session(to).connection.get_or_insert(connection);
-        let expected = self.session(to).take_expected(publish.packet_id, topic);
-        if let Some(expected) = &expected {
-            self.learn_payload(&to.broker, expected.number, sent);
-        }
-        let report = expected.as_ref().map(|expected| {
-            let message = self.messages.key_by_number(&to.broker, expected.number);
-            ReportedPublish { cause: expected.cause, number: expected.number, message }
+        let known = match self.session(to).take_expected(publish.packet_id, topic) {
+            Some(expected) => Some((expected.number, expected.cause)),
+            None => self.find_restored(to, sent).map(|number| (number, Cause::Live)),
+        };
+        let report = known.map(|(number, cause)| {
+            self.learn_payload(&to.broker, number, sent);
+            ReportedPublish {
+                cause,
+                number,
+                message: self.messages.key_by_number(&to.broker, number),
+            }
         });
         self.displace_released_delivery(to, sent);
         if let Some(delivery) = self.find_resent_delivery(to, sent, report) {
@@ -188,10 +192,12 @@ impl Ledger {
         let Some(session) = broker.sessions.get(&to.client) else { return };
         let qos = sent.publish.qos;
         let repeat = RepeatedPublish { broker, session, message, index, qos, is_exact }.judge();
-        // A broker that keeps a message with its connection has lost a copy that got no PUBREL.
+        // A copy that waits for its PUBREL is lost if either broker has forgotten that handshake.
         let earlier_copy = message.deliveries[index].child.and_then(|key| self.messages.get(key));
         let is_earlier_copy_lost = earlier_copy.is_some_and(|copy| {
-            self.has_quirk(&copy.broker, Quirk::ForgetsHandshakes)
+            let mut ends = [&to.broker, &copy.broker].into_iter();
+            ends.any(|end| self.has_quirk(end, Quirk::ForgetsHandshakes))
+                && self.forwards_at_pubrel(&copy.broker)
                 && !copy.has_pubrel()
                 && copy.last_publish().is_some_and(|last| last.connection.number != sent.connection)
         });
@@ -306,7 +312,8 @@ impl Ledger {
         let received_at = message.came_at();
         let session = self.brokers.session(to);
         // With a full window, mosquitto 2.0 sends some new messages before waiting ones.
-        let excused = !exact && session.queue.was_busy(received_at);
+        let excused =
+            !exact && session.queue.was_busy(received_at) && !self.system.has_journal(&to.broker);
         if let Some(&newer) = session.newest.get(&order_key)
             && newer > message_key
         {

@@ -116,13 +116,13 @@ impl Ledger {
         let is_restart = self.restarts.is_restarting(board);
         let has_no_disk = self.has_quirk(&broker, Quirk::NoDisk);
         if has_no_disk {
-            self.rumqttd.broker_ended(&broker);
+            self.rumqttd.state_lost(&broker);
             self.displaced.clear_broker(&broker);
             self.clients.forget_retained(&broker);
             self.causes.add(Cause::NoDisk, &SessionKey::of_whole_broker(&broker), || {
                 format!(
                     "`{board}` lost all its sessions and retained messages when it ended, because \
-                     rumqttd has no disk"
+                     it has no persistence"
                 )
             });
         }
@@ -143,6 +143,7 @@ impl Ledger {
             self.restarts.wiped(&broker, board, Wipe::Erased);
         }
         if self.erase_machine(board) {
+            self.rumqttd.state_lost(&broker);
             self.reconcile(&broker, &Inventory::default(), Loss::QueueGone);
             self.restarts.emptied(&broker);
         }
@@ -236,7 +237,7 @@ impl Ledger {
                 .any(|payload| message.may_have_payload(*payload)),
             // A broker like mosquitto numbers a QoS 2 message only after its handshake.
             None => {
-                message.promised
+                (message.promised || self.has_quirk(&message.broker, Quirk::SavesWithoutEvents))
                     && contents.contains(&(
                         &message.deliveries[index].topic,
                         PayloadDigest::of(&message.payload),
@@ -261,6 +262,9 @@ impl Ledger {
                 self.doubts.set_unsaved(*delivery, loss);
             }
             self.lose_unsaved(&key);
+            if let Some(listed) = listed {
+                self.note_unread_publishes(&key, listed);
+            }
             let queue = listed.map(|listed| &listed.queue);
             self.journeys.lose_wills(&key, loss, |number| {
                 queue.is_some_and(|queue| {
@@ -284,6 +288,21 @@ impl Ledger {
         }
         self.adopt_sessions(broker, inventory);
         self.lose_unacknowledged_copies();
+    }
+
+    /// Notes which unacknowledged QoS 2 messages of a client the broker had not saved when it ended.
+    /// It will take their resends for new messages.
+    fn note_unread_publishes(&mut self, key: &SessionKey, listed: &SessionInventory) {
+        if !self.has_quirk(&key.broker, Quirk::SavesWithoutEvents) {
+            return;
+        }
+        for (id, publish) in self.session(key).incoming.clone() {
+            let Some(message) = self.messages.get(publish.message) else { continue };
+            let is_qos2 = message.qos_on_arrival() == QoS::ExactlyOnce;
+            if is_qos2 && !message.promised && !listed.received.contains(&id) {
+                self.count_no_forward(publish.message);
+            }
+        }
     }
 
     fn adopt_sessions(&mut self, broker: &Endpoint, inventory: &Inventory) {
@@ -367,7 +386,9 @@ impl Ledger {
         for (delivery, message) in self.open_deliveries(key) {
             let Some(loss) = self.doubts.reason_of_loss(delivery) else { continue };
             let (_, index) = delivery;
-            let is_forwarded = message.number.is_some() || message.deliveries[index].due.is_some();
+            let is_forwarded = message.number.is_some()
+                || (self.has_quirk(&key.broker, Quirk::SavesWithoutEvents) && message.promised)
+                || message.deliveries[index].due.is_some();
             let may_arrive = session.connection.is_some()
                 && message
                     .number

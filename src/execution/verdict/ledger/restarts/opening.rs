@@ -80,6 +80,13 @@ impl Opening {
         !self.digests.is_empty()
     }
 
+    pub(in crate::verdict::ledger) fn awaited_payload(
+        &self,
+        message: MessageKey,
+    ) -> Option<PayloadDigest> {
+        self.digests.get(&message).copied()
+    }
+
     /// Whether this is the awaited payload of a queued message. That is asked only once for each
     /// message.
     pub(in crate::verdict::ledger) fn confirm_payload(

@@ -1,8 +1,8 @@
 //! Explains what goes wrong when a board runs the broker rumqttd, which has known limits: it
 //! refuses some packets, drops a long backlog, and deviates from MQTT in a few ways.
 //!
-//! When a run meets such a limit, this module adds a [`Cause`]. It changes no count, and excuses no
-//! broken promise.
+//! When a run meets such a limit, this module adds a [`Cause`]. It excuses no broken promise, except
+//! that the journal may drop messages from a full queue, as any broker may.
 
 mod backlog;
 mod keep_alive;
@@ -12,10 +12,10 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use twinboard_configuration::conf::rumqttd::{self, MAX_INFLIGHT, Refusal, size_in_log};
+use twinboard_configuration::conf::rumqttd::{MAX_INFLIGHT, check_packet, size_in_log};
 use twinboard_messaging::cable::Direction;
-use twinboard_messaging::mqtt::packet::{Connect, Subscribe};
-use twinboard_messaging::mqtt::{Filter, Packet, QoS, Topic};
+use twinboard_messaging::mqtt::packet::Subscribe;
+use twinboard_messaging::mqtt::{Filter, Packet, Topic};
 
 use self::backlog::Backlogs;
 use self::keep_alive::KeepAliveTimer;
@@ -48,7 +48,7 @@ impl RumqttdLog {
         self.backlogs.clear(session);
     }
 
-    pub(super) fn broker_ended(&mut self, broker: &Endpoint) {
+    pub(super) fn state_lost(&mut self, broker: &Endpoint) {
         self.backlogs.clear_broker(broker);
         self.timers.retain(|session, _| session.broker != *broker);
         self.retained.retain(|(holder, _)| holder != broker);
@@ -69,7 +69,7 @@ impl Ledger {
         }
         let SessionKey { broker, client } = session;
         let connect = &*connection.connect;
-        if let Err(refusal) = check_packet(packet, connect) {
+        if let Err(refusal) = check_packet(packet, connect.clean_start) {
             let limit = match packet {
                 Packet::Connect(_) => RumqttdLimit::Connect,
                 Packet::Subscribe(_) => RumqttdLimit::Subscribe,
@@ -93,8 +93,10 @@ impl Ledger {
                 )
             });
         }
+        let has_journal = self.system.has_journal(broker);
         // With the bridge flag, a new QoS takes effect: see `engine/rumqttd/bridge_qos.rs`.
         if let Packet::Subscribe(request) = packet
+            && !has_journal
             && event.connection.dialer.as_board().is_some()
             && let Some(state) = self.brokers.find_session(session)
             && let Some(filter) = filter_with_fixed_qos(state, request)
@@ -113,7 +115,7 @@ impl Ledger {
         }
         let is_connect = matches!(packet, Packet::Connect(_));
         let is_takeover = is_connect && self.find_session(session).is_some_and(Session::is_online);
-        if is_takeover && connect.clean_start {
+        if is_takeover && connect.clean_start && !has_journal {
             self.causes.add(Cause::Rumqttd(RumqttdLimit::TakeoverWill), session, || {
                 format!(
                     "`{client}` replaced its own connection at `{broker}` with a clean session, \
@@ -178,6 +180,9 @@ impl Ledger {
                          rumqttd queues only about 2 MiB for each filter"
                     )
                 });
+                if self.system.has_journal(broker) {
+                    self.brokers.session(receiver).drops_messages = true;
+                }
             }
             if !is_frozen
                 && let Some(timer) = self.rumqttd.timers.get_mut(receiver)
@@ -206,10 +211,10 @@ impl Ledger {
         }
     }
 
-    /// Adds the limits behind the violations of MQTT that a rumqttd has committed.
+    /// Adds the limits behind the violations of MQTT that a rumqttd without a journal has committed.
     pub(super) fn add_rumqttd_violations(&self, causes: &mut Causes) {
         let mut add = |broker: &Endpoint, limit, what: &str| {
-            if self.system.is_rumqttd(broker) {
+            if self.system.is_rumqttd(broker) && !self.system.has_journal(broker) {
                 let session = SessionKey::of_whole_broker(broker);
                 causes.add(Cause::Rumqttd(limit), &session, || format!("`{broker}` {what}"));
             }
@@ -243,21 +248,6 @@ impl Ledger {
                 add(&wrong.session.broker, RumqttdLimit::FirstQos, what);
             }
         }
-    }
-}
-
-/// Whether rumqttd accepts a packet on the connection with this CONNECT.
-fn check_packet(packet: &Packet, connect: &Connect) -> Result<(), Refusal> {
-    match packet {
-        Packet::Connect(connect) => rumqttd::check_connect(connect),
-        Packet::Publish(publish) => {
-            rumqttd::check_message(&publish.topic, &publish.payload, publish.qos)
-        }
-        Packet::Subscribe(request) => request.filters.iter().try_for_each(|(filter, options)| {
-            let is_acknowledged = options.qos > QoS::AtMostOnce;
-            rumqttd::check_subscription(filter.as_str(), is_acknowledged, connect.clean_start)
-        }),
-        _ => Ok(()),
     }
 }
 

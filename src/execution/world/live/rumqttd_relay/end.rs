@@ -3,7 +3,6 @@
 
 use std::net::SocketAddr;
 
-use twinboard_configuration::conf::Engine;
 use twinboard_configuration::conf::rumqttd::MAX_RETAINED;
 use twinboard_configuration::system::Broker;
 use twinboard_messaging::broker::{BridgeSettings, Limits};
@@ -14,14 +13,26 @@ use twinboard_messaging::mqtt::{ClientId, Direction, Filter, Message, PacketId, 
 use twinboard_messaging::net::{QueryClient, RetainedQuery};
 use twinboard_messaging::program::driver::{describe_io, describe_refusal};
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum BrokerKind {
+    PlainRumqttd,
+    RumqttdWithJournal,
+    Other,
+}
+
+impl BrokerKind {
+    pub(super) fn is_rumqttd(self) -> bool {
+        self != Self::Other
+    }
+}
+
 /// What a relay knows of one of its two brokers.
 #[derive(Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub(super) struct End {
     /// The direction of this broker's messages: `Out` for the local one.
     pub way: Direction,
     pub address: SocketAddr,
-    pub is_rumqttd: bool,
+    pub engine: BrokerKind,
     /// Its `max_inflight_messages`.
     pub max_inflight: u16,
     /// Whether the other broker has begun a new session, and has not got this one's retained
@@ -43,7 +54,11 @@ impl End {
         Self {
             way,
             address,
-            is_rumqttd: broker.is_some_and(|broker| broker.engine == Engine::Rumqttd),
+            engine: match broker {
+                Some(broker) if broker.has_journal() => BrokerKind::RumqttdWithJournal,
+                Some(broker) if broker.is_plain_rumqttd() => BrokerKind::PlainRumqttd,
+                _ => BrokerKind::Other,
+            },
             max_inflight: broker.map_or_else(
                 || Limits::default().max_inflight_messages,
                 |broker| broker.settings.limits.max_inflight_messages,
@@ -106,7 +121,7 @@ impl End {
         }
     }
 
-    fn filters(&self, bridge: &BridgeSettings) -> impl Iterator<Item = (Filter, QoS)> {
+    pub(super) fn filters(&self, bridge: &BridgeSettings) -> impl Iterator<Item = (Filter, QoS)> {
         bridge
             .rules
             .subscribing(self.way)

@@ -10,6 +10,7 @@
 //! the messages wait in its sessions at the two brokers.
 
 mod end;
+mod memory;
 mod retained;
 mod splice;
 mod task;
@@ -22,11 +23,13 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use twinboard_configuration::system::{Broker, HostName};
+use twinboard_messaging::broker::inventory::{Inventory, Listed};
 use twinboard_messaging::broker::status::{BridgeState, BridgeStatus, Status};
 use twinboard_messaging::broker::{BridgeCommand, BridgeNumber, BridgeSettings, Input};
 use twinboard_messaging::mqtt::Direction;
 
 use self::end::End;
+pub(super) use self::memory::RelayMemory;
 use self::task::Task;
 use super::WorldContext;
 use super::cables::DialledCable;
@@ -74,10 +77,12 @@ impl Relays {
             }
             let Some(remote) = cables[index].addresses().next() else { continue };
             let other = system.target_broker(&system.broker_at(&bridge.addresses[0]));
-            let ends = [
+            let mut ends = [
                 End::new(Direction::Out, address, Some(broker)),
                 End::new(Direction::In, remote, other),
             ];
+            let memory = context.relay_memory.clone();
+            memory.recall(bridge, &mut ends);
             let (sender, status) = watch::channel(first_status(bridge));
             let mut task = Task {
                 bridge: bridge.clone(),
@@ -91,8 +96,11 @@ impl Relays {
             let _ = tokio::time::timeout(START_TIMEOUT, task.open_local_session()).await;
             context.reports.follow(status.clone());
             let (commands, receiver) = mpsc::unbounded_channel();
-            relays
-                .insert(index, Relay { commands, status, task: thread.spawn(task.run(receiver)) });
+            let task = thread.spawn(async move {
+                task.run(receiver).await;
+                memory.keep(task.bridge, task.ends);
+            });
+            relays.insert(index, Relay { commands, status, task });
         }
         Self(relays)
     }
@@ -122,7 +130,12 @@ impl Relays {
         self.0.iter().map(|(index, relay)| (*index, relay.status.borrow().clone())).collect()
     }
 
-    /// Shows the relays as bridges, and not as clients, in the status of Twinboard's broker.
+    pub(super) fn is_connected(&self, bridge: usize) -> bool {
+        let Some(relay) = self.0.get(&bridge) else { return false };
+        matches!(relay.status.borrow().state, BridgeState::Connected { .. })
+    }
+
+    /// Shows the relays as bridges, and not as clients, in the status of their broker.
     pub(super) fn add_to(&self, status: &mut Status, broker: &Broker) {
         for (index, mut bridge) in self.statuses() {
             let client = &broker.settings.bridges[index].local_clientid;
@@ -143,6 +156,25 @@ impl Relays {
                 tracing::error!(%error, "a relay has failed");
             }
         }
+    }
+}
+
+/// Lists the local sessions of a rumqttd's relays as those of bridges: without subscriptions, and
+/// with the topics under which their messages cross.
+pub(super) fn list_as_bridges(inventory: &mut Inventory, broker: &Broker) {
+    for session in &mut inventory.sessions.items {
+        let mut bridges = broker.settings.bridges.iter();
+        let Some(bridge) = bridges.find(|bridge| bridge.local_clientid == session.client) else {
+            continue;
+        };
+        session.subscriptions = Listed::default();
+        session.queue.items.retain_mut(|(message, _)| {
+            let Some((_, topic)) = bridge.rules.forward(Direction::Out, &message.topic) else {
+                return false;
+            };
+            message.topic = topic;
+            true
+        });
     }
 }
 

@@ -19,6 +19,7 @@ use twinboard_messaging::broker::BridgeSettings;
 use twinboard_messaging::mqtt::packet::{Packet, Publish};
 use twinboard_messaging::mqtt::{Direction, PacketId, QoS, Topic};
 
+use super::end::BrokerKind;
 use crate::engine::rumqttd::AckOrder;
 
 /// The unfinished messages that one of the two brokers has sent. An `AckOrder` keeps the relay's
@@ -53,7 +54,7 @@ fn receiver_index(direction: Direction) -> usize {
 #[derive(Debug)]
 pub(super) struct Splice<'a> {
     bridge: &'a BridgeSettings,
-    is_rumqttd: [bool; 2],
+    engines: [BrokerKind; 2],
     max_inflight: [u16; 2],
     senders: [Sender; 2],
     /// Why messages were kept from rumqttd, until [`Self::take_refusals`].
@@ -63,10 +64,10 @@ pub(super) struct Splice<'a> {
 impl<'a> Splice<'a> {
     pub(super) fn new(
         bridge: &'a BridgeSettings,
-        is_rumqttd: [bool; 2],
+        engines: [BrokerKind; 2],
         max_inflight: [u16; 2],
     ) -> Self {
-        Self { bridge, is_rumqttd, max_inflight, senders: Default::default(), refusals: Vec::new() }
+        Self { bridge, engines, max_inflight, senders: Default::default(), refusals: Vec::new() }
     }
 
     /// Turns a packet of one broker into the packet for the other one; `None` if nothing is to be
@@ -92,7 +93,9 @@ impl<'a> Splice<'a> {
                 let sender = &mut self.senders[from];
                 // rumqttd has lost that message with the last connection, and would close each new
                 // one at this PUBREL.
-                if !sender.unreleased.remove(&ack.id) && self.is_rumqttd[to] {
+                if !sender.unreleased.remove(&ack.id)
+                    && self.engines[to] == BrokerKind::PlainRumqttd
+                {
                     sender.released.answer_instead(ack.id.get(), Packet::PubComp(ack.id.into()));
                     return None;
                 }
@@ -108,7 +111,7 @@ impl<'a> Splice<'a> {
     fn has_room(&self, direction: Direction) -> bool {
         let to = receiver_index(direction);
         let limit = usize::from(self.max_inflight[to]);
-        let is_unlimited = self.is_rumqttd[to] || limit == 0;
+        let is_unlimited = self.engines[to].is_rumqttd() || limit == 0;
         is_unlimited || self.senders[sender_index(direction)].unreleased.len() < limit
     }
 
@@ -132,7 +135,7 @@ impl<'a> Splice<'a> {
         // A session may have the subscription of a rule that was removed.
         let mut topic =
             self.bridge.rules.forward(direction, &publish.topic).map(|(_, topic)| topic);
-        if self.is_rumqttd[to]
+        if self.engines[to].is_rumqttd()
             && let Some(new_topic) = &topic
             && let Err(refusal) = check_message(new_topic, &publish.payload, publish.qos)
         {
@@ -164,7 +167,7 @@ impl<'a> Splice<'a> {
         }
         let retain = publish.retain && (direction == Direction::In || self.bridge.outgoing_retain);
         // rumqttd remembers no earlier attempt, and would pass the flag on to its subscribers.
-        let dup = publish.dup && !self.is_rumqttd[to];
+        let dup = publish.dup && self.engines[to] != BrokerKind::PlainRumqttd;
         Some(Publish { dup, retain, topic, ..publish.clone() })
     }
 
@@ -239,7 +242,7 @@ mod tests {
     #[test]
     fn what_cannot_cross_is_answered_after_the_messages_before_it() {
         let bridge = bridge();
-        let mut splice = Splice::new(&bridge, [true; 2], [20; 2]);
+        let mut splice = Splice::new(&bridge, [BrokerKind::PlainRumqttd; 2], [20; 2]);
         assert_eq!(splice.pass(Out, publish("here/a", 1, 1)), Some(publish("there/a", 1, 1)));
         assert_eq!(splice.pass(Out, publish("old", 2, 1)), None);
         assert_eq!(splice.pass(Out, publish("here/large", 3, 1 << 20)), None);
@@ -256,7 +259,8 @@ mod tests {
     #[test]
     fn a_message_waits_until_the_receiver_has_room() {
         let bridge = bridge();
-        let mut splice = Splice::new(&bridge, [true, false], [20, 1]);
+        let mut splice =
+            Splice::new(&bridge, [BrokerKind::PlainRumqttd, BrokerKind::Other], [20, 1]);
         let passed = [("here/a", 1), ("old", 2), ("here/b", 3), ("here/c", 4)]
             .map(|(topic, number)| splice.pass(Out, publish(topic, number, 1)));
         assert_eq!(passed, [Some(publish("there/a", 1, 1)), None, None, None]);
@@ -270,10 +274,14 @@ mod tests {
     }
 
     #[test]
-    fn only_rumqttd_is_spared_the_pubrel_of_an_earlier_connection() {
+    fn only_plain_rumqttd_is_spared_the_pubrel_of_an_earlier_connection() {
         let bridge = bridge();
         let pubrel = Packet::PubRel(id(7).into());
-        let mut splice = Splice::new(&bridge, [false, true], [20; 2]);
+        let mut splice = Splice::new(
+            &bridge,
+            [BrokerKind::RumqttdWithJournal, BrokerKind::PlainRumqttd],
+            [20; 2],
+        );
         assert_eq!(
             (splice.pass(In, pubrel.clone()), splice.next_answer(In)),
             (Some(pubrel.clone()), None)

@@ -48,9 +48,11 @@ impl Task {
     /// reached.
     pub(super) async fn open_local_session(&mut self) -> Result<(), String> {
         let (mut socket, is_new) = self.ends[LOCAL].connect(&self.bridge).await?;
-        self.ends[REMOTE].owes_retained = is_new;
+        self.ends[REMOTE].owes_retained |= is_new;
         let end = &mut self.ends[LOCAL];
-        if let Some(subscription) = end.subscribe(&self.bridge) {
+        if !end.is_subscribed
+            && let Some(subscription) = end.subscribe(&self.bridge)
+        {
             socket.queue(&subscription);
             while !end.is_subscribed {
                 let packet =
@@ -66,7 +68,7 @@ impl Task {
     }
 
     /// Runs until the sender of the commands is dropped.
-    pub(super) async fn run(mut self, mut commands: mpsc::UnboundedReceiver<BridgeCommand>) {
+    pub(super) async fn run(&mut self, mut commands: mpsc::UnboundedReceiver<BridgeCommand>) {
         let restart = self.bridge.restart;
         let mut wait = restart.base;
         loop {
@@ -151,7 +153,7 @@ impl Task {
         let Self { bridge, ends, status, log, report_gap, .. } = self;
         let mut splice = Splice::new(
             bridge,
-            ends.each_ref().map(|end| end.is_rumqttd),
+            ends.each_ref().map(|end| end.engine),
             ends.each_ref().map(|end| end.max_inflight),
         );
         let mut syncs = [LOCAL, REMOTE]
@@ -253,7 +255,7 @@ fn begin(
     let Some(subscription) = end.subscribe(bridge) else { return RetainedSync::Idle };
     socket.queue(&subscription);
     end.is_subscribed = false;
-    let sync = match (end.is_rumqttd, end.owes_retained && !is_new_session) {
+    let sync = match (end.engine.is_rumqttd(), end.owes_retained && !is_new_session) {
         // Any other broker answers with all its retained messages.
         (false, _) => RetainedSync::Idle,
         // rumqttd sends no retained messages for a subscription that the session has already.
@@ -352,7 +354,7 @@ mod tests {
             tokio::spawn(serve(listener, seen.clone()));
         }
         let (lines, mut log) = mpsc::unbounded_channel();
-        let task = Task {
+        let mut task = Task {
             status: watch::Sender::new(super::super::first_status(&bridge)),
             bridge,
             ends: ends.try_into().expect("two ends"),
@@ -361,7 +363,7 @@ mod tests {
             report_gap: Box::new(drop),
         };
         let (_commands, receiver) = mpsc::unbounded_channel();
-        tokio::spawn(task.run(receiver));
+        tokio::spawn(async move { task.run(receiver).await });
         for (filters, line) in
             [("a b", "refused a subscription to b"), ("b", "accepted the subscription to b")]
         {

@@ -233,7 +233,7 @@ impl Handshake {
         let connection = &self.first.connection;
         self.first.direction == Direction::Out
             && connection.dialer.as_board().is_some()
-            && system.is_rumqttd(&Target::Node(NodeName::new(connection.target.name())))
+            && system.is_plain_rumqttd(&Target::Node(NodeName::new(connection.target.name())))
     }
 
     /// A client may go on with a handshake although its broker has lost the session.

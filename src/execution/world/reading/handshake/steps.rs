@@ -80,6 +80,7 @@ impl Method {
             Some(Role::Broker(broker)) => match broker.engine {
                 Engine::Native if !broker.settings.limits.has(Difference::LateQos2) => Self::Id,
                 Engine::Native | Engine::Mosquitto => Self::MessageInSession,
+                Engine::Rumqttd if broker.has_journal() => Self::Id,
                 Engine::Rumqttd => Self::MessageInConnection,
                 Engine::Nats | Engine::Remote(_) => Self::Unknown,
             },

@@ -61,6 +61,25 @@ fn a_draft_starts_with_the_engine_of_the_command_line() {
 }
 
 #[test]
+#[ignore = "needs the built program"]
+fn open_offers_the_dual_board_on_rumqttd_with_states_of_its_own() {
+    let mut user = play(&[start(BUILT_IN), click("2")]);
+    for (card, engine, failed) in [
+        ("Open Dual board on rumqttd", "rumqttd", ""),
+        ("Open Dual board", "native", "2"),
+        ("Open Dual board on rumqttd", "rumqttd", "5"),
+    ] {
+        user.list_systems();
+        user.press(&[card]);
+        assert_eq!((user.lab().view().engine, &*user.failed_sensors()), (engine, failed));
+        user.take(&click("5"));
+    }
+    user.list_systems();
+    user.press(&["Simulated time"]);
+    assert!(!user.lab().app.shows_part("Dual board on rumqttd"));
+}
+
+#[test]
 fn the_data_of_a_deleted_folder_can_be_restored_after_save_as_has_taken_its_path() {
     let first = [New(MINE), start(MINE), click("2"), EditRule, Quit, Delete(MINE)];
     let second = [start(BUILT_IN), SaveAs(MINE), Quit, start(MINE)];

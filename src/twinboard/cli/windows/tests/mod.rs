@@ -95,3 +95,9 @@ fn random_lives_go_as_the_user_expects() {
 fn random_lives_with_two_engines_go_as_the_user_expects() {
     play_random_lives(6, &["native", "mosquitto"]);
 }
+
+#[test]
+#[ignore = "needs the built program"]
+fn random_lives_with_rumqttd_go_as_the_user_expects() {
+    play_random_lives(6, &["native", "rumqttd"]);
+}

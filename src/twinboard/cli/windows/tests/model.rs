@@ -243,7 +243,11 @@ impl Model {
             engine: lab.engine,
             design: lab.design.clone(),
             failed_sensors: retained.failed_among(&sensors(&lab.design)),
-            retained: if lab.engine == "native" { retained.by_broker(&lab.design) } else { vec![] },
+            retained: if lab.engine == "mosquitto" {
+                vec![]
+            } else {
+                retained.by_broker(&lab.design)
+            },
             has_typed_mistake: lab.has_typed_mistake,
         })
     }

@@ -13,6 +13,7 @@ use clap::Parser;
 use egui::{Event, Key, Modifiers};
 use tempfile::TempDir;
 use time::UtcOffset;
+use twinboard_configuration::conf::Engine;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{Action, Command};
 use twinboard_execution::world::Snapshot;
@@ -107,7 +108,12 @@ impl User {
             None => self.data_root(),
         };
         let folder = command_line.scenario.folder().expect("a system");
-        let program = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/as-mosquitto.sh").into();
+        let mut engines = command_line.scenario_args.engine.iter();
+        let program = if engines.any(|choice| choice.engine == Engine::Rumqttd) {
+            crate::testing::built_program()
+        } else {
+            concat!(env!("CARGO_MANIFEST_DIR"), "/tests/as-mosquitto.sh").into()
+        };
         let started = command_line.start(folder, root, program, UtcOffset::UTC, Box::new(|| {}));
         let (running, options) = started.expect("it starts");
         let snapshot = running.world.snapshots.recv().expect("a snapshot");
@@ -183,6 +189,17 @@ impl User {
     pub(super) fn press(&mut self, buttons: &[&str]) {
         self.lab().app.click_all(buttons);
         self.wait();
+    }
+
+    /// Clicks *Open*, and waits for the pictures of the built-in systems.
+    pub(super) fn list_systems(&mut self) {
+        let app = &mut self.lab().app;
+        app.click("Open");
+        let deadline = Instant::now() + Duration::from_mins(1);
+        while app.find("Open Counting").is_none() && Instant::now() < deadline {
+            app.frames(1);
+        }
+        app.frames(3);
     }
 
     /// Changes a file with another program.

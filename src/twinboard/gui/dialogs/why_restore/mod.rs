@@ -50,9 +50,10 @@ impl WhyRestore {
     /// Opens the dialog about the last start.
     pub(crate) fn new(snapshot: &Snapshot, recovery: Option<Recovery>) -> Self {
         let system = &snapshot.system;
-        let mut engines = system.brokers().map(|(.., broker)| &broker.engine);
         let can_simulate = Self::fits(system)
-            && engines.all(|engine| matches!(engine, Engine::Native | Engine::Mosquitto));
+            && system.brokers().all(|(.., broker)| {
+                matches!(broker.engine, Engine::Native | Engine::Mosquitto) || broker.has_journal()
+            });
         let start = recovery.as_ref().map(|recovery| &*recovery.starts.last);
         let mut dialog = Self {
             title: recovery.as_ref().map_or(TITLE.to_owned(), |recovery| title(system, recovery)),

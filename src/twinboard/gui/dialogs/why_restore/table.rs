@@ -56,8 +56,10 @@ impl Table {
         let subject =
             if command.is_some() { "The same restart" } else { "A power failure of all boards" };
         let restart = Restart::of(snapshot, command.map_or(0, |command| command.number));
+        let has_journal = snapshot.system.brokers().any(|(.., broker)| broker.has_journal());
+        let stand_in = if has_journal { " on Twinboard's own broker" } else { "" };
         Self {
-            heading: format!("{subject}, simulated with one feature less"),
+            heading: format!("{subject}, simulated{stand_in} with one feature less"),
             job: Some(Job::new(simulate(restart, Arc::clone(&snapshot.system)))),
             content: None,
         }

@@ -15,6 +15,7 @@ use twinboard_configuration::system::NodeName;
 use twinboard_configuration::system::Target;
 use twinboard_execution::run::story::Subject;
 use twinboard_execution::verdict::Breach;
+use twinboard_execution::verdict::RumqttdLimit;
 use twinboard_execution::verdict::account::{Account, Doubt, Outcome, Reason, Wait};
 use twinboard_execution::verdict::{Cause, Counts};
 use twinboard_execution::world::reading::lost_states::LostState;
@@ -314,7 +315,7 @@ impl Verdict {
         let is_complete =
             snapshot.lab.account.exceptions(&[Outcome::Missed, Outcome::Unknown]).is_empty();
         let rest = if has_no_disk {
-            ": rumqttd has no disk"
+            ": rumqttd runs without persistence"
         } else if is_complete {
             "; nothing is lost so far"
         } else {
@@ -364,6 +365,7 @@ impl Verdict {
             )
         };
         let words = |text: &str, short: &str| (text.to_owned(), short.to_owned());
+        let has_cause = |cause| snapshot.lab.causes.iter().any(|it| it.cause == cause);
         let (text, short) = match breach.kind {
             BreachKind::Lost => messages(counts.lost, "lost"),
             BreachKind::Doubled => messages(counts.doubled, "duplicated"),
@@ -375,6 +377,10 @@ impl Verdict {
             }
             BreachKind::Shows => words("A program shows a wrong state", "Wrong state"),
             BreachKind::Claims => words("A program claims an acknowledgement", "False claim"),
+            // Beside the count of a duplicate that QoS 1 allows, the general words would blame that.
+            BreachKind::Conduct if has_cause(Cause::Rumqttd(RumqttdLimit::DupFlag)) => {
+                words("rumqttd has sent a wrong DUP flag", "Wrong DUP flag")
+            }
             BreachKind::Conduct => words("The MQTT standard is violated", "Violation"),
         };
         let causes =
@@ -393,8 +399,10 @@ impl Verdict {
         );
         let is_loss = matches!(breach.kind, BreachKind::Lost | BreachKind::Forgot);
         let why = match causes().map(|diagnosis| diagnosis.cause).collect::<Vec<_>>()[..] {
-            [Cause::NoDisk] if is_loss => ": rumqttd has no disk",
-            [Cause::NoDisk, ..] if breach.kind == BreachKind::Forgot => ": rumqttd has no disk",
+            [Cause::NoDisk] if is_loss => ": rumqttd runs without persistence",
+            [Cause::NoDisk, ..] if breach.kind == BreachKind::Forgot => {
+                ": rumqttd runs without persistence"
+            }
             [Cause::CutHandshake] => ": a handshake of rumqttd was cut",
             _ => "",
         };
@@ -455,9 +463,9 @@ fn why_down(snapshot: &Snapshot, node: &NodeName, usual: &str) -> String {
     }
 }
 
-/// Whether a broker has ended and is rumqttd, which keeps nothing on a disk.
+/// Whether a broker has ended and is a rumqttd that keeps nothing on a disk.
 fn has_lost_all(snapshot: &Snapshot, broker: &NodeName) -> bool {
-    snapshot.system.is_rumqttd(&Target::Node(broker.clone()))
+    snapshot.system.is_plain_rumqttd(&Target::Node(broker.clone()))
         && snapshot.node(broker).is_some_and(|(_, node)| !node.run().is_alive())
 }
 

@@ -202,7 +202,7 @@ impl NodeCard {
         self.title = String::from("Broker");
         self.name = format!("{}'s broker", host.title);
         self.remarks = vec![format!("port {}", broker.port)];
-        if !broker.reports_status {
+        if !broker.is_native() {
             let name = broker.engine.split(' ').next().unwrap_or_default();
             self.remarks.insert(0, format!("{name}, port {}", broker.port));
         }

@@ -1,14 +1,14 @@
 //! What the inspector shows of a broker: its state and ports, its sessions, who can reach it, the
 //! end of its log, and its config file. The broker's messages are in the tab *Topics*.
 //!
-//! Only Twinboard's own broker reports its counts (`reports_status`), so other brokers show less.
+//! A broker that does not report its counts (`reports_status`) shows less.
 
 use std::sync::Arc;
 
 use egui::{Grid, Label, RichText, ScrollArea, Ui};
 use twinboard_configuration::conf::mosquitto::without_passwords;
 use twinboard_configuration::conf::reach::{COLUMNS, Reach};
-use twinboard_configuration::system::Command;
+use twinboard_configuration::system::{Broker, Command};
 use twinboard_execution::trace::{Entry, Event};
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::reading::pending::Pending;
@@ -56,12 +56,15 @@ pub(super) fn show_state(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, bro
             controls::remark(ui, format!("Port {port} for {protocol}"));
         }
     }
+    for warning in settings.into_iter().flat_map(Broker::short_warnings) {
+        controls::remark(ui, warning);
+    }
     if let Some(text) = holdings_text(board.power, broker) {
         controls::remark(ui, text);
     }
     if !broker.persistent {
         controls::status(ui, Level::Warn, "Memory only").on_hover_text(
-            "This broker loses its data when it stops. With `persistence true` in its config file, any broker but rumqttd keeps it.",
+            "This broker loses its data when it stops. With `persistence true` in its config file, it keeps them.",
         );
     }
     if broker.counts.refused > 0 {

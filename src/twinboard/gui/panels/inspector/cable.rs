@@ -365,7 +365,7 @@ fn show_end_states(
     let colour = if differs { palette.warn } else { palette.weak };
     let ends = [(Some(board), here), (remote, bridge.connected_at_remote)];
     let ends = ends.into_iter().filter_map(|(board, connected)| Some((board?, connected)));
-    // Only the native broker reports its connections.
+    // Not every broker reports its connections.
     let reports = |board: &HostView| board.broker().is_some_and(|broker| broker.reports_status);
     for (board, connected) in ends.filter(|(board, _)| reports(board)) {
         let text = match connected {

@@ -1,13 +1,15 @@
 //! A sample of the [table](super) in real time, on brokers that do not report what they do.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use time::UtcOffset;
+use twinboard_configuration::conf::scenario::Condition;
 use twinboard_configuration::files::folder::Folder;
-use twinboard_configuration::system::{Command, NodeName, System};
+use twinboard_configuration::system::{Action, BridgeName, Command, NodeName, System};
 use twinboard_execution::verdict::account::{Reason, Wait};
+use twinboard_execution::world::condition::holds;
 use twinboard_execution::world::live::data::Data;
 use twinboard_execution::world::live::{self, Options};
 use twinboard_execution::world::snapshot::{BridgeState, CableState};
@@ -16,13 +18,11 @@ use twinboard_execution::world::{RunningWorld, Snapshot};
 use super::cell::Failure::{BreakAt, Cut, FullQueue, RestartWithoutDisk, StoppedSubscriber};
 use super::cell::{Cell, Example, Failure, MESSAGES, Source};
 use super::screen::{self, Received};
+use crate::gui::TestApp;
+use crate::testing::built_program;
 
-/// The program that starts the brokers. `cargo test --tests` builds it beside this test's folder.
-pub(in crate::gui::tests) fn built_program() -> PathBuf {
-    let test = std::env::current_exe().expect("the test's own file");
-    let folder = test.ancestors().nth(2).expect("cargo's folder");
-    folder.join("twinboard").with_extension(std::env::consts::EXE_EXTENSION)
-}
+/// The name under which these tests know a rumqttd without a journal.
+pub(in crate::gui::tests) const PLAIN_RUMQTTD: &str = "plain rumqttd";
 
 pub(in crate::gui::tests) fn shown(snapshot: &Snapshot, program: &str, count: &str) -> u64 {
     let (_, view) = snapshot.program(&NodeName::new(program)).expect("a program");
@@ -46,11 +46,13 @@ pub(in crate::gui::tests) fn has_settled(snapshot: &Snapshot, published: u64) ->
         && !snapshot.lab.account.has_reason(Reason::Wait(Wait::InFlight))
 }
 
-/// Starts `counting` on an engine, with its data below `root`.
+/// Starts a system on an engine, with its data below `root`.
 pub(in crate::gui::tests) fn start(mut folder: Folder, engine: &str, root: &Path) -> RunningWorld {
-    for text in folder.files.values_mut() {
-        // rumqttd has no such option.
-        *text = text.replace("\nmax_inflight_messages 100", "");
+    if engine == PLAIN_RUMQTTD {
+        for text in folder.files.values_mut() {
+            *text = text.replace("\npersistence true", "\npersistence false");
+        }
+        return start(folder, "rumqttd", root);
     }
     let opened = folder.open_with("host", &[engine.parse().expect("an engine")]);
     let system = System::build("lab", opened.expect("valid files")).expect("a system");
@@ -125,7 +127,7 @@ fn each_miss_and_duplicate_on_mosquitto_is_told() {
 
 #[test]
 #[ignore = "needs the built program"]
-fn each_miss_and_duplicate_on_rumqttd_is_told() {
+fn each_miss_and_duplicate_on_plain_rumqttd_is_told() {
     for row in [
         (0, false, Cut, 0, 0),
         (1, false, BreakAt("PUBACK"), 0, 1),
@@ -134,6 +136,54 @@ fn each_miss_and_duplicate_on_rumqttd_is_told() {
         (2, false, BreakAt("PUBREL"), 1, 0),
         (2, false, RestartWithoutDisk, 3, 0),
     ] {
+        play(PLAIN_RUMQTTD, row);
+    }
+}
+
+#[test]
+#[ignore = "needs the built program"]
+fn each_miss_and_duplicate_on_rumqttd_with_the_journal_is_told() {
+    for row in [
+        (0, false, Cut, 0, 0),
+        (1, false, BreakAt("PUBACK"), 0, 1),
+        (2, true, Cut, 3, 0),
+        (2, false, BreakAt("PUBREL"), 0, 0),
+        (2, true, BreakAt("PUBREL"), 0, 0),
+        (2, true, StoppedSubscriber, 3, 0),
+    ] {
         play("rumqttd", row);
     }
+}
+
+/// rumqttd counts from 1 on each connection, so it resends a first message under the same packet id.
+#[test]
+#[ignore = "needs the built program"]
+fn the_header_names_a_missing_dup_flag_of_rumqttd_beside_the_allowed_duplicates() {
+    let failure = BreakAt("PUBACK");
+    let source = Source::Click;
+    let cell = Cell { example: Example::DualBoard, qos: 1, is_clean: false, failure, source };
+    let root = tempfile::tempdir().expect("a folder");
+    let world = start(cell.folder(), PLAIN_RUMQTTD, root.path());
+    let deadline = Instant::now() + Duration::from_mins(1);
+    let mut snapshots = std::iter::from_fn(|| world.snapshots.recv_deadline(deadline).ok());
+    assert!(snapshots.any(|snapshot| holds(&Condition::Agree, &snapshot)));
+    let fault = cell.commands().into_iter().find(|it| matches!(it, Command::Cable { .. }));
+    let fault = fault.expect("a break");
+    let click = Command::Toggle { program: NodeName::new("card1_monitor"), sensor: 1.into() };
+    let relay = |action| Command::Bridge { bridge: BridgeName::new("bridge_to_broker1"), action };
+    world.commands.send(relay(Action::Stop)).expect("the world runs");
+    assert!(snapshots.any(|snapshot| {
+        snapshot
+            .brokers()
+            .flat_map(|(_, it)| &it.bridges)
+            .all(|it| it.state == BridgeState::Stopped)
+    }));
+    for command in [fault, click, relay(Action::Start)] {
+        world.commands.send(command).expect("the world runs");
+    }
+    let last = snapshots
+        .find(|it| !it.verdict.breaches.is_empty() && holds(&Condition::Agree, it))
+        .expect("a violation");
+    world.end();
+    TestApp::new(&last).expect(&["rumqttd has sent a wrong DUP flag"]);
 }

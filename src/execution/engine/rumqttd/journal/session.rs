@@ -1,0 +1,183 @@
+//! One session in the journal: its subscriptions, its [`Queue`], and the QoS 2 messages from its
+//! client that have no PUBREL yet. Only a persistent session makes records. It does no I/O.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use twinboard_messaging::broker::durable::{Digest, SessionKind, Stage, Subscription};
+use twinboard_messaging::broker::{Record, StoredState};
+use twinboard_messaging::mqtt::packet::{Connect, Publish};
+use twinboard_messaging::mqtt::{ClientId, Filter, Message, PacketId, QoS, Topic};
+
+use super::queue::{Delivery, Queue};
+use super::records::{Accepted, Records};
+
+#[derive(Debug)]
+pub(super) struct Session {
+    pub client: ClientId,
+    pub is_persistent: bool,
+    pub subscriptions: BTreeMap<Filter, Subscription>,
+    pub queue: Queue,
+    pub connection: Option<Connection>,
+    received: BTreeMap<PacketId, Digest>,
+}
+
+#[derive(Debug)]
+pub(super) struct Connection {
+    pub number: u64,
+    pub will: Option<Message>,
+    has_bridge_flag: bool,
+    /// The filters of its SUBSCRIBE packets. rumqttd ignores an UNSUBSCRIBE for any other.
+    requested: BTreeSet<Filter>,
+    /// The received packet ids of earlier connections that this one has not used.
+    inherited_ids: BTreeSet<PacketId>,
+    has_sent_new_qos2: bool,
+}
+
+impl Session {
+    fn empty(client: &ClientId, is_persistent: bool) -> Self {
+        Self {
+            client: client.clone(),
+            is_persistent,
+            subscriptions: BTreeMap::new(),
+            queue: Queue::new(if is_persistent { Some(client.clone()) } else { None }),
+            connection: None,
+            received: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn open(client: &ClientId, is_persistent: bool, records: &mut Records) -> Self {
+        let session = Self::empty(client, is_persistent);
+        session.save(records, |client| Record::OpenSession { client, kind: SessionKind::Client });
+        session
+    }
+
+    pub(super) fn restore(client: &ClientId, state: &StoredState) -> Self {
+        let stored = &state.sessions[client];
+        let mut session = Self::empty(client, true);
+        session.subscriptions.clone_from(&stored.subscriptions);
+        session.received.clone_from(&stored.received);
+        for (number, delivery) in &stored.deliveries {
+            let accepted = Accepted::restore(state, delivery.id);
+            let subscription = session.subscription_for(&accepted.message.topic);
+            let delivery = Delivery {
+                filter: subscription.map(|(filter, _)| filter.clone()),
+                accepted,
+                qos: delivery.qos,
+                retain: delivery.retain,
+                stage: delivery.stage,
+                was_sent: delivery.stage != Stage::Queued,
+            };
+            session.queue.restore(*number, delivery);
+        }
+        session
+    }
+
+    pub(super) fn discard(mut self, records: &mut Records) {
+        std::mem::take(&mut self.queue).discard(records);
+        self.save(records, |client| Record::DropSession { client });
+    }
+
+    fn save(&self, records: &mut Records, record: impl FnOnce(ClientId) -> Record) {
+        if self.is_persistent {
+            records.push(record(self.client.clone()));
+        }
+    }
+
+    pub(super) fn connect(&mut self, number: u64, connect: &Connect, records: &mut Records) {
+        self.connection = Some(Connection {
+            number,
+            will: connect.will.as_ref().map(|will| will.message.clone()),
+            has_bridge_flag: connect.bridge,
+            requested: BTreeSet::new(),
+            inherited_ids: self.received.keys().copied().collect(),
+            has_sent_new_qos2: false,
+        });
+        self.queue.resume();
+        self.queue.fill_window(records);
+    }
+
+    pub(super) fn subscribe(&mut self, filter: &Filter, qos: QoS, records: &mut Records) {
+        let Some(connection) = &mut self.connection else { return };
+        connection.requested.insert(filter.clone());
+        let options = Subscription {
+            qos,
+            no_local: connection.has_bridge_flag,
+            retain_as_published: connection.has_bridge_flag,
+            identifier: None,
+        };
+        if self.subscriptions.insert(filter.clone(), options) != Some(options) {
+            let filter = filter.clone();
+            self.save(records, |client| Record::Subscribe { client, filter, options });
+        }
+    }
+
+    pub(super) fn unsubscribe(&mut self, filter: &Filter, records: &mut Records) {
+        if self.connection.as_mut().is_some_and(|connection| connection.requested.remove(filter)) {
+            self.subscriptions.remove(filter);
+            self.save(records, |client| Record::Unsubscribe { client, filter: filter.clone() });
+        }
+    }
+
+    /// The matching subscription with the highest QoS. [MQTT-3.3.5-1]
+    fn subscription_for(&self, topic: &Topic) -> Option<(&Filter, &Subscription)> {
+        let matching = self.subscriptions.iter().filter(|(filter, _)| filter.matches(topic));
+        matching.max_by_key(|(_, options)| options.qos)
+    }
+
+    /// Whether a message on this topic is queued as soon as the broker accepts it. Only the router
+    /// decides what a clean session or the member of a shared subscription gets.
+    pub(super) fn is_owed(&self, topic: &Topic) -> bool {
+        let is_own_match = |filter: &Filter| filter.group().is_none() && filter.matches(topic);
+        self.is_persistent && self.subscriptions.keys().any(is_own_match)
+    }
+
+    /// Queues a message, unless it is a bridge's own. `is_copy` says that it is a retained message
+    /// for a new subscription.
+    pub(super) fn enqueue(&mut self, accepted: &Accepted, is_copy: bool, records: &mut Records) {
+        let message = &accepted.message;
+        let Some((filter, options)) = self.subscription_for(&message.topic) else { return };
+        if options.no_local && !is_copy && accepted.publisher.as_ref() == Some(&self.client) {
+            return;
+        }
+        let delivery = Delivery {
+            accepted: accepted.clone(),
+            qos: message.qos.min(options.qos),
+            retain: is_copy || (message.retain && options.retain_as_published),
+            stage: Stage::Queued,
+            filter: Some(filter.clone()),
+            was_sent: false,
+        };
+        self.queue.push(delivery, records);
+        if self.connection.is_some() {
+            self.queue.fill_window(records);
+        }
+    }
+
+    /// Notes a PUBLISH with QoS 2, and returns whether its message is new. [MQTT-4.3.3-2]
+    ///
+    /// A client that has lost its state uses open ids again. As in Twinboard's own broker, its
+    /// message is new if it has another content, or if it lacks DUP and follows a new message.
+    pub(super) fn receive(
+        &mut self,
+        id: PacketId,
+        publish: &Publish,
+        records: &mut Records,
+    ) -> bool {
+        let Some(connection) = &mut self.connection else { return false };
+        let is_reused =
+            connection.inherited_ids.remove(&id) && !publish.dup && connection.has_sent_new_qos2;
+        let digest = Digest::of(publish);
+        if self.received.insert(id, digest) == Some(digest) && !is_reused {
+            return false;
+        }
+        connection.has_sent_new_qos2 = true;
+        self.save(records, |client| Record::Receive { client, packet_id: id, digest });
+        true
+    }
+
+    pub(super) fn release(&mut self, id: PacketId, records: &mut Records) {
+        if self.received.remove(&id).is_some() {
+            self.save(records, |client| Record::Release { client, packet_id: id });
+        }
+    }
+}
