@@ -90,7 +90,9 @@ fn retained_messages_sessions_and_queues_survive_each_kind_of_end() {
         publish_many(&mut writer, "state", 1, "", QoS::AtLeastOnce, true);
         let queued = publish_many(&mut writer, "sleeper", 250, "1", QoS::ExactlyOnce, true);
         if let Some(commands) = commands {
-            commands.into_iter().for_each(|command| world.execute_ok(command));
+            for command in commands {
+                world.execute_ok(command);
+            }
         } else {
             world.end();
             world = start_hub(data.path());

@@ -136,7 +136,7 @@ pub(super) fn run(
     // rumqttd uses this only to end a batch of packets, which the codec must decide.
     settings.connections.max_inflight_count = usize::MAX;
     let mut server = Server::new(settings, router, JournalCodec::new(Arc::clone(&journal)));
-    let served = runtime.block_on(async {
+    let outcome = runtime.block_on(async {
         tokio::select! {
             biased;
             stopped = stop_signal() => stopped,
@@ -149,7 +149,7 @@ pub(super) fn run(
     journal.store.lock().take();
     match journal.failure.get() {
         Some(reason) => Err(io::Error::other(reason.clone())),
-        None => served,
+        None => outcome,
     }
 }
 

@@ -202,6 +202,12 @@ fn log(ui: &mut Ui, cx: &ViewContext, host: &HostView) {
         _ => false,
     };
     let last: Vec<_> = cx.trace.iter().rev().filter(is_of_broker).take(MAX_LOG).collect();
+    if last.is_empty() {
+        controls::remark(
+            ui,
+            "No recent lines. The tab Packets shows what this broker sends and receives.",
+        );
+    }
     for entry in last.into_iter().rev() {
         ui.horizontal_wrapped(|ui| event_text::show(ui, cx, entry));
     }
