@@ -8,11 +8,12 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use twinboard::cable::CableCommand;
-use twinboard::mqtt::packet::Notice;
-use twinboard::mqtt::{ClientId, Message, Packet, QoS, Topic};
+use twinboard::mqtt::packet::{Notice, Publish};
+use twinboard::mqtt::{ClientId, Message, Packet, PacketId, QoS, Topic};
 use twinboard::system::{Action, CableName, Command, HostName, NodeName};
 use twinboard::trace::Event;
 use twinboard::world::snapshot::RunState;
+use twinboard_execution::verdict::account::Outcome;
 
 use crate::common::answer::{answer_in, assert_says, folder, with_script};
 use crate::common::client::{Client, ClientEvent};
@@ -466,4 +467,67 @@ fn the_verdict_does_not_excuse_a_message_that_the_journal_has_lost() {
     world.execute_ok(Command::Judge);
     assert_eq!(world.snapshot().verdict.counts.lost, 1);
     world.end();
+}
+
+/// Sends a PUBLISH with QoS 2 on `reader/PAYLOAD`, and leaves its handshake open after PUBREC.
+fn publish_unreleased(writer: &mut Client, id: u16, payload: &str, dup: bool) {
+    let topic = Topic::parse(&format!("reader/{payload}")).expect("a topic");
+    let message = Message::new(topic, payload.to_owned(), QoS::ExactlyOnce, false);
+    let publish = Publish { dup, ..Publish::of(&message, PacketId::new(id)) };
+    writer.send(&Packet::Publish(publish)).expect("sent");
+    let answer = writer.read(Duration::from_secs(30)).expect("open").expect("a packet");
+    assert_eq!(answer.name(), "PUBREC");
+}
+
+/// [MQTT-4.3.3-2] paho-mqtt can resend without DUP, and after a new message.
+#[test]
+fn a_late_resend_is_delivered_once_also_after_the_end_of_twinboard() {
+    for engine in ["native", "rumqttd"] {
+        for (dup, is_new_lab) in [(false, false), (false, true), (true, true)] {
+            let data = tempfile::tempdir().expect("a folder");
+            let system = hub(engine, "persistence true", "").expect("a system");
+            let mut world = World::of(live::start(system.clone(), data.path()));
+            let mut reader = offline_session(&world, "reader");
+            let mut writer = session(&world, "hub", "writer");
+            publish_unreleased(&mut writer, 10, "old", false);
+            if is_new_lab {
+                world.end();
+                world = World::of(live::start(system, data.path()));
+            } else {
+                kill_and_start(&mut world, "hub");
+            }
+            resume(&world, &mut writer);
+            publish_unreleased(&mut writer, 11, "new", false);
+            publish_unreleased(&mut writer, 10, "old", dup);
+            for id in [11, 10].into_iter().filter_map(PacketId::new) {
+                writer.send(&Packet::PubRel(id.into())).expect("sent");
+                writer.read(Duration::from_secs(30)).expect("open").expect("a PUBCOMP");
+            }
+            publish_many(&mut writer, "reader/end", 1, "end", QoS::ExactlyOnce, false);
+            resume(&world, &mut reader);
+            let case = format!("{engine}, DUP: {dup}, new lab: {is_new_lab}");
+            assert_eq!(topics_until_end(&mut reader), ["reader/old", "reader/new"], "{case}");
+            reader.ping().expect("the last handshake ends");
+            world.execute_ok(Command::Judge);
+            let snapshot = world.snapshot();
+            assert_eq!(snapshot.verdict.counts.lost + snapshot.verdict.counts.doubled, 0, "{case}");
+            let missed = snapshot.lab.account.exceptions(&[Outcome::Missed]);
+            assert!(missed.is_empty(), "{case}: {missed:?}");
+            world.end();
+        }
+    }
+}
+
+/// [MQTT-3.3.5-1]
+#[test]
+fn a_clean_session_with_overlapping_filters_gets_one_copy() {
+    let data = tempfile::tempdir().expect("a folder");
+    let world = start_hub(data.path());
+    let mut reader = subscriber(&world, "hub", "n/#");
+    reader.subscribe("+/0", QoS::AtMostOnce).expect("it subscribes");
+    let mut writer = subscriber(&world, "hub", "writer");
+    let sent = publish_many(&mut writer, "n", 2, "1", QoS::ExactlyOnce, false);
+    publish_many(&mut writer, "n/end", 1, "end", QoS::ExactlyOnce, false);
+    assert_eq!(topics_until_end(&mut reader), sent);
+    end_without_breach(world);
 }

@@ -14,7 +14,7 @@ use crate::common::answer::{OPEN, assert_says};
 use crate::common::client::{Client, ClientEvent};
 use crate::common::live;
 use crate::common::world::{World, broker};
-use crate::rumqttd::{act, run, run_plain, subscriber, topics_until_end, with_lines};
+use crate::rumqttd::{act, change_lines, run, run_plain, subscriber, topics_until_end, with_lines};
 
 pub fn address(world: &World, board: &str) -> SocketAddr {
     (Ipv4Addr::LOCALHOST, broker(world.snapshot(), board).port).into()
@@ -273,6 +273,23 @@ fn the_relay_brings_the_retained_messages_of_each_rule_from_a_resumed_session() 
 #[test]
 fn the_relay_brings_the_retained_messages_of_each_rule_from_a_new_session() {
     check_retained_after_restart("board1", "board2", "cleansession true\n");
+}
+
+/// With the journal, no restart loses them, so only a new rule has retained messages to bring.
+#[test]
+fn a_new_rule_of_the_relay_brings_200_retained_messages_and_says_if_more_may_be_missing() {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::start(with_lines(&["rumqttd"], "").expect("a system"), data.path());
+    let mut writer = subscriber(&world, "board1", "writer");
+    publish_many(&mut writer, "a", 199, "1", QoS::AtLeastOnce, true);
+    publish_many(&mut writer, "c", 201, "1", QoS::AtLeastOnce, true);
+    change_lines(&mut world, &["rumqttd"], "topic a/# in 1\ntopic c/# in 1\n");
+    wait_for_cause(&mut world, &["c/#", "may be missing", "200"]);
+    world.wait_until("they have crossed, beside the sensors' two", |snapshot| {
+        broker(snapshot, "board2").counts.retained >= 199 + 200 + 2
+    });
+    assert!(!has_note(world.snapshot(), &["a/#", "may be missing"]));
+    world.end();
 }
 
 #[test]

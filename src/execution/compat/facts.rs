@@ -3,6 +3,8 @@
 //! The fact is written as a note that begins with `$fact `, and goes on in JSON. So the format of traces stays the same, and
 //! older versions still read them.
 
+use twinboard_configuration::system::HostName;
+
 use crate::trace::fact::Fact;
 use crate::trace::{Entry, Event};
 
@@ -20,6 +22,17 @@ impl Event {
     #[doc(hidden)]
     pub fn is_fact(&self) -> bool {
         matches!(self, Self::Note(text) if text.starts_with(PREFIX))
+    }
+
+    /// The board and the reason, if a broker has ended by itself or could not be started.
+    #[doc(hidden)]
+    pub fn broker_failure(&self) -> Option<(HostName, String)> {
+        match self.fact()? {
+            Fact::BrokerCrashed { board, why } | Fact::BrokerNotStarted { board, why } => {
+                Some((board, why))
+            }
+            _ => None,
+        }
     }
 
     /// None for any other event, and for a fact that only a later version knows.

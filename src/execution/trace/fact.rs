@@ -36,6 +36,11 @@ pub enum Fact {
         board: HostName,
         why: String,
     },
+    /// A broker could not be started.
+    BrokerNotStarted {
+        board: HostName,
+        why: String,
+    },
     DiskErased {
         board: HostName,
     },

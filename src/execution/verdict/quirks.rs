@@ -36,13 +36,13 @@ const OF_RUMQTTD: [Quirk; 7] = [
     Quirk::RaisesQos,
 ];
 
-const WITH_JOURNAL: [Quirk; 4] =
+const QUIRKS_WITH_JOURNAL: [Quirk; 4] =
     [Quirk::RetainedOnlyOnce, Quirk::LimitsRetained, Quirk::QueuesQos0, Quirk::SavesWithoutEvents];
 
 impl SystemFacts {
     pub(super) fn has_quirk(&self, broker: &Endpoint, quirk: Quirk) -> bool {
         if self.has_journal(broker) {
-            return WITH_JOURNAL.contains(&quirk);
+            return QUIRKS_WITH_JOURNAL.contains(&quirk);
         }
         self.is_rumqttd(broker) && OF_RUMQTTD.contains(&quirk)
     }

@@ -12,6 +12,8 @@ pub mod message;
 pub mod packet;
 pub mod properties;
 pub mod reason;
+#[doc(hidden)]
+pub mod reused_id;
 pub mod rule;
 mod serde_text;
 pub mod topic;

@@ -14,6 +14,8 @@
 //! repeated PUBREL [`router/routing.rs`]. A persistent client would never get in again. So such a
 //! PUBREL becomes a PINGREQ, whose answer becomes the PUBCOMP. Its message stays lost.
 //!
+//! rumqttd checks no login here, but logs a second CONNECT whole. So it is given no password.
+//!
 //! [`Guarded`] does all this by wrapping rumqttd's codec, through which each packet passes.
 
 use std::cell::{Cell, RefCell};
@@ -113,7 +115,8 @@ impl<P: Protocol> Protocol for Guarded<P> {
                 tracing::warn!("rumqttd cannot read a packet, and closes its connection: {error}");
             }
         })?;
-        if let Packet::Connect(connect, ..) = &packet {
+        if let Packet::Connect(connect, .., login) = &mut packet {
+            *login = None;
             if self.client.is_some() {
                 tracing::warn!("rumqttd ignores a second CONNECT, as `{}`", connect.client_id);
             }

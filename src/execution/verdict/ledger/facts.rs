@@ -127,6 +127,7 @@ impl Ledger {
             | Fact::ClosedByClient { .. }
             | Fact::ProgramStarted { .. }
             | Fact::ProgramEnded { .. }
+            | Fact::BrokerNotStarted { .. }
             | Fact::Click { .. } => {}
         }
     }

@@ -76,6 +76,7 @@ impl Ledger {
                 // PUBREL frees the packet id: the next PUBLISH with it is a new message.
                 if let Some(end) = receiver {
                     let session = self.session(&end.session);
+                    session.inherited_ids.remove(&ack.id);
                     if let Some(incoming) = session.incoming.remove(&ack.id) {
                         session.released.insert(ack.id, incoming.message);
                         self.add_packet(incoming.message, entry);

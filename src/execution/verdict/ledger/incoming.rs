@@ -50,13 +50,13 @@ impl Ledger {
             return;
         }
         let has_no_events = self.has_quirk(&end.session.broker, Quirk::SavesWithoutEvents);
-        // Only a resend can repeat a message from before the trace, whose content is not known.
-        if let Some(id) = publish.packet_id
-            && has_no_events
+        // The id may be open since before the trace. Without DUP, only the broker knows whether this
+        // is the same message.
+        let may_be_resend = has_no_events
             && !publish.dup
-        {
-            self.brokers.take_used_id((*end.session).clone(), id);
-        }
+            && publish
+                .packet_id
+                .is_some_and(|id| self.brokers.take_used_id((*end.session).clone(), id));
         if let Some((parent, _)) = delivery {
             self.note_reused_id(&end.session, packet, parent);
         }
@@ -97,11 +97,17 @@ impl Ledger {
         };
         let publisher = Publisher { client: end.session.client.clone(), rule };
         let key = self.add_message(&end.session, publish, &topic, publisher, entry, delivery);
+        if may_be_resend
+            && let Some(message) = self.messages.get_mut(key)
+            && message.has_inherited_id
+        {
+            message.deliveries.iter_mut().for_each(|delivery| delivery.owed = false);
+        }
         Recorder::of(self).follow_arrival(&end.session, packet, key);
         self.account_for_message(key, entry);
         let session = self.session(&end.session);
         if publish.qos == QoS::ExactlyOnce {
-            session.new_qos2_connection = Some(connection);
+            session.last_new_qos2 = publish.packet_id.map(|id| (connection, id));
         }
         match publish.packet_id {
             Some(id) => {
@@ -188,6 +194,8 @@ impl Ledger {
         } else {
             self.counts.published += 1;
         }
+        let has_inherited_id = publish.qos == QoS::ExactlyOnce
+            && publish.packet_id.is_some_and(|id| self.session(from).inherited_ids.remove(&id));
         let key = self.messages.add(Message {
             // `add` assigns the real key.
             key: MessageKey(0),
@@ -202,6 +210,7 @@ impl Ledger {
                 .map(|seconds| entry.at + Duration::from_secs(seconds.into())),
             publisher,
             packet_id: publish.packet_id,
+            has_inherited_id,
             incoming_packets: vec![Arc::clone(entry)],
             promised: false,
             passed_on: 0,

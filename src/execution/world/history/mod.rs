@@ -224,6 +224,12 @@ impl History {
                     ChangeKind::Problem(Problem::Reported(Arc::clone(entry))),
                 );
             }
+            Event::Note(_) => {
+                if let Some((board, _)) = entry.event.broker_failure() {
+                    let problem = Problem::Reported(Arc::clone(entry));
+                    self.add(board.as_str(), entry, ChangeKind::Problem(problem));
+                }
+            }
             Event::Broker { event, .. } if !is_problem(event) => {}
             Event::Broker { board, .. } | Event::EngineDrops { board, .. } => {
                 self.add_problem(board.as_str(), entry, Problem::Reported(Arc::clone(entry)));

@@ -128,6 +128,10 @@ impl WorldBackend for World {
         match (&mut nodes[index.node], &node.role) {
             (LiveNode::Broker(broker), system::Role::Broker(settings)) => {
                 broker.start(settings, disk, &context).await;
+                if let RunState::Failed(why) = broker.run.clone() {
+                    let board = system.hosts[index.host].name.clone();
+                    self.record_now(Fact::BrokerNotStarted { board, why }.into());
+                }
             }
             (LiveNode::Balancer(balancer), system::Role::Balancer(_)) => balancer.start(),
             (LiveNode::Program(program), system::Role::Program(settings)) => {

@@ -8,8 +8,8 @@ use crate::broker::storage::durable::{Digest, Record};
 use crate::broker::storage::journal::Journal;
 use crate::defect;
 use crate::defect::Defect;
-use crate::mqtt::PacketId;
 use crate::mqtt::packet::Publish;
+use crate::mqtt::{PacketId, reused_id};
 
 impl Session {
     /// Whether this PUBLISH repeats one that was received and is not released yet.
@@ -25,9 +25,8 @@ impl Session {
     fn is_repeat(&self, id: PacketId, publish: &Publish, digest: Digest) -> bool {
         self.received.get(&id).is_some_and(|received| {
             received.digest == digest
-                && (publish.dup
-                    || received.connection_number == self.connection_number
-                    || !self.received_new)
+                && (received.connection_number == self.connection_number
+                    || !reused_id::is_new_message(publish, self.last_new_id))
         })
     }
 
@@ -35,9 +34,7 @@ impl Session {
     /// with the same packet id and content is not released yet. Other content with the same id
     /// comes from a client that lost its state and counts from 1 again.
     ///
-    /// Such a client may also reuse an id with the same content. Repeats come first on a new
-    /// connection, and with the DUP flag [MQTT-4.4.0-1, MQTT-3.3.1-1]. So after a new message, a
-    /// PUBLISH without DUP is new too, even if an earlier connection had the same.
+    /// Such a client may also reuse an id with the same content: see [`reused_id`].
     pub(crate) fn receive(
         &mut self,
         id: PacketId,
@@ -51,7 +48,7 @@ impl Session {
         if is_repeat {
             return false;
         }
-        self.received_new = true;
+        self.last_new_id = Some(id);
         if !defect::is_planted(Defect::SkipsStoringInbound) {
             self.journal(journal).record(|client| Record::Receive {
                 client,

@@ -86,8 +86,8 @@ pub struct Session {
     pub held: BTreeMap<PacketId, NumberedMessage>,
     /// Number of the current or last connection.
     pub(super) connection_number: u32,
-    /// Whether a new QoS 2 message came on this connection.
-    pub(super) received_new: bool,
+    /// The packet id of the last new QoS 2 message on this connection.
+    pub(super) last_new_id: Option<PacketId>,
     /// For a bridge's session: the hash of the rules by which it last sent the retained messages.
     /// `None` if it must send them at its next connection.
     pub retained_sent_for: Option<Digest>,
@@ -147,7 +147,7 @@ impl Session {
     pub(crate) fn begin_connection(&mut self, conn: ConnId) {
         self.conn = Some(conn);
         self.connection_number += 1;
-        self.received_new = false;
+        self.last_new_id = None;
         self.will_awaits_client = false;
         if defect::is_planted(Defect::ForgetsInbound) {
             self.received.clear();

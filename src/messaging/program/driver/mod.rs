@@ -71,6 +71,8 @@ pub enum ClientKind {
     Rumqttc,
     /// For a program that must restore its state from rumqttd: see [`RetainedQuery::on_behalf_of`].
     RumqttcAtRumqttd {
+        /// Without its journal, rumqttd keeps no open handshake, and closes the connection at a
+        /// PUBREL without one.
         keeps_handshakes: bool,
     },
     /// See `session_client`.

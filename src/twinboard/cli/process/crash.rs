@@ -1,6 +1,6 @@
-//! Ends the child process that runs rumqttd at a panic in any of its threads. Otherwise only that
-//! thread would end: the port would stay open, and nobody would be served. The parent process
-//! recognizes the exit status, and shows the last line of the log as the cause.
+//! Ends the child process that runs rumqttd when its journal fails, or at a panic in any of its
+//! threads. Otherwise only that thread would end: the port would stay open, and nobody would be
+//! served. The parent recognizes the exit status, and shows the last line of the log as the cause.
 
 use std::io::Write;
 use std::panic::PanicHookInfo;

@@ -15,7 +15,7 @@ mod layout_faults;
 mod map;
 mod notices;
 mod opening;
-mod own_clients;
+pub(super) mod own_clients;
 mod programs;
 mod remote;
 mod slow_motion;

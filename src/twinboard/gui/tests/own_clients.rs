@@ -21,7 +21,7 @@ use super::*;
 const NETWORK: [u8; 4] = [127, 0, 0, 2];
 
 /// The window, joined to a live world that has its data in a temporary folder.
-pub(super) struct LiveLab {
+pub(crate) struct LiveLab {
     pub app: TestApp,
     world: Option<RunningWorld>,
     pub snapshot: Arc<Snapshot>,
@@ -29,7 +29,7 @@ pub(super) struct LiveLab {
 }
 
 impl LiveLab {
-    pub(super) fn start(files: &Folder) -> Self {
+    pub(crate) fn start(files: &Folder) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         // The test program cannot supervise a command. This takes its place, and executes the words after `supervise`.
         let supervisor = folder.path().join("supervise");
@@ -100,7 +100,7 @@ fn system(files: &Folder) -> System {
     System::build("lab", files.open("host").expect("a scenario")).expect("a system")
 }
 
-pub(super) fn dual_board() -> Folder {
+pub(crate) fn dual_board() -> Folder {
     Folder::builtin("dual-board").expect("a built-in scenario")
 }
 

@@ -368,3 +368,12 @@ fn the_inspector_has_the_title_and_restart_once() {
     assert!(app.find("Restart the program*").is_none());
     assert!(app.find("Publish the states of Card 1 monitor").is_some());
 }
+
+#[test]
+fn an_empty_log_says_where_the_packets_are() {
+    let mut snapshot = SimLab::builtin("dual-board").snapshot();
+    snapshot.trace.clear();
+    let mut app = TestApp::new(&snapshot);
+    app.click_all(&["Select Board 1's broker*", "Log"]);
+    assert!(app.shows_part("No recent lines. The tab Packets shows"));
+}

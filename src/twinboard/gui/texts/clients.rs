@@ -146,7 +146,11 @@ impl<'a> OutsideClient<'a> {
 
     /// See [`session_texts`].
     pub(crate) fn session_texts(&self) -> Vec<String> {
-        if let Some(client) = self.seen {
+        // The subscriptions of a resumed session may be older than the trace.
+        let is_known = self.at_broker.is_some_and(|session| !session.subscriptions.is_empty());
+        if let Some(client) = self.seen
+            && !(is_known && client.subscriptions.is_empty() && client.connect.keeps_session())
+        {
             return texts_of(client);
         }
         let subscriptions = self.at_broker.iter().flat_map(|session| &session.subscriptions);

@@ -35,8 +35,8 @@ pub(super) enum Report {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct StatusUpdate {
     pub sessions: Vec<SessionReport>,
-    /// See [`State::take_news`](super::state::State::take_news).
-    pub news: Vec<MessageReport>,
+    /// See [`State::take_last_messages`](super::state::State::take_last_messages).
+    pub last_messages: Vec<MessageReport>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -163,8 +163,11 @@ fn answer_requests(journal: &Arc<Journal>, connections: &Handle) -> io::Result<(
 
 fn status(journal: &Journal) -> Option<StatusUpdate> {
     let mut state = journal.state.lock();
-    let news = state.take_news()?;
+    let last_messages = state.take_last_messages()?;
     let sessions = state.sessions().map(SessionReport::of).collect();
     drop(state);
-    Some(StatusUpdate { sessions, news: news.into_iter().map(MessageReport::of).collect() })
+    Some(StatusUpdate {
+        sessions,
+        last_messages: last_messages.into_iter().map(MessageReport::of).collect(),
+    })
 }

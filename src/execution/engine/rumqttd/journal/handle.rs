@@ -67,7 +67,7 @@ impl Mirror {
     fn update(&mut self, update: StatusUpdate, now: Duration) -> io::Result<()> {
         let status = &mut self.status;
         status.sessions = update.sessions.into_iter().map(SessionReport::into_status).collect();
-        for report in update.news {
+        for report in update.last_messages {
             let message = report.message()?;
             let topic = message.topic.clone();
             status.topics.publish(&topic, TopicMessage::new(&message, Some(now), report.publisher));
@@ -111,7 +111,10 @@ impl JournalHandle {
         let handle = Self { requests, mirror: mirror.clone() };
         std::thread::Builder::new().name("rumqttd status".to_owned()).spawn(move || {
             if let Err(error) = read_reports(reports, &mirror, clock, on_event) {
-                tracing::debug!(%error, "rumqttd has ended in the middle of a report");
+                // A killed rumqttd may leave half a line.
+                if error.kind() != io::ErrorKind::UnexpectedEof {
+                    tracing::error!(%error, "the status of rumqttd cannot be read");
+                }
             }
             mirror.send_modify(|mirror| mirror.answer = Answer::Late);
         })?;

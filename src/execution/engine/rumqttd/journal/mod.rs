@@ -71,12 +71,14 @@ impl Journal {
             && let Err(error) = commit(store, &changes.records)
         {
             let file = store.path().display();
-            return self.fail(format!("its journal {file} cannot be written: {error}"));
+            return self.fail(format!(
+                "its journal {file} cannot be written: {error}; check that its disk has free space"
+            ));
         }
         if let Err(error) = self.link.lock().publish(&changes.messages) {
             self.fail(format!("its router takes no messages: {error}"));
         }
-        if changes.outdate_status {
+        if changes.is_status_outdated {
             control::report_change();
         }
     }

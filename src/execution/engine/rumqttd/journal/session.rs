@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use twinboard_messaging::broker::durable::{Digest, SessionKind, Stage, Subscription};
 use twinboard_messaging::broker::{Record, StoredState};
 use twinboard_messaging::mqtt::packet::{Connect, Publish};
-use twinboard_messaging::mqtt::{ClientId, Filter, Message, PacketId, QoS, Topic};
+use twinboard_messaging::mqtt::{ClientId, Filter, Message, PacketId, QoS, Topic, reused_id};
 
 use super::queue::{Delivery, Queue};
 use super::records::{Accepted, Records};
@@ -30,7 +30,8 @@ pub(super) struct Connection {
     requested: BTreeSet<Filter>,
     /// The received packet ids of earlier connections that this one has not used.
     inherited_ids: BTreeSet<PacketId>,
-    has_sent_new_qos2: bool,
+    /// The packet id of its last new QoS 2 message.
+    last_new_id: Option<PacketId>,
 }
 
 impl Session {
@@ -90,7 +91,7 @@ impl Session {
             has_bridge_flag: connect.bridge,
             requested: BTreeSet::new(),
             inherited_ids: self.received.keys().copied().collect(),
-            has_sent_new_qos2: false,
+            last_new_id: None,
         });
         self.queue.resume();
         self.queue.fill_window(records);
@@ -125,10 +126,10 @@ impl Session {
     }
 
     /// Whether a message on this topic is queued as soon as the broker accepts it. Only the router
-    /// decides what a clean session or the member of a shared subscription gets.
+    /// decides what the member of a shared subscription gets.
     pub(super) fn is_owed(&self, topic: &Topic) -> bool {
         let is_own_match = |filter: &Filter| filter.group().is_none() && filter.matches(topic);
-        self.is_persistent && self.subscriptions.keys().any(is_own_match)
+        self.subscriptions.keys().any(is_own_match)
     }
 
     /// Queues a message, unless it is a bridge's own. `is_copy` says that it is a retained message
@@ -155,8 +156,8 @@ impl Session {
 
     /// Notes a PUBLISH with QoS 2, and returns whether its message is new. [MQTT-4.3.3-2]
     ///
-    /// A client that has lost its state uses open ids again. As in Twinboard's own broker, its
-    /// message is new if it has another content, or if it lacks DUP and follows a new message.
+    /// A client that has lost its state uses open ids again. Its message is new if it has another
+    /// content, or by the rule of [`reused_id`].
     pub(super) fn receive(
         &mut self,
         id: PacketId,
@@ -164,13 +165,13 @@ impl Session {
         records: &mut Records,
     ) -> bool {
         let Some(connection) = &mut self.connection else { return false };
-        let is_reused =
-            connection.inherited_ids.remove(&id) && !publish.dup && connection.has_sent_new_qos2;
+        let is_reused = connection.inherited_ids.remove(&id)
+            && reused_id::is_new_message(publish, connection.last_new_id);
         let digest = Digest::of(publish);
         if self.received.insert(id, digest) == Some(digest) && !is_reused {
             return false;
         }
-        connection.has_sent_new_qos2 = true;
+        connection.last_new_id = Some(id);
         self.save(records, |client| Record::Receive { client, packet_id: id, digest });
         true
     }

@@ -22,8 +22,8 @@ pub(super) struct Changes {
     pub records: Vec<Record>,
     /// The new messages for the router.
     pub messages: Vec<Accepted>,
-    /// Whether these are the first changes since [`State::take_news`].
-    pub outdate_status: bool,
+    /// Whether these are the first changes since [`State::take_last_messages`].
+    pub is_status_outdated: bool,
 }
 
 #[derive(Debug)]
@@ -38,7 +38,7 @@ pub(super) struct State {
     last_connection: u64,
     /// For each topic, the last message that has changed its retained one (`true`), and the last
     /// other one, until the lab has them.
-    news: BTreeMap<(Topic, bool), Accepted>,
+    last_messages: BTreeMap<(Topic, bool), Accepted>,
     has_changed: bool,
     is_change_reported: bool,
 }
@@ -73,7 +73,7 @@ impl State {
             last_restored,
             last_message: last_restored,
             last_connection: 0,
-            news: BTreeMap::new(),
+            last_messages: BTreeMap::new(),
             has_changed: true,
             is_change_reported: false,
         }
@@ -204,7 +204,7 @@ impl State {
         for session in self.sessions.values_mut().filter(|session| session.is_owed(&topic)) {
             session.enqueue(&accepted, false, &mut self.records);
         }
-        self.news.insert((topic, changes_retained), accepted.clone());
+        self.last_messages.insert((topic, changes_retained), accepted.clone());
         self.unrouted.push(accepted);
     }
 
@@ -257,22 +257,23 @@ impl State {
     }
 
     pub(super) fn take_changes(&mut self) -> Changes {
-        let outdate_status = self.has_changed && !self.is_change_reported;
+        let is_status_outdated = self.has_changed && !self.is_change_reported;
         self.is_change_reported = self.has_changed;
         let messages = std::mem::take(&mut self.unrouted);
-        Changes { records: self.records.take(), messages, outdate_status }
+        Changes { records: self.records.take(), messages, is_status_outdated }
     }
 
     /// The last messages on the topics that have had one since the last call, oldest first. `None`
     /// if nothing at all has changed.
-    pub(super) fn take_news(&mut self) -> Option<Vec<Accepted>> {
+    pub(super) fn take_last_messages(&mut self) -> Option<Vec<Accepted>> {
         if !std::mem::take(&mut self.has_changed) {
             return None;
         }
         self.is_change_reported = false;
-        let mut news: Vec<_> = std::mem::take(&mut self.news).into_values().collect();
-        news.sort_by_key(|accepted| accepted.id);
-        Some(news)
+        let mut last_messages: Vec<_> =
+            std::mem::take(&mut self.last_messages).into_values().collect();
+        last_messages.sort_by_key(|accepted| accepted.id);
+        Some(last_messages)
     }
 
     pub(super) fn sessions(&self) -> impl Iterator<Item = &Session> {

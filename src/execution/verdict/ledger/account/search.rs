@@ -219,6 +219,10 @@ impl Walk<'_> {
         let ledger = self.search.ledger;
         let hop = Hop::new(self.search, self.record, message, to);
         if !hop.was_sent() {
+            // The broker has passed on its first PUBLISH, before the trace. [MQTT-4.3.3-2]
+            if message.has_inherited_id && message.promised && message.number.is_none() {
+                return Some(Finding::NotCounted);
+            }
             let by_closing = ledger
                 .book
                 .refused

@@ -32,7 +32,7 @@ pub(super) struct End {
     /// The direction of this broker's messages: `Out` for the local one.
     pub way: Direction,
     pub address: SocketAddr,
-    pub engine: BrokerKind,
+    pub kind: BrokerKind,
     /// Its `max_inflight_messages`.
     pub max_inflight: u16,
     /// Whether the other broker has begun a new session, and has not got this one's retained
@@ -54,7 +54,7 @@ impl End {
         Self {
             way,
             address,
-            engine: match broker {
+            kind: match broker {
                 Some(broker) if broker.has_journal() => BrokerKind::RumqttdWithJournal,
                 Some(broker) if broker.is_plain_rumqttd() => BrokerKind::PlainRumqttd,
                 _ => BrokerKind::Other,

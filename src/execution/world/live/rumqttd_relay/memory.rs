@@ -27,7 +27,7 @@ impl RelayMemory {
     pub(super) fn recall(&self, bridge: &BridgeSettings, ends: &mut [End; 2]) {
         let Some(last) = self.0.lock().remove(&bridge.name) else { return };
         for (end, old) in ends.iter_mut().zip(last.ends) {
-            let is_same = last.bridge == *bridge && old.engine == end.engine;
+            let is_same = last.bridge == *bridge && old.kind == end.kind;
             end.is_subscribed = is_same && old.is_subscribed && !old.has_refused();
             // The session may still have such a filter from an even older rule. Then rumqttd sends
             // no retained messages for it.

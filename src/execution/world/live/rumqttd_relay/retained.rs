@@ -20,10 +20,13 @@ pub(super) enum RetainedSync {
     AwaitsSubAck,
     /// So many messages have come since SUBACK.
     Counting(usize),
-    /// The subscription has brought all retained messages.
+    /// The subscription and the query have brought all retained messages.
     Complete,
     /// Some retained messages may be missing, so all must be read on a second connection.
     NeedsQuery,
+    /// The query is answered, and a PINGREQ is sent. A message that was published during the query
+    /// comes before PINGRESP, and then its retained copy need not cross.
+    Queried,
 }
 
 impl RetainedSync {
@@ -35,10 +38,26 @@ impl RetainedSync {
                 return Some(Packet::PingReq);
             }
             (Self::Counting(count), Packet::Publish(_)) => *self = Self::Counting(count + 1),
-            (Self::Counting(..MAX_INFLIGHT), Packet::PingResp) => *self = Self::Complete,
+            (Self::Counting(..MAX_INFLIGHT) | Self::Queried, Packet::PingResp) => {
+                *self = Self::Complete
+            }
             (Self::Counting(_), Packet::PingResp) => *self = Self::NeedsQuery,
             _ => {}
         }
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_messages_of_a_query_wait_for_the_answer_to_a_ping() {
+        let mut sync = RetainedSync::Queried;
+        sync.follow(&Packet::PubComp(std::num::NonZero::<u16>::MIN.into()));
+        assert_eq!(sync, RetainedSync::Queried);
+        sync.follow(&Packet::PingResp);
+        assert_eq!(sync, RetainedSync::Complete);
     }
 }

@@ -153,7 +153,7 @@ impl Task {
         let Self { bridge, ends, status, log, report_gap, .. } = self;
         let mut splice = Splice::new(
             bridge,
-            ends.each_ref().map(|end| end.engine),
+            ends.each_ref().map(|end| end.kind),
             ends.each_ref().map(|end| end.max_inflight),
         );
         let mut syncs = [LOCAL, REMOTE]
@@ -161,6 +161,7 @@ impl Task {
         for end in ends.iter().filter(|end| syncs[end.way as usize] != RetainedSync::Idle) {
             splice.await_retained(end.way);
         }
+        let mut queried = [Vec::new(), Vec::new()];
         let mut pings = ticks(bridge.keepalive_interval);
         let mut retries = ticks(SUBSCRIBE_AGAIN_EVERY);
         // For each broker: whether it has sent nothing since the last PINGREQ.
@@ -211,18 +212,21 @@ impl Task {
                 if !end.is_subscribed || !splice.is_idle(end.way) {
                     continue;
                 }
-                let sync = &mut syncs[end.way as usize];
-                let (retained, incomplete) = match sync {
-                    RetainedSync::NeedsQuery => end.retained(bridge).await?,
-                    RetainedSync::Complete => (Vec::new(), Vec::new()),
-                    _ => continue,
-                };
-                for publish in splice.pass_retained(end.way, &retained) {
-                    send_on(sockets, end.way, &Packet::Publish(publish), status);
+                let side = end.way as usize;
+                if syncs[side] == RetainedSync::NeedsQuery {
+                    let (retained, incomplete) = end.retained(bridge).await?;
+                    incomplete.into_iter().map(RelayGap::Retained).for_each(&*report_gap);
+                    queried[side] = retained;
+                    sockets[side].queue(&Packet::PingReq);
+                    syncs[side] = RetainedSync::Queried;
+                } else if syncs[side] == RetainedSync::Complete {
+                    let retained = std::mem::take(&mut queried[side]);
+                    for publish in splice.pass_retained(end.way, &retained) {
+                        send_on(sockets, end.way, &Packet::Publish(publish), status);
+                    }
+                    syncs[side] = RetainedSync::Idle;
+                    end.owes_retained = false;
                 }
-                incomplete.into_iter().map(RelayGap::Retained).for_each(&*report_gap);
-                *sync = RetainedSync::Idle;
-                end.owes_retained = false;
             }
             splice.take_refusals().into_iter().map(RelayGap::Message).for_each(&*report_gap);
         }
@@ -255,7 +259,7 @@ fn begin(
     let Some(subscription) = end.subscribe(bridge) else { return RetainedSync::Idle };
     socket.queue(&subscription);
     end.is_subscribed = false;
-    let sync = match (end.engine.is_rumqttd(), end.owes_retained && !is_new_session) {
+    let sync = match (end.kind.is_rumqttd(), end.owes_retained && !is_new_session) {
         // Any other broker answers with all its retained messages.
         (false, _) => RetainedSync::Idle,
         // rumqttd sends no retained messages for a subscription that the session has already.

@@ -35,6 +35,9 @@ use crate::gui::style::text;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 
+/// Ends a verdict whose cause is a rumqttd without its journal.
+const WITHOUT_PERSISTENCE: &str = ": rumqttd runs without persistence";
+
 /// The most characters of a client id.
 const MAX_NAME: usize = 30;
 
@@ -174,7 +177,7 @@ impl Verdict {
                 && snapshot.lab.totals.crashes.contains_key(&host.name)
         })?;
         let name = names::part(&snapshot.system, broker.name.as_str());
-        let verdict = Self::new(Level::Bad, format!("{name} has crashed"), "Broker crashed");
+        let verdict = Self::new(Level::Bad, format!("{name} has failed"), "Broker failed");
         Some(verdict.leading_to(Evidence::Node(broker.name.clone())))
     }
 
@@ -315,7 +318,7 @@ impl Verdict {
         let is_complete =
             snapshot.lab.account.exceptions(&[Outcome::Missed, Outcome::Unknown]).is_empty();
         let rest = if has_no_disk {
-            ": rumqttd runs without persistence"
+            WITHOUT_PERSISTENCE
         } else if is_complete {
             "; nothing is lost so far"
         } else {
@@ -399,10 +402,8 @@ impl Verdict {
         );
         let is_loss = matches!(breach.kind, BreachKind::Lost | BreachKind::Forgot);
         let why = match causes().map(|diagnosis| diagnosis.cause).collect::<Vec<_>>()[..] {
-            [Cause::NoDisk] if is_loss => ": rumqttd runs without persistence",
-            [Cause::NoDisk, ..] if breach.kind == BreachKind::Forgot => {
-                ": rumqttd runs without persistence"
-            }
+            [Cause::NoDisk] if is_loss => WITHOUT_PERSISTENCE,
+            [Cause::NoDisk, ..] if breach.kind == BreachKind::Forgot => WITHOUT_PERSISTENCE,
             [Cause::CutHandshake] => ": a handshake of rumqttd was cut",
             _ => "",
         };
@@ -535,7 +536,7 @@ mod tests {
                 broker.run = RunState::Failed("a panic".to_owned());
             }
         }
-        assert_eq!(text(&snapshot), "Board 1's broker has crashed");
+        assert_eq!(text(&snapshot), "Board 1's broker has failed");
     }
 
     #[test]

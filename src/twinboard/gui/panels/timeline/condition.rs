@@ -83,6 +83,11 @@ impl Condition {
         match (&change.what, change.command()) {
             (ChangeKind::Connected(_), _) => self.is_connected = Some(true),
             (ChangeKind::Disconnected, _) => self.is_connected = Some(false),
+            (ChangeKind::Problem(Problem::Reported(entry)), _)
+                if entry.event.broker_failure().is_some() =>
+            {
+                self.down = Some((SpanKind::Down, "failed"));
+            }
             (_, Some(Event::Power { on, .. })) => {
                 let kind = if self.is_spare { SpanKind::Spare } else { SpanKind::Down };
                 self.down = if *on { None } else { Some((kind, "no power")) };
@@ -188,6 +193,20 @@ mod tests {
     use twinboard_messaging::cable::CableCommand;
 
     use super::*;
+
+    /// This lab starts a shell in place of rumqttd's process.
+    #[test]
+    #[cfg(all(unix, feature = "live"))]
+    fn a_broker_that_cannot_start_has_failed() {
+        use crate::gui::tests::own_clients::{LiveLab, dual_board};
+
+        let mut files = dual_board();
+        let scenario = files.scenario().replacen("conf =", "engine = 'rumqttd'\nconf =", 1);
+        files.files.insert("scenario.toml".to_owned(), scenario);
+        let snapshot = &LiveLab::start(&files).snapshot;
+        let spans = conditions(snapshot, "board1", Some(&snapshot.hosts[0].name), snapshot.now);
+        assert_eq!(spans.last().expect("a span").text, "failed");
+    }
 
     #[test]
     fn a_cut_lasts_while_another_fault_comes_and_goes() {

@@ -167,7 +167,10 @@ pub(super) fn title(snapshot: &Snapshot, lane: &str, change: &Change) -> String 
 pub(super) fn problem_text(snapshot: &Snapshot, problem: &Problem) -> String {
     match problem {
         Problem::LostPacket(name) => format!("dropped a {name}"),
-        Problem::Reported(entry) => brief(EventText::of(snapshot, &entry.event).text),
+        Problem::Reported(entry) => match entry.event.broker_failure() {
+            Some((_, why)) => brief(why),
+            None => brief(EventText::of(snapshot, &entry.event).text),
+        },
     }
 }
 
