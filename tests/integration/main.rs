@@ -67,6 +67,7 @@ mod secrets;
 mod sim;
 mod standby;
 mod store_trouble;
+mod switches;
 mod text_protocol;
 mod tidy;
 mod trials;

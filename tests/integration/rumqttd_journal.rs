@@ -436,13 +436,16 @@ fn a_damaged_journal_is_named_and_left_as_it_is() {
     let file = journal_file(data.path());
     let mut half = std::fs::read(&file).expect("a journal");
     half.truncate(half.len() / 2);
-    for content in [half, b"some notes".to_vec()] {
-        std::fs::write(&file, &content).expect("written");
+    let wal = file.with_extension("db-wal");
+    let notes = b"some notes".to_vec();
+    for (file, content) in [(&wal, notes.clone()), (&file, half), (&file, notes)] {
+        std::fs::write(&wal, "").expect("written");
+        std::fs::write(file, &content).expect("written");
         let world = start_hub(data.path());
         let state = format!("{:?}", broker(world.snapshot(), "hub").run);
         assert_says(&state, &["journal.db", "it was not changed"], &[]);
         world.end();
-        assert!(std::fs::read(&file).expect("it is there") == content);
+        assert!(std::fs::read(file).expect("it is there") == content);
     }
 }
 
@@ -530,4 +533,77 @@ fn a_clean_session_with_overlapping_filters_gets_one_copy() {
     publish_many(&mut writer, "n/end", 1, "end", QoS::ExactlyOnce, false);
     assert_eq!(topics_until_end(&mut reader), sent);
     end_without_breach(world);
+}
+
+/// The causes of all misses, at the end of a run that has lost nothing that it owed.
+fn causes_of_misses(mut world: World) -> Vec<String> {
+    world.execute_ok(Command::Judge);
+    let snapshot = world.snapshot();
+    assert_eq!(snapshot.verdict.counts.lost, 0, "{:#?}", snapshot.verdict);
+    let missed = snapshot.lab.account.exceptions(&[Outcome::Missed]);
+    let causes = missed.iter().map(|(_, miss)| miss.why()).collect();
+    world.end();
+    causes
+}
+
+/// Kills the broker when a packet has passed its cable, but before it can read that.
+fn kill_before_reading(world: &mut World, client: &mut Client, packet: &Packet) {
+    world.execute_ok(on_node("hub", Action::Freeze));
+    client.send(packet).expect("sent");
+    world.wait_until("the packet is in the trace", |snapshot| {
+        snapshot
+            .entries
+            .iter()
+            .any(|entry| matches!(&entry.event, Event::Packet(it) if it.packet() == Some(packet)))
+    });
+    kill_and_start(world, "hub");
+    resume(world, client);
+}
+
+#[test]
+fn the_verdict_knows_which_packets_a_killed_broker_has_not_read() {
+    for is_pubrel in [true, false] {
+        let data = tempfile::tempdir().expect("a folder");
+        let mut world = start_hub(data.path());
+        let mut reader = offline_session(&world, "reader");
+        let mut writer = session(&world, "hub", "writer");
+        let pubrel = Packet::PubRel(PacketId::MAX.into());
+        if is_pubrel {
+            // As paho-mqtt can, it repeats the PUBLISH in place of the PUBREL.
+            publish_unreleased(&mut writer, u16::MAX, "one", false);
+            kill_before_reading(&mut world, &mut writer, &pubrel);
+            publish_unreleased(&mut writer, u16::MAX, "one", false);
+        } else {
+            // As a new process of a built-in program does, it releases an id that may be open.
+            let topic = Topic::parse("reader/one").expect("a topic");
+            let message = Message::new(topic, "one", QoS::ExactlyOnce, false);
+            kill_before_reading(
+                &mut world,
+                &mut writer,
+                &Packet::Publish(Publish::of(&message, Some(PacketId::MAX))),
+            );
+        }
+        writer.send(&pubrel).expect("sent");
+        writer.read(Duration::from_secs(30)).expect("open").expect("a PUBCOMP");
+        publish_many(&mut writer, "reader/end", 1, "end", QoS::ExactlyOnce, false);
+        resume(&world, &mut reader);
+        assert_eq!(topics_until_end(&mut reader).len(), usize::from(is_pubrel));
+        reader.ping().expect("the last handshake ends");
+        // A message without a PUBREC is still its publisher's.
+        assert_eq!(causes_of_misses(world), [""; 0]);
+    }
+}
+
+#[test]
+fn a_queued_qos_0_message_is_missed_as_soon_as_its_broker_restarts() {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = start_hub(data.path());
+    offline_session(&world, "sleeper");
+    let mut writer = subscriber(&world, "hub", "writer");
+    writer.publish("sleeper/0", "1", QoS::AtMostOnce, false).expect("sent");
+    world.wait_until("it is queued", |snapshot| {
+        broker(snapshot, "hub").counts.queued == 1 && snapshot.verdict.counts.published == 1
+    });
+    kill_and_start(&mut world, "hub");
+    assert_says(&causes_of_misses(world).concat(), &["does not save the QoS 0 messages"], &[]);
 }

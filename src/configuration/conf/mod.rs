@@ -26,6 +26,8 @@ pub mod mosquitto;
 #[doc(hidden)]
 pub mod nearest;
 #[doc(hidden)]
+pub mod node_switch;
+#[doc(hidden)]
 pub mod paths;
 #[doc(hidden)]
 pub mod reach;

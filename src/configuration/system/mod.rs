@@ -25,6 +25,7 @@ mod rumqttd;
 pub mod run_control;
 #[doc(hidden)]
 pub mod sensor_keys;
+mod switches;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;

@@ -9,19 +9,21 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::conf::scenario::{Condition, Step, StepAction};
 use twinboard_configuration::system::command::to_step_action;
 use twinboard_configuration::system::{Command, NodeName, Role, System};
 use twinboard_messaging::cable::{CableCommand, Fault, FaultKind};
 use twinboard_messaging::mqtt::{BridgeRule, BridgeRules, QoS};
 use twinboard_messaging::program::SensorName;
+use twinboard_messaging::program::command;
 
 use super::story::{Focus, Story};
 use crate::trace::action_text::MarkEffect;
 use crate::trace::{CableFaults, Entry, Event};
 use crate::world::Snapshot;
 use crate::world::history::ChangeKind;
-use crate::world::reading::recovery::is_start;
+use crate::world::reading::recovery::{is_start, measuring_sensors};
 
 /// A bridge may wait 30 seconds before it dials.
 const RECONNECT_TIME: Duration = Duration::from_secs(40);
@@ -129,9 +131,10 @@ impl Restart {
             .filter_map(|entry| Some((entry.at, step_of(&entry.event, &system)?)))
             .collect();
         // A sensor's history gives its state before the failure, and its clicks during it.
+        let measuring = measuring_sensors(&system);
         let mut before = Vec::new();
         for (_, name, program) in system.programs() {
-            for sensor in program.setup.facts.buttons() {
+            for sensor in program.setup.facts.buttons().filter(|name| !measuring.contains(name)) {
                 let lane = snapshot
                     .lab
                     .history
@@ -152,6 +155,23 @@ impl Restart {
                         steps.push((at, state(is_ok).step()));
                     }
                 }
+            }
+        }
+        for deletion in snapshot.lab.history.retention.deletions() {
+            if (began..ended).contains(&deletion.at) {
+                let words = [
+                    "mosquitto_pub",
+                    "-h",
+                    deletion.board.as_str(),
+                    "-t",
+                    deletion.topic.as_str(),
+                    "-q",
+                    "2",
+                    "-r",
+                    "-n",
+                ];
+                let line = command::text(&words.map(str::to_owned));
+                steps.push((deletion.at, PrivateStep::Console(line).into()));
             }
         }
         steps.sort_by_key(|(at, _)| *at);
@@ -187,6 +207,14 @@ impl Restart {
         let preparation: Vec<_> = preparation.map(Step::from).collect();
         let restart: Vec<_> = restart.map(Step::from).collect();
         Story::play(system, &[(&preparation, &[]), (&restart, &[])], &Focus::default()).await
+    }
+
+    /// Whether a sensor has changed twice during the failure, so that the last states lack a change.
+    pub fn has_passing_state(&self) -> bool {
+        let mut changed = BTreeSet::new();
+        self.steps.iter().any(|step| {
+            matches!(step, StepAction::Set { program, sensor, .. } if !changed.insert((program, sensor)))
+        })
     }
 
     /// Whether the sensor can be clicked in this program.
@@ -229,7 +257,7 @@ fn commands_of_restart<'a>(
         let Event::Cable { command, .. } = &entry.event else { return true };
         !matches!(command, CableCommand::Set(Fault { kind: FaultKind::Hold(_), .. }))
     });
-    commands.split_off(start_of_failure(system, &commands))
+    commands.split_off(last_failure(system, &commands).start)
 }
 
 fn is_just_after_start(commands: &[&Arc<Entry>], at: Duration) -> bool {
@@ -238,8 +266,13 @@ fn is_just_after_start(commands: &[&Arc<Entry>], at: Duration) -> bool {
         .any(|entry| is_start(&entry.event) && (entry.at..entry.at + RESTORE_TIME).contains(&at))
 }
 
-/// The index of the last command before which no part was broken.
-fn start_of_failure(system: &System, commands: &[&Arc<Entry>]) -> usize {
+pub(super) struct Failure {
+    /// The index of the last command before which no part was broken.
+    pub start: usize,
+    pub is_over: bool,
+}
+
+pub(super) fn last_failure(system: &System, commands: &[&Arc<Entry>]) -> Failure {
     let mut cables = CableFaults::default();
     // The names of the other parts that are broken.
     let mut broken = BTreeSet::new();
@@ -266,7 +299,7 @@ fn start_of_failure(system: &System, commands: &[&Arc<Entry>]) -> usize {
             }
         }
     }
-    last
+    Failure { start: last, is_over: broken.is_empty() && !cables.has_lasting_fault() }
 }
 
 fn step_of(event: &Event, system: &System) -> Option<StepAction> {

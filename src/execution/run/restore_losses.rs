@@ -3,11 +3,14 @@
 //!
 //! A default counts as a loss even if it equals the old state, because that is only luck.
 
+use std::sync::Arc;
+
 use twinboard_configuration::system::NodeName;
 use twinboard_messaging::program::{Origin, SensorName, SensorState};
 
 use super::restore_causes::{Restart, Support};
 use super::story::Story;
+use crate::verdict::account::{Account, Outcome};
 use crate::world::reading::recovery::{
     Recovery, RestoredTile, last_start, measuring_sensors, one_per_sensor,
 };
@@ -18,6 +21,8 @@ pub struct Variant {
     pub without: Support,
     /// What it loses in addition to the unchanged restart, sorted.
     pub lost: Vec<UnrestoredState>,
+    /// Its account, if changes during the failure reach fewer subscribers than in the unchanged restart.
+    pub with_misses: Option<Arc<Account>>,
     /// The states that have another source than in the unchanged restart.
     pub other_sources: Vec<RestoredTile>,
 }
@@ -60,7 +65,10 @@ pub async fn examine(restart: &Restart) -> Result<(Vec<Variant>, Conclusion), St
         let changed = tiles.iter().filter(|tile| !has_source_as_in(&usual_sources, tile));
         let other_sources = one_per_sensor(changed).into_iter().cloned().collect();
         let lost = further_losses(restart, &story, &lost_anyway);
-        variants.push(Variant { without, lost, other_sources });
+        let misses = |story: &Story| story.end.lab.account.count(Outcome::Missed);
+        let misses_more = restart.has_passing_state() && misses(&story) > misses(&unchanged);
+        let with_misses = misses_more.then(|| Arc::clone(&story.end.lab.account));
+        variants.push(Variant { without, lost, with_misses, other_sources });
     }
     // A display behind a cut bridge is out of date, but the restart has not lost its state.
     let is_at_owner = |state: &UnrestoredState| restart.is_owner(&state.program, &state.sensor);

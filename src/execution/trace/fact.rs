@@ -87,6 +87,11 @@ pub enum Fact {
     ProgramStarted {
         program: NodeName,
     },
+    /// A program with sensors restarts with other settings, and keeps its states. Only the verdict
+    /// takes that for a restart.
+    ProgramEdited {
+        program: NodeName,
+    },
     /// One of the user's programs has ended by itself, and not by a step of the script.
     ProgramEnded {
         program: NodeName,

@@ -514,9 +514,9 @@ impl Cause {
                 "subscribe after each connection: in the library's connect callback (in paho: \
                  `on_connect`), or after each call of `connect`"
             }
-            Self::Qos0Subscription => "subscribe with QoS 1, because a broker does not queue QoS 0",
+            Self::Qos0Subscription => "subscribe with QoS 1, because a broker need not keep QoS 0",
             Self::Qos0Message => {
-                "publish with QoS 1, because a broker does not queue QoS 0; if the library \
+                "publish with QoS 1, because a broker need not keep QoS 0; if the library \
                  cannot, as PubSubClient, retain the message"
             }
             Self::NoPubrel => {

@@ -77,6 +77,10 @@ pub(super) trait WorldBackend {
     async fn broker_status(&self, broker: NodeIndex) -> Option<broker::Status>;
     /// Whether a program is connected to its broker.
     fn connection(&self, program: NodeIndex) -> ConnectionState;
+    /// What a built-in program showed when it ended.
+    fn last_state(&self, program: NodeIndex) -> ProgramState;
+    /// Replaces that state, while the program does not run.
+    fn set_last_state(&mut self, program: NodeIndex, state: ProgramState);
     /// Gives an input to a program, which must run.
     fn send_input(&mut self, program: NodeIndex, input: Input) -> Result<(), String>;
     /// Publishes a message through a program's connection. The program must run.
@@ -93,6 +97,10 @@ pub(super) trait WorldBackend {
     }
     /// Gives a host an empty disk. Its broker must not run.
     fn erase_disk(&mut self, host: usize) -> Result<(), String>;
+    /// As [`Self::erase_disk`], but keeps a copy if the disk is a real one.
+    fn archive_disk(&mut self, host: usize) -> Result<(), String> {
+        self.erase_disk(host)
+    }
     /// Removes all faults from the cables of a host's nodes.
     fn mend_cables(&mut self, host: usize);
     /// Makes a host's disk full or slow, or ends that.

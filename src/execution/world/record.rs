@@ -13,14 +13,17 @@ use time::OffsetDateTime;
 use twinboard_configuration::compat::markers::cause_note;
 use twinboard_configuration::conf::Engine;
 use twinboard_configuration::conf::rumqttd::WITH_JOURNAL;
+use twinboard_configuration::system::NodeName;
 use twinboard_configuration::system::System;
 use twinboard_configuration::system::name::{CableName, HostName};
 use twinboard_messaging::broker::status::Role;
 use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::program::sensors::handover::Handover;
 use twinboard_messaging::text::joined;
 
 use super::commands::membership::Membership;
 use super::console::Transcript;
+use super::reading::loss_text;
 use super::snapshot::{LabView, NodeView, Snapshot};
 use super::view::{self, HostInfo};
 use crate::trace::fact::{Conclusion, Fact, SystemFacts};
@@ -96,6 +99,8 @@ pub(super) struct WorldRecord {
     /// For brokers that report no status.
     pub(super) observed: ObservedConnections,
     pub(super) history: History,
+    /// For the edited programs that are about to start.
+    pub(super) handovers: BTreeMap<NodeName, Handover>,
     pub(super) console: Transcript,
     pub(super) membership: Membership,
     /// Those of `causes` that are present mistakes of the user's own clients, the newest first.
@@ -221,6 +226,7 @@ impl WorldRecord {
             let unpublished = snapshot.unpublished_numbers(&self.ledger.account());
             notes.extend(unpublished.iter().map(|numbers| cause_note(numbers.sentence())));
         }
+        notes.extend(loss_text::notes(snapshot));
         notes.extend(rumqttd_notes(&snapshot.system));
         Fact::Concluded(Conclusion { is_settled, breaches, notes }).into()
     }

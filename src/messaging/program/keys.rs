@@ -52,6 +52,9 @@ pub struct Keys {
     pub(super) of_sensors: BTreeMap<SensorName, String>,
     /// The topics that sensors name with their key `topic`.
     pub(super) own_topics: Vec<SensorTopic>,
+    /// The QoS and the retain flag of the sensors' topics that have none of their own.
+    pub(super) default_qos: QoS,
+    pub(super) default_retain: bool,
     /// Readers for the tiles of other boards' sensors.
     pub(super) tiles: Vec<TileReader>,
     pub(super) sensors: Vec<super::sensors::Sensor>,
@@ -70,10 +73,23 @@ impl Keys {
             source: Source::BuiltIn,
             of_sensors: BTreeMap::new(),
             own_topics: Vec::new(),
+            default_qos: QoS::ExactlyOnce,
+            default_retain: true,
             sensors: Vec::new(),
             sensor_topics: Vec::new(),
             tiles: Vec::new(),
             heartbeats: Heartbeats::default(),
+        }
+    }
+
+    /// Adds the keys of a preset that are not written. A mistake in one is shown at `sensors`, from
+    /// which it follows.
+    pub(super) fn add_preset(&mut self, kind: &str) {
+        let at = self.places.get("sensors").copied().unwrap_or_default();
+        let sensors = self.entries.get("sensors").map(Spanned::get_ref);
+        for (key, value) in super::sensors::preset::defaults(kind, sensors) {
+            self.places.entry(key.clone()).or_insert(at);
+            self.entries.entry(key).or_insert(Spanned::new(at..at, value));
         }
     }
 

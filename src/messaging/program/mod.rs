@@ -153,6 +153,9 @@ pub trait Program: CloneProgram + Send + Sync {
     fn is_finished(&self) -> bool {
         false
     }
+    /// Takes the states of the process that it replaces after an edit, before its first input.
+    #[doc(hidden)]
+    fn take_over(&mut self, _handover: sensors::handover::Handover) {}
     /// What the program's window may show.
     fn state(&self) -> &ProgramState;
 }

@@ -390,11 +390,12 @@ fn invalid_messages_change_nothing_and_are_shown() {
         bench.return_fence();
         let states = bench.sensor_states();
         let updated = bench.state().updated;
+        // The deletion of a retained message is no mistake.
+        bench.receive(ALL_TOPIC, "");
         // The topic, the payload, and a part of the reason that the program shows.
         let invalid = [
             (ALL_TOPIC, r#"{"sensor_1": false, "sensor_2": 2}"#, "sensor_2 is 2"),
             (ALL_TOPIC, r#"{"sensor_7": true}"#, "sensor_7"),
-            (ALL_TOPIC, "", "empty"),
             ("elsewhere", "{}", "no subscription"),
         ];
         for (count, (topic, payload, reason)) in (1..).zip(invalid) {

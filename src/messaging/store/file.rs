@@ -89,6 +89,26 @@ fn build(new: &Path) -> Result<(), StoreError> {
     db.close().map_err(|(_, error)| StoreError::sqlite(new, &error))
 }
 
+/// Checks the first bytes of the store's WAL, because SQLite would silently discard a damaged one.
+/// After a power failure, a new WAL may be short, or have only zeros.
+pub(super) fn check_wal(path: &Path) -> Result<(), StoreError> {
+    let wal = with_suffix(path, "-wal");
+    let mut magic = [0; 4];
+    match File::open(&wal).and_then(|mut file| file.read_exact(&mut magic)) {
+        Ok(()) if matches!(u32::from_be_bytes(magic), 0 | 0x377f_0682 | 0x377f_0683) => Ok(()),
+        Ok(()) => {
+            let reason = "the file `-wal` beside it, with its latest changes, has a wrong header";
+            Err(StoreError::Damaged { path: path.to_owned(), reason: reason.to_owned() })
+        }
+        Err(error)
+            if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof) =>
+        {
+            Ok(())
+        }
+        Err(error) => Err(StoreError::io(&wal, &error)),
+    }
+}
+
 /// Checks by its first bytes that the file at `path` is a store.
 ///
 /// Must be called before SQLite opens the file, because SQLite may write to it. Must not be called

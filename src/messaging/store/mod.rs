@@ -116,6 +116,7 @@ impl Store {
         let lock = Lock::take(&path)?;
         if fs::exists(&path).map_err(io)? {
             file::check_header(&path)?;
+            file::check_wal(&path)?;
         } else {
             file::create(&path)?;
         }

@@ -204,13 +204,18 @@ impl Folder {
 
     /// Removes the steps and expectations that name one of these parts.
     pub(super) fn remove_steps(&mut self, names: &[String]) -> Result<(), String> {
+        self.remove_steps_with(|value| mentions(value, names))
+    }
+
+    /// Removes the steps and the expectations that have such a value.
+    pub(super) fn remove_steps_with(&mut self, fits: impl Fn(&Item) -> bool) -> Result<(), String> {
         self.edit_scenario(|document| {
             for list in ["step", "expect"] {
                 let Some(items) = document.get_mut(list).and_then(Item::as_array_of_tables_mut)
                 else {
                     continue;
                 };
-                items.retain(|item| !item.iter().any(|(_, value)| mentions(value, names)));
+                items.retain(|item| !item.iter().any(|(_, value)| fits(value)));
                 if items.is_empty() {
                     document.remove(list);
                 }

@@ -7,10 +7,15 @@
 mod boards;
 mod bridges;
 mod displays;
+#[cfg(test)]
+mod dual_board_tests;
 mod paste;
+mod ports;
+mod presets;
 mod programs;
 mod rename;
 mod sensors;
+mod switches;
 mod tables;
 #[cfg(test)]
 mod tests;

@@ -1,9 +1,10 @@
 //! Changes single keys of a program in `scenario.toml`, for the editor in the window.
 
-use toml_edit::{DocumentMut, Item, Value};
+use toml_edit::{Item, Value};
+use twinboard_messaging::program;
 use twinboard_messaging::program::command::COMMAND;
-use twinboard_messaging::program::{self, sensors};
 
+use super::presets::write_out;
 use super::tables::{find_program, set};
 use crate::files::folder::Folder;
 
@@ -65,18 +66,9 @@ impl Folder {
             for key in kind.keys.iter().filter(|key| !stays(key)) {
                 table.remove(key);
             }
-            set(table, "kind", COMMAND.name.into());
             set(table, "command", words.iter().collect());
-            // What the built-in kind has implied must now be written out.
-            if let Some(implied) = sensors::keys_of(kind.name)
-                && let Ok(implied) = implied.parse::<DocumentMut>()
-            {
-                for key in ["client_id", "sensors"] {
-                    if let Some(value) = implied.get(key).and_then(Item::as_value) {
-                        set(table, key, value.clone());
-                    }
-                }
-            }
+            write_out(table, &["client_id", "sensors"]);
+            set(table, "kind", COMMAND.name.into());
             if let Some(sensors) = table.get_mut("sensors").and_then(Item::as_array_mut) {
                 for sensor in sensors.iter_mut().filter_map(Value::as_inline_table_mut) {
                     if sensor.remove("every").is_some() {

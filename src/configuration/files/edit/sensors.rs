@@ -2,6 +2,7 @@
 //! with the key `of` only shows a sensor from elsewhere.
 
 use toml_edit::{Array, DocumentMut, InlineTable, Value};
+use twinboard_messaging::program::keys::MAX_SECONDS;
 
 use super::tables::{find_program, plain, push, set};
 use crate::files::folder::Folder;
@@ -52,13 +53,20 @@ impl Folder {
                     .parse::<Value>()
                     .ok()
                     .filter(|value| value.is_integer() || value.is_float())
+                    .filter(|value| {
+                        plain(value)
+                            .parse()
+                            .is_ok_and(|seconds: f64| 0.0 < seconds && seconds <= MAX_SECONDS)
+                    })
             };
             match key {
                 _ if text.is_empty() => drop(sensor.remove(key)),
                 "every" => set(
                     sensor,
                     key,
-                    seconds().ok_or("the interval is a number of seconds, such as 2.5")?,
+                    seconds().ok_or(
+                        "the interval is a number of seconds, such as 2.5, above 0 and up to a day",
+                    )?,
                 ),
                 _ => set(sensor, key, text.into()),
             }

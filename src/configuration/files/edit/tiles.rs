@@ -3,13 +3,14 @@
 //! In `scenario.toml`, a tile is an entry in the program's `sensors`. For example, the JSON key
 //! `AM2301.Temperature` on `tele/plug/SENSOR` becomes a tile called `Temperature`.
 
-use toml_edit::{Array, DocumentMut, InlineTable, Item, Table};
+use toml_edit::{Array, InlineTable, Item, Table};
 use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::program::Setup;
-use twinboard_messaging::program::sensors::{self, DISPLAY, SENSORS};
+use twinboard_messaging::program::sensors::{DISPLAY, SENSORS};
 use twinboard_messaging::text::{shortened, visible};
 
 use super::displays::is_generated;
+use super::presets::write_out;
 use super::tables::{add_program, find_program, push, set, text};
 use crate::files::folder::Folder;
 
@@ -64,14 +65,9 @@ impl Folder {
                 tile.key.is_none() && super::displays::has_switch(document, &tile.topic);
             let not_editable = || format!("{display} can only be changed in the text");
             let program = find_program(document, display).ok_or_else(not_editable)?;
-            // A built-in kind has no list of sensors, so it is written out.
-            let built_in = text(program, "kind").and_then(sensors::keys_of);
-            if let Some(keys) = built_in.and_then(|keys| keys.parse::<DocumentMut>().ok()) {
-                set(program, "kind", SENSORS.name.into());
-                for (key, item) in keys.iter() {
-                    program.insert(key, item.clone());
-                }
-            }
+            // Only the kind `sensors` reads devices.
+            write_out(program, &["client_id", "sensors", "topics"]);
+            set(program, "kind", SENSORS.name.into());
             let sensors =
                 program.get_mut("sensors").and_then(Item::as_array_mut).ok_or_else(not_editable)?;
             let mut sensor = sensor_entry(tile, sensors)?;

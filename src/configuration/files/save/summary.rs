@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use similar::{Algorithm, DiffTag, capture_diff_slices};
 use toml::{Table, Value};
 use twinboard_messaging::program::command::COMMAND;
+use twinboard_messaging::program::sensors::{SENSORS, preset};
 use twinboard_messaging::text::{counted, joined, shortened, visible};
 
 use super::origin::Texts;
@@ -46,12 +47,15 @@ pub(crate) fn of_edits(before: &Texts, after: &Texts) -> String {
 fn changed_parts(old: &Table, new: &Table, lists: &[&str]) -> Vec<String> {
     let Some((list, inner_lists)) = lists.split_first() else { return Vec::new() };
     let mut old_parts = parts(old, list);
+    // New parts come first, because other changes often follow from them.
+    let mut added = Vec::new();
     let mut edits = Vec::new();
     for (id, (name, part)) in parts(new, list) {
         let Some((old_name, before)) = old_parts.remove(&id) else {
-            edits.push(format!("{name} is added"));
+            added.push(format!("{name} is added"));
             continue;
         };
+        let [before, part] = &[before, part].map(with_defaults);
         let mut keys: BTreeSet<_> = before.keys().chain(part.keys()).map(String::as_str).collect();
         keys.retain(|key| before.get(*key) != part.get(*key) && !inner_lists.contains(key));
         if keys.contains("kind") && part.get("kind").and_then(Value::as_str) == Some(COMMAND.name) {
@@ -60,15 +64,30 @@ fn changed_parts(old: &Table, new: &Table, lists: &[&str]) -> Vec<String> {
         }
         if old_name != name {
             keys.remove("title");
+            keys.remove("name");
             edits.push(format!("{old_name} is renamed to {name}"));
         }
         edits.extend(changed_parts(before, part, inner_lists));
+        if keys.remove("every") {
+            keys.insert("interval");
+        }
         if !keys.is_empty() {
             edits.push(format!("{name} has changed its {}", joined(keys, "and")));
         }
     }
     edits.extend(old_parts.values().map(|(name, _)| format!("{name} is removed")));
-    edits
+    [added, edits].concat()
+}
+
+/// A preset as the kind `sensors`, because writing out its defaults is no edit of the user.
+fn with_defaults(part: &Table) -> Table {
+    let kind = part.get("kind").and_then(Value::as_str).unwrap_or_default();
+    let mut keys = preset::defaults(kind, None);
+    keys.extend(part.clone());
+    if preset::is_preset(kind) {
+        keys.insert("kind".to_owned(), SENSORS.name.into());
+    }
+    keys
 }
 
 /// The tables of a list by their key `name`, each with the name that the user knows. A display's
@@ -84,7 +103,11 @@ fn parts<'a>(table: &'a Table, list: &str) -> BTreeMap<String, (String, &'a Tabl
             shortened(&name.as_str().map_or_else(|| name.to_string(), str::to_owned), MAX_LINE);
         if list != "sensors" {
             parts.insert(id.to_string(), (name, part));
-        } else if !part.contains_key("of") || part.contains_key("topic") {
+        } else if !part.contains_key("of") {
+            // A sensor with a key stays the same one under another name.
+            let key = part.get("key").filter(|_| !part.contains_key("topic"));
+            parts.insert(key.unwrap_or(id).to_string(), (format!("the sensor \"{name}\""), part));
+        } else if part.contains_key("topic") {
             parts.insert(id.to_string(), (format!("the sensor \"{name}\""), part));
         }
     }
@@ -169,5 +192,16 @@ mod tests {
             let [old, new] = [old, new].map(|text| [(file.to_owned(), text.to_owned())].into());
             assert_eq!(of_edits(&old, &new), expected);
         }
+    }
+
+    #[test]
+    fn the_summary_names_the_edit_and_not_the_defaults_that_it_has_written() {
+        let original = crate::files::folder::Folder::builtin("dual-board").expect("it is built in");
+        let mut folder = original.clone();
+        folder.rename_preset_sensor("card1_monitor", 1, "pump").expect("renamed");
+        let renamed = "the sensor \"2\" is renamed to the sensor \"pump\"";
+        assert_eq!(of_edits(&original.files, &folder.files), renamed);
+        folder.paste("[[board]]\nname = 'garden'\ntitle = 'Garden'\n").expect("added");
+        assert!(of_edits(&original.files, &folder.files).starts_with("Garden is added"));
     }
 }

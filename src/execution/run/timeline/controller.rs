@@ -235,14 +235,22 @@ impl Controller {
     /// Runs another system. What the user did so far is done in it, too, and it goes on at the same
     /// time. A lesson begins again, with those steps of the system that have a time.
     fn change_system(&mut self, system: Arc<System>, files: &Folder) -> Result<(), String> {
+        let snapshot = self.timeline.snapshot();
         let old = self.timeline.spec();
+        // A script's steps are played again as they are.
+        let has_script = !old.steps.as_deref().unwrap_or(&system.steps).is_empty();
+        let steps = if has_script {
+            old.manual_steps.clone()
+        } else {
+            super::after_edit::steps(&old.manual_steps, &snapshot, &system)
+        };
         let is_lesson = files.files.contains_key(LESSON_FILE);
         let checked = files.open(HOST).map_err(|why| why.to_string())?;
         let is_possible = |step: &&ManualStep| {
             let text = step.step().to_toml();
             !is_lesson && text.is_ok_and(|text| checked.step(&text).is_ok())
         };
-        let manual_steps = old.manual_steps.iter().filter(is_possible);
+        let manual_steps = steps.iter().filter(is_possible);
         // The turns of the new run have other numbers.
         let manual_steps = manual_steps.map(|step| ManualStep { after_turn: 0, ..step.clone() });
         let spec = RunSpec {

@@ -14,6 +14,7 @@
 //!
 //! Stepping skips facts. A *notable* entry is one that the trace does not class as a detail.
 
+mod after_edit;
 mod controller;
 mod marks;
 mod sim_run;

@@ -103,6 +103,8 @@ pub enum Miss {
     Qos0Offline,
     /// Its PUBLISH, which has QoS 0, was dropped, or lost with its connection.
     Qos0Dropped,
+    /// rumqttd had queued it with QoS 0, which its journal does not save.
+    Qos0NotSaved,
     /// A rumqttd without a journal has acknowledged it, and has lost it with that connection.
     ForgottenByRumqttd,
     /// Its PUBLISH has passed, but the handshake was never finished.

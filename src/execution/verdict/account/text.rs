@@ -169,6 +169,9 @@ fn miss_text(miss: Miss, broker: &str, via: &Via) -> String {
         Miss::Qos0Offline => {
             format!("{via} was disconnected, and QoS 0 messages are neither queued nor resent")
         }
+        Miss::Qos0NotSaved => format!(
+            "{broker} ended, and does not save the QoS 0 messages that are queued for {via}"
+        ),
         Miss::Qos0Dropped => {
             format!("the cable of {via} lost the PUBLISH, and QoS 0 does not resend it")
         }

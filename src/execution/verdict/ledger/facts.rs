@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use twinboard_configuration::system::{CableName, HostName, NodeName};
+use twinboard_configuration::system::{Action, CableName, HostName, NodeName};
 use twinboard_messaging::broker::StateChange;
 use twinboard_messaging::mqtt::ClientId;
 use twinboard_messaging::text::counted;
 
 use super::{Ledger, SessionKey};
 use crate::trace::fact::{Attempts, Conclusion, Fact, RelayGap};
-use crate::trace::{Endpoint, Entry};
+use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::account::Account;
 use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
 use crate::verdict::{Breach, Verdict, conclude};
@@ -64,6 +64,7 @@ impl Ledger {
         match fact {
             Fact::System(system) => {
                 self.follow_programs(&system);
+                self.follow_persistence(&system);
                 self.system = Arc::new(system);
             }
             Fact::Broker { board, change } => match change {
@@ -83,6 +84,16 @@ impl Ledger {
             }
             Fact::ConnectionLimit { board } => {
                 self.refusals.limit_reached(&board, entry.at, &mut self.causes);
+            }
+            Fact::ProgramEdited { program } => {
+                self.renew_interests(|ledger, name, session, _| {
+                    *name == program
+                        && ledger
+                            .find_session(session)
+                            .is_some_and(super::session::Session::is_online)
+                });
+                let event = Event::Node { node: program, action: Action::Restart };
+                self.follow(&Arc::new(Entry { event, ..Entry::clone(entry) }));
             }
             Fact::DiskErased { board } => self.erase_state(&board),
             Fact::LinesDropped { board, count } => {

@@ -77,8 +77,11 @@ impl Ledger {
                 if let Some(end) = receiver {
                     let session = self.session(&end.session);
                     session.inherited_ids.remove(&ack.id);
-                    if let Some(incoming) = session.incoming.remove(&ack.id) {
-                        session.released.insert(ack.id, incoming.message);
+                    // A new process of a client may release an id that the broker had not saved.
+                    if let Some(incoming) = session.incoming.remove(&ack.id)
+                        && !self.is_unsaved_by_journal(incoming.message)
+                    {
+                        self.session(&end.session).released.insert(ack.id, incoming.message);
                         self.add_packet(incoming.message, entry);
                         // A broker may end before it reads the PUBREL. If it reports the messages
                         // that it accepts, the next PUBLISH shows whether the id is free.
@@ -106,6 +109,14 @@ impl Ledger {
             }
             _ => {}
         }
+    }
+
+    fn is_unsaved_by_journal(&self, key: MessageKey) -> bool {
+        self.messages.get(key).is_some_and(|message| {
+            message.passed_on == 0
+                && !message.promised
+                && self.has_quirk(&message.broker, Quirk::SavesWithoutEvents)
+        })
     }
 
     /// Adds a cause if a user's client has published a message again, where it had to repeat only

@@ -147,6 +147,10 @@ impl Ledger {
         self.entries.push(entry);
         self.journeys.forget_before(self.entries.first_number());
         self.advance_time(entry.at);
+        self.follow(entry);
+    }
+
+    fn follow(&mut self, entry: &Arc<Entry>) {
         self.prepare_account(entry);
         if let Some(fact) = entry.event.fact() {
             return self.record_fact(fact, entry);

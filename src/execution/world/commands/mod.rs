@@ -8,10 +8,10 @@
 //! A spare node starts only on request. The flag of `world.end` is true for a clean stop, and false
 //! for a kill.
 
+mod edit;
 mod goal;
 pub(super) mod membership;
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -103,7 +103,7 @@ async fn carry_out<W: WorldBackend>(world: &mut W, command: Command) -> Result<(
         }
         Command::FreshStart => fresh_start(world).await,
         Command::RestoreState { aside } => restore_state(world, &aside).await,
-        Command::ChangeSystem(system, _) => change_system(world, system).await,
+        Command::ChangeSystem(system, _) => edit::change_system(world, system).await,
         // Only simulated runs have this. Their owner does it and asks no world.
         Command::RunControl(_) => Err("only a simulated run can be paused or stepped".to_owned()),
         // The owner of the world ends it and does not pass this on.
@@ -518,57 +518,6 @@ pub(super) async fn restart_disk_users<W: WorldBackend>(
         }
     }
     result.and(retry_bridges(world))
-}
-
-/// Ends the nodes that the new system does not have, or has in another way, and starts those that
-/// are new in it. What was stopped by hand stays stopped.
-async fn change_system<W: WorldBackend>(world: &mut W, new: Arc<System>) -> Result<(), String> {
-    let old = Arc::clone(world.system());
-    let new = Arc::new(Arc::unwrap_or_clone(new).with_console_of(&old, |_| true));
-    let restarted = end_changed_nodes(world, &old, &new).await;
-    let mut result = world.replace_system(new).await;
-    let system = Arc::clone(world.system());
-    for (at, host) in system.hosts.iter().enumerate() {
-        if !host.spare && old.host_index(&host.name).is_err() {
-            world.set_power(at, true);
-        }
-    }
-    for index in system.indexes().filter(|index| world.has_power(index.host)).collect::<Vec<_>>() {
-        let node = system.node(index);
-        let is_new = old.find(&node.name).is_none() && !node.is_spare();
-        if is_new || restarted.contains(&node.name) {
-            result = result.and(start(world, index).await);
-        }
-    }
-    result.and(retry_bridges(world))
-}
-
-/// Ends the nodes that `new` does not have, or has in another way: first the programs, then the
-/// brokers and balancers. Returns their names.
-async fn end_changed_nodes<'a, W: WorldBackend>(
-    world: &mut W,
-    old: &'a System,
-    new: &System,
-) -> BTreeSet<&'a NodeName> {
-    let mut ended = BTreeSet::new();
-    let (programs, servers): (Vec<_>, Vec<_>) =
-        old.indexes().partition(|index| is_program(old, *index));
-    for index in programs.into_iter().chain(servers) {
-        let node = old.node(index);
-        let run = world.run_state(index).clone();
-        // A command that the user has not allowed yet is stopped, but not by hand.
-        let is_stopped_by_hand =
-            matches!(run, RunState::Stopped | RunState::Killed) && !world.awaits_consent(index);
-        if is_stopped_by_hand || new.has_same(node) {
-            continue;
-        }
-        let stays = new.find(&node.name).is_some();
-        record_request(world, index, if stays { Action::Restart } else { Action::Stop });
-        // A frozen node cannot end cleanly.
-        world.end(index, run != RunState::Frozen).await;
-        ended.insert(&node.name);
-    }
-    ended
 }
 
 fn record_request<W: WorldBackend>(world: &mut W, node: NodeIndex, action: Action) {

@@ -12,6 +12,7 @@ mod numbers;
 mod old_subscriptions;
 pub(crate) mod readings;
 pub mod requests;
+mod retention;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -90,6 +91,12 @@ impl Change {
         *state == sensor.state && *text == sensor.text
     }
 
+    /// Why a broker has ended by itself or could not start, if that is this change.
+    pub fn broker_failure(&self) -> Option<String> {
+        let ChangeKind::Problem(Problem::Reported(entry)) = &self.what else { return None };
+        Some(entry.event.broker_failure()?.1)
+    }
+
     pub fn command(&self) -> Option<&Event> {
         match &self.what {
             ChangeKind::Command(entry) => Some(&entry.event),
@@ -124,6 +131,8 @@ pub struct History {
     pub readings: Arc<Readings>,
     /// The subscriptions that bridges would still have if mosquitto ran them.
     pub old_subscriptions: Arc<OldSubscriptions>,
+    /// Whether the brokers have retained the last states of the programs.
+    pub retention: retention::Retention,
     /// When a primary last answered the alive check of its standby, by the cable between them.
     alive_checks: Arc<BTreeMap<CableName, Duration>>,
 }
@@ -137,6 +146,11 @@ impl History {
     /// The changes of the board, node or cable with this name.
     pub fn part(&self, name: &str) -> &Lane {
         self.parts.get(name).map_or(&EMPTY, Arc::as_ref)
+    }
+
+    /// Whether the broker of a board has ever failed.
+    pub fn has_failed(&self, board: &HostName) -> bool {
+        self.part(board.as_str()).iter().any(|change| change.broker_failure().is_some())
     }
 
     /// The counted messages that have arrived at a program.
@@ -167,7 +181,26 @@ impl History {
     /// Adapts the history to the displays and the bridges of the system that runs now.
     pub(super) fn follow_system(&mut self, system: &System, ledger: &Ledger) {
         Arc::make_mut(&mut self.old_subscriptions).follow(system);
+        self.forget_removed_sensors(system, ledger.now());
+        self.retention.follow_system(system, ledger.now());
         self.readings = Arc::new(self.readings.of(system, ledger));
+    }
+
+    /// A sensor that is added again begins anew, and has not lost the state of the removed one.
+    fn forget_removed_sensors(&mut self, system: &System, now: Duration) {
+        for (_, name, program) in system.programs() {
+            let lanes = Arc::make_mut(&mut self.sensors).range_mut((name.clone(), 0.into())..);
+            for ((_, sensor), lane) in lanes.take_while(|((owner, _), _)| owner == name) {
+                if program.setup.facts.sensors.iter().all(|(known, _)| known != sensor) {
+                    let number = lane.back().map_or(0, |last| last.number);
+                    *lane = Arc::new(Lane::from([Change {
+                        at: now,
+                        number,
+                        what: ChangeKind::Value(None, None),
+                    }]));
+                }
+            }
+        }
     }
 
     /// Adds an entry of the trace to the lanes that it concerns. The ledger must have recorded it.
@@ -177,11 +210,13 @@ impl History {
             *self = Self {
                 readings: Arc::new(self.readings.forgotten()),
                 old_subscriptions: Arc::clone(&self.old_subscriptions),
+                retention: self.retention.forgotten(),
                 ..Self::default()
             };
         }
         self.start.get_or_insert((entry.number, entry.at));
         self.attempts.record(entry);
+        self.retention.record(entry);
         Readings::record(&mut self.readings, entry, ledger);
         match &entry.event {
             Event::Packet(packet) => {

@@ -17,7 +17,7 @@ use twinboard_messaging::broker::{self, status::Role};
 use twinboard_messaging::cable::{CableCommand, CableState};
 use twinboard_messaging::mqtt::Message;
 use twinboard_messaging::net::{DiskState, Target};
-use twinboard_messaging::program::{ConnectionState, Input, driver};
+use twinboard_messaging::program::{ConnectionState, Input, ProgramState, driver};
 
 use futures_util::StreamExt;
 
@@ -105,6 +105,7 @@ impl WorldBackend for World {
         let board_port =
             self.targets_of(index).first().and_then(|target| self.public_port(*target));
         let tallies = self.tallies_of(index);
+        let handover = self.record.handovers.remove(&self.system.node(index).name);
         let Self { system, data, clock, report_sender, program_path, nats_nodes, hosts, .. } = self;
         let clock = *clock;
         let reports = &*report_sender;
@@ -135,7 +136,7 @@ impl WorldBackend for World {
             }
             (LiveNode::Balancer(balancer), system::Role::Balancer(_)) => balancer.start(),
             (LiveNode::Program(program), system::Role::Program(settings)) => {
-                program.start(&node.name, settings, tallies, &context);
+                program.start(&node.name, settings, tallies, handover, &context);
             }
             (LiveNode::Command(command), system::Role::Program(settings)) => {
                 if command.start(settings, &context, board_port) {
@@ -237,6 +238,17 @@ impl WorldBackend for World {
         }
     }
 
+    fn last_state(&self, index: NodeIndex) -> ProgramState {
+        let LiveNode::Program(program) = self.node(index) else { return ProgramState::default() };
+        program.state()
+    }
+
+    fn set_last_state(&mut self, index: NodeIndex, state: ProgramState) {
+        if let LiveNode::Program(program) = self.node_mut(index) {
+            program.state = state;
+        }
+    }
+
     fn send_input(&mut self, index: NodeIndex, input: Input) -> Result<(), String> {
         let now = self.clock.now();
         let program = self.system.node(index).name.clone();
@@ -272,11 +284,19 @@ impl WorldBackend for World {
 
     fn erase_disk(&mut self, host: usize) -> Result<(), String> {
         self.data.erase_state(&self.system.hosts[host].name).map_err(|error| error.to_string())?;
-        for node in &mut self.hosts[host].nodes {
-            if let LiveNode::Broker(broker) = node {
-                broker.counts = BrokerCounts::default();
-            }
+        self.hosts[host].forget_counts();
+        Ok(())
+    }
+
+    fn archive_disk(&mut self, host: usize) -> Result<(), String> {
+        let board = &self.system.hosts[host].name;
+        let Some(broker) = self.system.hosts[host].broker() else { return Ok(()) };
+        let moved = self.data.archive_board(board, &broker.engine, self.local_time());
+        if let Some(folder) = moved.map_err(|error| error.to_string())? {
+            let note = format!("the old disk of {board} is kept in {}", folder.display());
+            self.record_now(Event::Note(note));
         }
+        self.hosts[host].forget_counts();
         Ok(())
     }
 

@@ -15,6 +15,7 @@ use super::command::CommandNode;
 use super::host_thread::HostThread;
 use super::ports::{PortChoice, PublicPorts};
 use super::program::ProgramNode;
+use crate::world::snapshot::BrokerCounts;
 use crate::world::snapshot::RunState;
 
 pub(crate) struct Host {
@@ -37,6 +38,15 @@ pub(crate) enum LiveNode {
 }
 
 impl Host {
+    /// Forgets what its broker had when it last ran, because its disk is empty now.
+    pub(super) fn forget_counts(&mut self) {
+        for node in &mut self.nodes {
+            if let LiveNode::Broker(broker) = node {
+                broker.counts = BrokerCounts::default();
+            }
+        }
+    }
+
     /// All cables of the nodes: first those that a node dials, then those at public ports.
     pub(crate) fn cables(&self) -> impl Iterator<Item = &NamedCable> {
         self.nodes

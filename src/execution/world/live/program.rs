@@ -9,6 +9,7 @@ use twinboard_configuration::system::{Program, System, Target};
 use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::program::driver::ClientKind;
+use twinboard_messaging::program::sensors::handover::Handover;
 use twinboard_messaging::program::{ConnectionState, ProgramState, driver};
 use twinboard_messaging::text::joined;
 
@@ -28,7 +29,7 @@ pub(crate) struct ProgramNode {
     pub handle: Option<driver::Handle>,
     pub run: RunState,
     /// What it showed when it last ran.
-    state: ProgramState,
+    pub state: ProgramState,
     pub cable: DialledCable,
     /// Whether its bridge is connected, as the lab has last told its present process.
     told_bridge_state: Option<bool>,
@@ -63,13 +64,14 @@ impl ProgramNode {
         ProgramState::clone(&handle.state())
     }
 
-    /// Starts the program with an empty memory, unless it runs already. A counter first waits for
-    /// its `tallies`.
+    /// Starts the program with an empty memory or a `handover`, unless it runs already. A counter
+    /// first waits for its `tallies`.
     pub(crate) fn start(
         &mut self,
         name: &NodeName,
         program: &Program,
         tallies: Vec<TallyState>,
+        handover: Option<Handover>,
         context: &WorldContext<'_>,
     ) {
         if self.handle.is_some() {
@@ -97,7 +99,7 @@ impl ProgramNode {
         } else {
             ClientKind::Rumqttc
         };
-        let program = WaitingCounter::wrap(self.new_process(context, program), tallies);
+        let program = WaitingCounter::wrap(self.new_process(context, program, handover), tallies);
         let (_, addresses) = watch::channel(self.cable.addresses().collect());
         let clock = move || clock.now();
         let handle =
@@ -111,9 +113,13 @@ impl ProgramNode {
         &self,
         context: &WorldContext<'_>,
         program: &Program,
+        handover: Option<Handover>,
     ) -> Box<dyn twinboard_messaging::program::Program> {
         let system = context.system;
         let mut process = system.new_program(program, seed());
+        if let Some(handover) = handover {
+            process.take_over(handover);
+        }
         if let Some((_, topic)) = system.target_broker(&program.target).and_then(unpublished_state)
         {
             process = Box::new(WithBridgeState::new(process, topic));

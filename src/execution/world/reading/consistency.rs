@@ -90,17 +90,29 @@ fn lost_sensor_states(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
         for program in board.programs() {
             for sensor in &program.state.own_sensors {
                 let Some((Origin::Assumed, at)) = sensor.origin else { continue };
+                // A setting or a deletion explains the loss, so the program is not to blame.
+                if super::lost_states::retention_gap(snapshot, program, sensor, at).is_some() {
+                    continue;
+                }
+                let key = program.setup.sensors.get(sensor.place).map(|sensor| sensor.key.clone());
+                let key = key.unwrap_or_else(|| format!("sensor_{}", sensor.name));
                 // The last state that the program had published before it took the default at `at`.
                 let published = retained.get(&(Some(&board.name), program.name.as_str()));
                 let published = published
                     .into_iter()
                     .flatten()
                     .filter(|message| message.incoming_packets.iter().all(|entry| entry.at < at));
-                let mut published =
-                    published.filter_map(|message| switch_in(&message.payload, &sensor.name));
+                // A message without the sensor is from a time when it was removed.
+                let mut published = published.filter(|message| {
+                    Some(&message.topic) == sensor.topic.as_ref()
+                        || switch_in(&message.payload, &key, &sensor.name).is_some()
+                });
+                let last = published
+                    .next_back()
+                    .and_then(|message| switch_in(&message.payload, &key, &sensor.name));
                 let name = &program.name;
                 let title = sensor.name.title();
-                if published.next_back() == Some(false) {
+                if last == Some(false) {
                     let description = format!(
                         "`{name}` showed {title} as OK after its start, although it had \
                          published KO before, and `{}` had acknowledged that",
@@ -134,7 +146,7 @@ pub fn false_claims<'a>(
 }
 
 /// Whether a JSON payload such as `{"sensor_2": false}` has a sensor as OK or as KO.
-fn switch_in(payload: &[u8], sensor: &SensorName) -> Option<bool> {
+fn switch_in(payload: &[u8], key: &str, sensor: &SensorName) -> Option<bool> {
     let values: serde_json::Value = serde_json::from_slice(payload).ok()?;
-    values.get(format!("sensor_{sensor}")).or_else(|| values.get(sensor.as_str()))?.as_bool()
+    values.get(key).or_else(|| values.get(sensor.as_str()))?.as_bool()
 }

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use twinboard_configuration::system::{Action, HostName, NodeName};
+use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::program::{Origin, SensorName, SensorState};
 
 use super::advice::is_bridge_of_mosquitto;
@@ -20,6 +21,8 @@ use crate::trace::{Endpoint, Event};
 use crate::verdict::journey::{self, Journey};
 use crate::world::Snapshot;
 use crate::world::history::{Change, ChangeKind};
+use crate::world::reading::consistency::is_at_rest;
+use crate::world::reading::truth::Tile;
 use crate::world::snapshot::{HostView, ProgramView};
 
 /// Threads report in any order, so a packet can be this many entries before the change that it
@@ -50,6 +53,9 @@ pub enum LossReason {
     NotRetained,
     /// The broker of this board has ended since, and has no disk.
     NoPersistence(HostName),
+    DiskErased(HostName),
+    /// Somebody has deleted the retained message on this topic.
+    Deleted(Topic),
     /// This machine's disk was full when the sensor got the state.
     DiskFull,
     /// The program has started with its default.
@@ -111,7 +117,7 @@ impl Sensor<'_> {
     fn loss(&self) -> Option<LostState> {
         match self.state.origin {
             _ if !self.program.run.is_alive() && self.state.unsent => self.unsent_click(),
-            None => self.unsent_click(),
+            None => self.unsent_click().or_else(|| self.loss_without_state()),
             // The program has started with a state from its broker, or with its default.
             Some((Origin::Restored | Origin::Assumed, at)) => self.loss_at_restore(at),
             Some((Origin::Clicked | Origin::Measured | Origin::Live, _)) => None,
@@ -144,10 +150,13 @@ impl Sensor<'_> {
         let (was, since, reason) = match self.changes().find(|change| change.at < restored_at) {
             Some(change) if words(change) == is => return None,
             Some(change) => {
-                let reason =
-                    self.fate_of(change).or_else(|| self.replacement(Some(change.at), restored_at));
+                let reason = self
+                    .fate_of(change)
+                    .or_else(|| self.gap(restored_at))
+                    .or_else(|| self.replacement(Some(change.at), restored_at));
                 (words(change), Some(change.at), reason)
             }
+            None if self.was_removed() => return None,
             None => {
                 // The sensor has no earlier change in this start of the lab, so the previous one
                 // counts.
@@ -155,8 +164,10 @@ impl Sensor<'_> {
                 let programs = earlier.get(&engine_of(self.snapshot, self.program))?;
                 let sensors = programs.get(self.program.name.as_str())?;
                 let last = sensors.get(self.state.name.as_str()).filter(|last| last.value != is)?;
-                let reason =
-                    self.earlier_reason(last).or_else(|| self.replacement(None, restored_at));
+                let reason = self
+                    .gap(restored_at)
+                    .or_else(|| earlier_reason(last))
+                    .or_else(|| self.replacement(None, restored_at));
                 (last.value.clone(), None, reason)
             }
         };
@@ -165,6 +176,23 @@ impl Sensor<'_> {
             _ => LossReason::OtherMessage,
         });
         Some(self.lost(was, since, Some(is), reason))
+    }
+
+    /// The loss, if the program waits for a copy of its state although nothing is under way.
+    fn loss_without_state(&self) -> Option<LostState> {
+        let last = self.changes().next()?;
+        let reason = self.gap(self.snapshot.now)?;
+        is_at_rest(self.snapshot).then(|| self.lost(words(last), Some(last.at), None, reason))
+    }
+
+    /// Whether an edit has removed the sensor, and another one has added it again.
+    fn was_removed(&self) -> bool {
+        let lane = self.snapshot.lab.history.sensor(&self.program.name, &self.state.name);
+        lane.front().is_some_and(|first| matches!(first.what, ChangeKind::Value(None, _)))
+    }
+
+    fn gap(&self, before: Duration) -> Option<LossReason> {
+        retention_gap(self.snapshot, self.program, self.state, before)
     }
 
     fn lost(
@@ -178,38 +206,20 @@ impl Sensor<'_> {
         LostState { program, sensor: self.state.name.clone(), was, since, is, reason }
     }
 
-    /// Why a state from the lab's previous start is lost; `None` if no reason is known.
-    fn earlier_reason(&self, last: &LastState) -> Option<LossReason> {
-        let board = self.snapshot.broker_of(self.program);
-        if let Some(board) = board.filter(|board| !self.is_persistent(board)) {
-            return Some(LossReason::NoPersistence(board.clone()));
-        }
-        if last.disk_was_full {
-            return Some(LossReason::DiskFull);
-        }
-        last.unsent.then_some(LossReason::NotAcknowledged)
-    }
-
-    /// Why no broker has kept a change; none if the trace does not show a reason.
+    /// Why no broker has accepted a change; none if the trace does not show a reason.
     fn fate_of(&self, change: &Change) -> Option<LossReason> {
         let journey = self.message_with(change);
         let visit = journey.as_ref().and_then(|journey| journey.visits.first());
         // A missing message proves something only while the trace reaches back to the change.
         let is_in_trace = self.snapshot.entries.get(change.number).is_some();
         match visit {
-            None if journey.is_none() && is_in_trace => return Some(LossReason::NeverSent),
+            None if journey.is_none() && is_in_trace => Some(LossReason::NeverSent),
             None if journey.as_ref().is_some_and(|journey| journey.is_complete) => {
-                return Some(LossReason::NotAcknowledged);
+                Some(LossReason::NotAcknowledged)
             }
-            Some(visit) if !visit.is_accepted => return Some(LossReason::NotAcknowledged),
-            _ => {}
+            Some(visit) if !visit.is_accepted => Some(LossReason::NotAcknowledged),
+            _ => None,
         }
-        let board = visit.and_then(|visit| visit.broker.as_board());
-        let board = board.or(self.snapshot.broker_of(self.program))?;
-        if !self.is_persistent(board) && self.end_after(board.as_str(), change.at).is_some() {
-            return Some(LossReason::NoPersistence(board.clone()));
-        }
-        visit.is_some_and(|visit| !visit.retain).then_some(LossReason::NotRetained)
     }
 
     /// The reason, if the program has restored from a message that is older than the change, and
@@ -269,10 +279,6 @@ impl Sensor<'_> {
         self.snapshot.follower().journey(first.key)
     }
 
-    fn is_persistent(&self, board: &HostName) -> bool {
-        self.snapshot.brokers().all(|(host, broker)| host.name != *board || broker.persistent)
-    }
-
     /// When a program or a broker was first ended after this time. A broker has the name of its
     /// board.
     fn end_after(&self, part: &str, after: Duration) -> Option<Duration> {
@@ -300,6 +306,40 @@ impl Sensor<'_> {
         let mut lane = self.snapshot.lab.history.part(part).iter();
         Some(lane.find(|change| change.at >= after && change.command().is_some_and(&fits))?.at)
     }
+}
+
+/// Why a program's broker did not retain the last state of one of its sensors just before a time.
+pub(super) fn retention_gap(
+    snapshot: &Snapshot,
+    program: &ProgramView,
+    sensor: &SensorState,
+    before: Duration,
+) -> Option<LossReason> {
+    let mut topics = program.setup.sensor_topics.iter();
+    let published = topics.find(|topic| topic.publish && topic.has(sensor.place))?;
+    snapshot.lab.history.retention.gap(snapshot.broker_of(program)?, &published.topic, before)
+}
+
+/// The program that publishes the state for a tile without the retain flag. Then a viewer that has
+/// missed a change stays wrong, and one that subscribes again may get an old state.
+pub fn source_without_retain<'a>(
+    snapshot: &'a Snapshot,
+    tile: &Tile<'_>,
+) -> Option<&'a ProgramView> {
+    [&tile.truth.topic, &tile.shown.topic].into_iter().flatten().find_map(|wanted| {
+        snapshot.programs().map(|(_, program)| program).find(|program| {
+            let mut topics = program.setup.sensor_topics.iter();
+            topics.any(|topic| topic.publish && !topic.retain && topic.topic == *wanted)
+        })
+    })
+}
+
+/// Why a state from the lab's previous start was not saved; `None` if no reason is known.
+fn earlier_reason(last: &LastState) -> Option<LossReason> {
+    if last.disk_was_full {
+        return Some(LossReason::DiskFull);
+    }
+    last.unsent.then_some(LossReason::NotAcknowledged)
 }
 
 /// The value of a sensor after a change, as [`SensorState::words`].

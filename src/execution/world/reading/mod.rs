@@ -10,6 +10,7 @@ pub(crate) mod disconnected;
 mod disconnected_tests;
 pub mod follower;
 pub mod handshake;
+pub mod loss_text;
 pub mod lost_states;
 pub mod pending;
 pub mod recovery;

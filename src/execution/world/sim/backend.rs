@@ -77,7 +77,11 @@ impl WorldBackend for World {
             }
             (&NodeKind::Program { client, .. }, Role::Program(program)) => {
                 let target = self.wiring.node(&self.system, &program.target);
-                let program = program.start(target, self.sim.latency_model.seed());
+                let mut program = program.start(target, self.sim.latency_model.seed());
+                let handovers = &mut self.sim.recorded().record.handovers;
+                if let Some(handover) = handovers.remove(&self.system.node(index).name) {
+                    program.take_over(handover);
+                }
                 self.sim.restart_program(client, program);
             }
             (&(NodeKind::Broker { number, .. } | NodeKind::Balancer(number)), _) => {
@@ -149,6 +153,19 @@ impl WorldBackend for World {
     fn connection(&self, index: NodeIndex) -> ConnectionState {
         let state = self.client(index).and_then(|client| self.sim.program_state(client));
         state.map(|state| state.connection.clone()).unwrap_or_default()
+    }
+
+    fn last_state(&self, index: NodeIndex) -> ProgramState {
+        match &self.node(index).kind {
+            NodeKind::Program { state, .. } => state.clone(),
+            NodeKind::Broker { .. } | NodeKind::Balancer(_) => ProgramState::default(),
+        }
+    }
+
+    fn set_last_state(&mut self, index: NodeIndex, last: ProgramState) {
+        if let NodeKind::Program { state, .. } = &mut self.node_mut(index).kind {
+            *state = last;
+        }
     }
 
     fn send_input(&mut self, index: NodeIndex, input: Input) -> Result<(), String> {

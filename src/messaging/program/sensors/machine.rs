@@ -27,8 +27,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde_json::Value;
 
+use super::handover::{Handover, KeptState};
 use super::heartbeat::Heartbeats;
 use super::payload::{self, Unread};
+use super::read::Reading;
 use super::remote::Remote;
 use super::values::next_value;
 use super::{SensorSettings, SensorTopic, Values};
@@ -49,8 +51,9 @@ pub struct Sensors {
     settings: Arc<SensorSettings>,
     /// The topics on which others can set the sensors, and the board's online message.
     remote: Arc<Remote>,
-    /// Whether its sensors and topics are fixed, so that only the publisher of a message can be wrong.
-    is_built_in: bool,
+    reading: Reading,
+    /// After a [`Handover`], until the first fence: its states are newer than any retained message.
+    has_current_states: bool,
     state: ProgramState,
     /// The value of each sensor, by its place.
     values: Vec<Option<Value>>,
@@ -142,7 +145,8 @@ impl Sensors {
             random: seed,
             settings: Arc::new(settings),
             remote: Arc::default(),
-            is_built_in: false,
+            reading: Reading::default(),
+            has_current_states: false,
         }
     }
 
@@ -151,9 +155,9 @@ impl Sensors {
         self,
         remote: Arc<Remote>,
         heartbeats: Heartbeats,
-        is_built_in: bool,
+        reading: Reading,
     ) -> Self {
-        Self { remote, is_built_in, heartbeats, ..self }
+        Self { remote, reading, heartbeats, ..self }
     }
 
     fn has_own(&self) -> bool {
@@ -253,6 +257,7 @@ impl Sensors {
         let kept = self.where_kept(retain);
         if *topic == self.fence.topic {
             if self.fence.receive(payload) {
+                self.has_current_states = false;
                 self.merge(now, Origin::Restored);
                 self.show_bridge(now);
             }
@@ -285,16 +290,22 @@ impl Sensors {
         let mut was_used = false;
         let mut unread = Vec::new();
         for (at, rules) in settings.topics.iter().enumerate() {
-            if rules.topic != *topic || !rules.is_subscribed() {
+            if rules.topic != *topic || !self.reading.includes(rules) {
                 continue;
             }
             self.republish_if_foreign(at, payload);
+            // It only deletes the retained message. [MQTT-3.3.1-10]
+            if payload.is_empty() {
+                was_used = true;
+                continue;
+            }
             let parse =
-                if self.is_built_in { payload::parse } else { payload::parse_with_failures };
+                if self.reading.is_preset { payload::parse } else { payload::parse_with_failures };
             match parse(payload, rules, &settings.sensors, settings.is_strict) {
                 Ok(found) => self.record_values(now, at, &found, kept),
                 // A device may send only the values that have changed.
-                Err(why) if why.lacks_keys && self.topics[at].was_heard && !self.is_built_in => {}
+                Err(why)
+                    if why.lacks_keys && self.topics[at].was_heard && !self.reading.is_preset => {}
                 Err(why) => {
                     unread.push(why);
                     continue;
@@ -304,7 +315,7 @@ impl Sensors {
         }
         // Missing keys are not worth a report if another sensor has used the message.
         let reason = match unread.into_iter().find(|why| !(why.lacks_keys && was_used)) {
-            Some(Unread { reason, .. }) if self.is_built_in => reason,
+            Some(Unread { reason, .. }) if self.reading.is_preset => reason,
             Some(why) => why.to_string(),
             None if was_used => return,
             None => "the program has no subscription for this topic".to_owned(),
@@ -324,6 +335,9 @@ impl Sensors {
         let is_retained = kept == Some(Kept::Retained);
         for (place, value) in found {
             let Some(place) = place else { continue };
+            if is_retained && self.has_current_states && self.values[*place].is_some() {
+                continue;
+            }
             match known.get_mut(place) {
                 Some((old, message)) if old == value => message.is_retained |= is_retained,
                 _ => {
@@ -434,7 +448,10 @@ impl Sensors {
                 continue;
             }
             state.must_publish = false;
-            let payload = payload::encode(topic, &self.values);
+            let payload = payload::encode(topic, &self.values, |place| {
+                // Others would take null from a sensor's own board for its failure.
+                self.reading.is_preset || !settings.sensors[place].is_own()
+            });
             if defect::is_planted(Defect::SkipsUnchangedState)
                 && state.last_payload.as_ref() == Some(&payload)
             {
@@ -469,8 +486,11 @@ impl Sensors {
         }
         // SUBSCRIBE is needed even if the session still has the subscriptions, because only a SUBSCRIBE makes the broker send
         // the retained messages [MQTT-3.8.4-3].
-        let of_sensors =
-            self.settings.subscriptions().into_iter().chain(self.remote.subscriptions());
+        let of_sensors = self
+            .settings
+            .subscriptions(self.reading)
+            .into_iter()
+            .chain(self.remote.subscriptions());
         let others = self.bridge_topic.iter().chain([&self.fence.topic]);
         let others = others.map(|topic| (Filter::from(topic), QoS::ExactlyOnce));
         Output::Subscribe(of_sensors.chain(self.heartbeats.subscriptions()).chain(others).collect())
@@ -558,6 +578,7 @@ impl Program for Sensors {
             }
             Input::Disconnected { reason } => {
                 self.state.connection.set_offline(now, reason);
+                self.has_current_states = false;
                 self.fence.reset();
             }
             Input::Subscribed => {
@@ -590,6 +611,22 @@ impl Program for Sensors {
         let outputs = self.publications().into_iter().chain(output).chain(online).collect();
         self.update_state(now);
         outputs
+    }
+
+    fn take_over(&mut self, handover: Handover) {
+        self.has_current_states = handover.is_current;
+        for KeptState { place, value, shown: old } in handover.states {
+            let Some((origin, at)) = old.origin else { continue };
+            self.set(place, value, origin, at);
+            self.state.updated = self.state.updated.max(Some(at));
+            if old.unsent {
+                self.clicks.click(place);
+            }
+            if let Some(shown) = self.shown(place) {
+                shown.message = old.message;
+                shown.unsent = old.unsent;
+            }
+        }
     }
 
     fn deadline(&self) -> Option<Duration> {

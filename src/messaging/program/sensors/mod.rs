@@ -11,6 +11,8 @@
 //! ```
 
 #[doc(hidden)]
+pub mod handover;
+#[doc(hidden)]
 pub mod heartbeat;
 #[cfg(feature = "live")]
 #[doc(hidden)]
@@ -18,6 +20,8 @@ pub mod lines;
 mod machine;
 #[doc(hidden)]
 pub mod payload;
+#[doc(hidden)]
+pub mod preset;
 pub(super) mod read;
 mod remote;
 mod tile;
@@ -50,6 +54,8 @@ pub static SENSORS: Kind = Kind {
         "sensors",
         "topics",
         "client_id",
+        "qos",
+        "retain",
         "clean_session",
         "title",
         "heading",
@@ -64,26 +70,15 @@ pub static SENSORS: Kind = Kind {
     read: read::read,
 };
 
-const CARD1_KEYS: &str = include_str!("card1.toml");
-const CARD2_KEYS: &str = include_str!("card2.toml");
-const DISPLAY_KEYS: &str = include_str!("display.toml");
-
-/// The keys with which the kind `sensors` does the same as one of the dual board's kinds, as TOML.
-#[doc(hidden)]
-pub fn keys_of(kind: &str) -> Option<&'static str> {
-    let all = [(CARD1.name, CARD1_KEYS), (CARD2.name, CARD2_KEYS), (DISPLAY.name, DISPLAY_KEYS)];
-    all.into_iter().find_map(|(name, keys)| (name == kind).then_some(keys))
-}
-
 /// The monitor of board 1, with sensors 1 to 3.
 pub static CARD1: Kind = Kind {
     name: "card1",
     title: "card1",
     about: "sensors 1 to 3 of `dual-board`",
-    keys: &["forgets", HEARTBEAT],
+    keys: &["sensors", "topics", "qos", "retain", "clean_session", "forgets", HEARTBEAT],
     words: &["republish"],
     http: false,
-    read: |keys| read::built_in(keys, CARD1_KEYS, "sensors 1 to 3"),
+    read: |keys| read::preset(keys, CARD1.name, "sensors 1 to 3"),
 };
 
 /// The monitor of board 2, with sensors 4 to 6. It also shows those of board 1.
@@ -91,10 +86,19 @@ pub static CARD2: Kind = Kind {
     name: "card2",
     title: "card2",
     about: "sensors 4 to 6 of `dual-board`; it shows the others, too",
-    keys: &["forgets", HEARTBEAT, CONFIRMED_BY],
+    keys: &[
+        "sensors",
+        "topics",
+        "qos",
+        "retain",
+        "clean_session",
+        "forgets",
+        HEARTBEAT,
+        CONFIRMED_BY,
+    ],
     words: &["republish"],
     http: false,
-    read: |keys| read::built_in(keys, CARD2_KEYS, "sensors 4 to 6"),
+    read: |keys| read::preset(keys, CARD2.name, "sensors 4 to 6"),
 };
 
 /// Shows all six sensors.
@@ -102,10 +106,10 @@ pub static DISPLAY: Kind = Kind {
     name: "display",
     title: "the display",
     about: "shows all sensors of `dual-board`",
-    keys: &[CONFIRMED_BY],
+    keys: &["sensors", "topics", "qos", "clean_session", CONFIRMED_BY],
     words: &[],
     http: false,
-    read: |keys| read::built_in(keys, DISPLAY_KEYS, "display"),
+    read: |keys| read::preset(keys, DISPLAY.name, "display"),
 };
 
 /// What a board with sensors does.

@@ -40,14 +40,23 @@ pub(super) const FAILED: &str = "nan";
 /// `None` if this board does not show that sensor.
 pub(crate) type Found = Vec<(Option<usize>, Value)>;
 
-/// Writes the known values of a topic's sensors, by their places.
-pub(crate) fn encode(topic: &SensorTopic, values: &[Option<Value>]) -> Bytes {
+/// Writes the known values of a topic's sensors, by their places. An unknown one is null if its place
+/// `takes_null`, and else left out.
+pub(crate) fn encode(
+    topic: &SensorTopic,
+    values: &[Option<Value>],
+    takes_null: impl Fn(usize) -> bool,
+) -> Bytes {
     let value = |place: Option<usize>| place.and_then(|place| values[place].clone());
     if topic.is_plain {
         let value = topic.keys.first().and_then(|(_, place)| value(*place));
         return value.map_or_else(String::new, |value| plain_text(&value)).into();
     }
-    let members = topic.keys.iter().map(|(key, place)| {
+    let written = topic
+        .keys
+        .iter()
+        .filter(|(_, place)| value(*place).is_some() || place.is_none_or(&takes_null));
+    let members = written.map(|(key, place)| {
         format!("{}: {}", Value::from(key.as_str()), value(*place).unwrap_or(Value::Null))
     });
     format!("{{{}}}", members.collect::<Vec<_>>().join(", ")).into()
@@ -585,7 +594,7 @@ mod tests {
         let settings = settings("sensors", text);
         let check = |topic: usize, values: [Option<Value>; 2], expected: &str| {
             let topic = &settings.topics[topic];
-            let written = encode(topic, &values);
+            let written = encode(topic, &values, |_| true);
             assert_eq!(written, expected);
             let found = parse(&written, topic, &settings.sensors, false).expect("readable");
             for (place, value) in found {
@@ -597,5 +606,30 @@ mod tests {
         check(0, [None, values()[1].clone()], r#"{"air": null, "door": "shut"}"#);
         check(1, values(), "21.5");
         check(2, values(), "shut");
+    }
+
+    #[test]
+    fn a_board_leaves_out_an_own_sensor_that_it_does_not_know_yet() {
+        use crate::program::sensors::{CARD1, SENSORS};
+        use crate::program::{Input, Output, Setup};
+
+        let keys = "sensors = [{ name = 1 }, { name = 2 }]
+            topics = [{ topic = 'a', publish = true }, { topic = 'b', from = 'x', sensors = [1, 2] }]";
+        for (kind, expected) in
+            [(&SENSORS, r#"{"1": false}"#), (&CARD1, r#"{"1": false, "2": null}"#)]
+        {
+            let mut board = Setup::parse(kind, "board", keys).expect("valid").start(0, None);
+            let mut published = |input| match board.handle(std::time::Duration::ZERO, input).pop() {
+                Some(Output::Publish(_, message)) => Some(message),
+                _ => None,
+            };
+            published(Input::Connected { session_present: false });
+            let fence = published(Input::Subscribed).expect("a fence");
+            published(Input::Message { topic: fence.topic, payload: fence.payload, retain: false });
+            assert_eq!(
+                published(Input::Set(1.into(), false.into())).expect("sent").payload,
+                expected
+            );
+        }
     }
 }

@@ -136,56 +136,47 @@ fn tables(program: &mut Entries) -> impl Iterator<Item = &mut Table> {
 
 /// Reads a program of the kind `sensors`.
 pub(super) fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
-    let (settings, remote) = settings(keys, false)?;
-    let own = settings.sensors.iter().filter(|sensor| sensor.is_own()).count();
-    let about = match own {
-        0 => "display".to_owned(),
-        own => crate::text::counted(own, "sensor"),
-    };
-    keys.tiles = TileReader::all(&settings.sensors, &settings.topics, &keys.own_topics);
-    keys.sensors.clone_from(&settings.sensors);
-    keys.sensor_topics.clone_from(&settings.topics);
-    keys.heartbeats = Heartbeats::read(keys, &settings.sensors, &settings.topics)?;
-    let (mut facts, start) = facts(settings, remote, keys.heartbeats.clone(), &about, false);
-    facts.session.clean_session = keys.flag("clean_session");
+    let found = program(keys, false)?;
+    keys.tiles = TileReader::all(&keys.sensors, &keys.sensor_topics, &keys.own_topics);
+    Some(found)
+}
+
+/// Reads a [preset](super::preset). `about` describes it with its usual sensors.
+pub(super) fn preset(keys: &mut Keys, kind: &str, about: &str) -> Option<(Facts, Start)> {
+    let has_usual_sensors = !keys.has("sensors");
+    keys.add_preset(kind);
+    let (mut facts, start) = program(keys, true)?;
+    keys.of_sensors.clear();
+    if has_usual_sensors {
+        about.clone_into(&mut facts.about);
+    }
     Some((facts, start))
 }
 
-/// A kind whose settings are in the text `built_in`. The user can only set `forgets` and the heartbeats.
-pub(super) fn built_in(keys: &mut Keys, built_in: &str, about: &str) -> Option<(Facts, Start)> {
-    let forgets = keys.flag("forgets");
-    let entries: Entries = toml::from_str(built_in).ok()?;
-    let mut own_keys = Keys::new(&keys.name, entries);
-    let settings = settings(&mut own_keys, true);
-    debug_assert_eq!(own_keys.into_mistakes(), []);
-    let (settings, remote) = settings?;
+/// What is known of the program before it runs, and the function that starts it.
+fn program(keys: &mut Keys, is_preset: bool) -> Option<(Facts, Start)> {
+    let reading = Reading { is_preset, reads_unretained: is_preset || keys.has("retain") };
+    keys.default_qos = keys.qos()?;
+    keys.default_retain = keys.take("retain").unwrap_or(true);
+    let (settings, remote) = settings(keys, is_preset)?;
     keys.sensors.clone_from(&settings.sensors);
     keys.sensor_topics.clone_from(&settings.topics);
-    keys.heartbeats = Heartbeats::read(keys, &settings.sensors, &settings.topics)?;
-    Some(facts(
-        SensorSettings { forgets, ..settings },
-        remote,
-        keys.heartbeats.clone(),
-        about,
-        true,
-    ))
-}
-
-/// What is known of the program before it runs, and the function that starts it.
-fn facts(
-    settings: SensorSettings,
-    remote: Remote,
-    heartbeats: Heartbeats,
-    about: &str,
-    is_built_in: bool,
-) -> (Facts, Start) {
-    let client_id = settings.client_id.clone();
-    let session =
-        ConnectOptions { client_id, will: remote.will.clone(), ..ConnectOptions::default() };
-    let mut facts = Facts::new(session, about);
+    let heartbeats = Heartbeats::read(keys, &settings.sensors, &settings.topics)?;
+    keys.heartbeats = heartbeats.clone();
+    let session = ConnectOptions {
+        client_id: settings.client_id.clone(),
+        clean_session: keys.flag("clean_session"),
+        will: remote.will.clone(),
+        ..ConnectOptions::default()
+    };
+    let about = match settings.sensors.iter().filter(|sensor| sensor.is_own()).count() {
+        0 => "display".to_owned(),
+        own => crate::text::counted(own, "sensor"),
+    };
+    let mut facts = Facts::new(session, &about);
     let published = settings.topics.iter().filter(|topic| topic.publish);
     facts.publishes = published.map(|topic| (topic.topic.clone(), topic.qos)).collect();
-    facts.subscribes = settings.subscriptions();
+    facts.subscribes = settings.subscriptions(reading);
     if let Some(will) = &remote.will {
         facts.publishes.push((will.topic.clone(), will.qos));
     }
@@ -198,10 +189,10 @@ fn facts(
         Sensors::new(settings.clone(), seed, bridge_topic).described(
             Arc::clone(&remote),
             heartbeats.clone(),
-            is_built_in,
+            reading,
         )
     });
-    (facts, start)
+    Some((facts, start))
 }
 
 /// The key `sensors`; empty without it.
@@ -267,7 +258,7 @@ pub(in crate::program) fn declare_topics(
         if topic.publish {
             facts.publishes.push((topic.topic.clone(), topic.qos));
         } else {
-            facts.subscribes.extend(topic.subscription());
+            facts.subscribes.push(topic.subscription());
         }
     }
     Some(all)
@@ -275,7 +266,7 @@ pub(in crate::program) fn declare_topics(
 
 /// Reads all keys of a board, and checks that each sensor is on some topic. The [`Remote`] has the
 /// board's will, and the topics with `set = true`, on which others set its sensors.
-fn settings(keys: &mut Keys, is_built_in: bool) -> Option<(SensorSettings, Remote)> {
+fn settings(keys: &mut Keys, is_preset: bool) -> Option<(SensorSettings, Remote)> {
     if !keys.has("sensors") {
         let help = "write `sensors = [{ name = \"door\" }]`";
         keys.refuse("sensors", "this board has no sensors", Some(help));
@@ -286,7 +277,7 @@ fn settings(keys: &mut Keys, is_built_in: bool) -> Option<(SensorSettings, Remot
     let mut topics_with_set = |set: bool| {
         let chosen = raw.iter().filter(|raw| raw.set == set);
         let lists: Option<Vec<_>> =
-            chosen.map(|raw| topics(keys, raw, &sensors, is_built_in)).collect();
+            chosen.map(|raw| topics(keys, raw, &sensors, is_preset)).collect();
         Some(lists?.concat())
     };
     let state_topics = topics_with_set(false);
@@ -372,8 +363,8 @@ fn sensor(keys: &mut Keys, raw: RawSensor, place: usize) -> Option<Sensor> {
             publish: raw.of.is_none(),
             from: raw.of.clone(),
             is_plain: raw.key.is_none(),
-            qos: QoS::ExactlyOnce,
-            retain: raw.of.is_none(),
+            qos: keys.default_qos,
+            retain: keys.default_retain && raw.of.is_none(),
             always: false,
         });
     }
@@ -404,14 +395,14 @@ fn payload_keys(
     keys: &mut Keys,
     raw: &RawTopic,
     sensors: &[Sensor],
-    is_built_in: bool,
+    is_preset: bool,
 ) -> Vec<(String, Option<usize>)> {
     let places = || sensors.iter().enumerate();
     if let Some(names) = &raw.sensors {
         let mut found = Vec::new();
         for name in names {
             let known = places().find(|(_, sensor)| sensor.name == *name);
-            if known.is_none() && !is_built_in {
+            if known.is_none() && !is_preset {
                 let what = format!(
                     "the topic `{}` has a sensor `{name}`, which is not among `sensors`",
                     raw.topic
@@ -420,7 +411,7 @@ fn payload_keys(
             }
             let key = match known {
                 Some((_, sensor)) => sensor.key.clone(),
-                // A built-in board's topic may have sensors that the board does not show.
+                // A preset's topic may have sensors that the board does not show.
                 None => format!("sensor_{name}"),
             };
             found.push((key, known.map(|(place, _)| place)));
@@ -445,9 +436,9 @@ fn topics(
     keys: &mut Keys,
     raw: &RawTopic,
     sensors: &[Sensor],
-    is_built_in: bool,
+    is_preset: bool,
 ) -> Option<Vec<SensorTopic>> {
-    let found = payload_keys(keys, raw, sensors, is_built_in);
+    let found = payload_keys(keys, raw, sensors, is_preset);
     let is_plain = match raw.payload.as_deref() {
         None | Some("json") => false,
         Some("plain") => true,
@@ -473,7 +464,8 @@ fn topics(
         );
         keys.refuse("topics", what, Some("write `{sensor}` in the topic"));
     }
-    let qos = keys.ok_or_mistake("topics", parse_qos(raw.qos))?;
+    let qos =
+        keys.ok_or_mistake("topics", parse_qos(raw.qos.or(Some(keys.default_qos.level().into()))))?;
     let each = each.into_iter().map(|(topic, found)| {
         Some(SensorTopic {
             topic: keys.ok_or_mistake("topics", Topic::parse(&topic))?,
@@ -482,7 +474,7 @@ fn topics(
             from: raw.from.clone(),
             is_plain,
             qos,
-            retain: raw.retain.unwrap_or(true) && raw.publish,
+            retain: raw.retain.unwrap_or(keys.default_retain) && raw.publish,
             always: raw.always,
         })
     });
@@ -491,9 +483,10 @@ fn topics(
 
 impl SensorSettings {
     /// Each filter once, because a broker sends the retained message again for each repetition.
-    pub(super) fn subscriptions(&self) -> Vec<(Filter, QoS)> {
+    pub(super) fn subscriptions(&self, reading: Reading) -> Vec<(Filter, QoS)> {
         let mut all: Vec<(Filter, QoS)> = Vec::new();
-        for (filter, qos) in self.topics.iter().filter_map(SensorTopic::subscription) {
+        let read = self.topics.iter().filter(|topic| reading.includes(topic));
+        for (filter, qos) in read.map(SensorTopic::subscription) {
             match all.iter_mut().find(|(known, _)| *known == filter) {
                 Some((_, known)) => *known = qos.max(*known),
                 None => all.push((filter, qos)),
@@ -504,14 +497,25 @@ impl SensorSettings {
 }
 
 impl SensorTopic {
-    /// A board reads its own retained messages when it starts, and notices when somebody replaces them.
-    pub(super) fn is_subscribed(&self) -> bool {
-        !self.publish || self.retain
+    fn subscription(&self) -> (Filter, QoS) {
+        (Filter::from(&self.topic), self.qos)
     }
+}
 
-    /// The subscription for this topic, if the board needs one.
-    pub(super) fn subscription(&self) -> Option<(Filter, QoS)> {
-        self.is_subscribed().then(|| (Filter::from(&self.topic), self.qos))
+/// Which topics a program reads, and how.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Reading {
+    /// A preset takes null for an unknown state, and blames a wrong message on its publisher.
+    pub is_preset: bool,
+    /// Whether it reads its own topics even if it does not retain them. The program's key `retain`
+    /// changes only the flag, because an older retained message stays. [MQTT-3.3.1-12]
+    reads_unretained: bool,
+}
+
+impl Reading {
+    /// A board reads its own retained messages when it starts, and notices when somebody replaces them.
+    pub(super) fn includes(self, topic: &SensorTopic) -> bool {
+        !topic.publish || topic.retain || self.reads_unretained
     }
 }
 

@@ -16,6 +16,9 @@ use crate::text::{shortened, visible};
 /// The most characters of a value that a tile has.
 const MAX_SHOWN: usize = 100;
 
+/// What a tile shows of a sensor that has failed.
+pub(super) const NO_VALUE: &str = "no value";
+
 impl Sensor {
     /// What a window shows before anything is known of it.
     pub(in crate::program) fn unknown(&self, place: usize) -> SensorState {
@@ -53,7 +56,7 @@ impl Sensor {
         shown.state = Some(self.is_ok(value));
         if value == super::payload::FAILED && !self.is_own() {
             shown.state = Some(false);
-            shown.text = Some("no value".into());
+            shown.text = Some(NO_VALUE.into());
         } else if self.values == Values::Switch {
             shown.text = None;
         } else {

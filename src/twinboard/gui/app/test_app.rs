@@ -24,6 +24,7 @@ use super::{App, show_window};
 use crate::gui::boards::program_window::ProgramWindow;
 use crate::gui::context::outbox::AppRequest;
 use crate::gui::editor::DataKeeper;
+use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::job::Runner;
 use crate::gui::{Choice, Options, Scenarios, Source, fixtures};
 
@@ -193,6 +194,11 @@ impl TestApp {
     pub(crate) fn close_window(&mut self, program: &str) {
         self.harness.state().outbox.request(AppRequest::WindowClosed(NodeName::new(program)));
         self.frames(2);
+    }
+
+    /// The colour of the header's badge.
+    pub(crate) fn verdict_level(&self) -> Level {
+        self.harness.state().lab.verdict.level
     }
 
     /// As [`Self::find`], but the test fails if there is no such element.

@@ -51,6 +51,11 @@ impl Drafts {
     /// Keeps the draft that was shown until a reset to `original`, and returns its label.
     pub(crate) fn put_away(&mut self, original: &Folder) -> Option<String> {
         let kept = self.shown.take();
+        if let Some(kept) = &kept {
+            self.all.retain(|older| {
+                older.label == kept.label || older.files != kept.files || kept.label.is_empty()
+            });
+        }
         self.update(original, false);
         kept.map(|draft| draft.label).filter(|label| !label.is_empty())
     }

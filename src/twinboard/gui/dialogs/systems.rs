@@ -2,6 +2,8 @@
 //! drafts, and a card with a small map for each built-in system. `chooser` opens the dialog, and
 //! passes the choice on.
 
+use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
 
 use egui::{Align2, Key, Rect, Role, Sense, Stroke, StrokeKind, Ui, WidgetInfo, vec2};
@@ -102,6 +104,19 @@ impl Systems {
         let recent = recent.map(|path| (path.clone(), draft_label(scenarios, path)));
         let recent =
             recent.filter(|(path, label)| label.is_some() || draft_time(path.as_ref()).is_none());
+        // Of drafts with the same files, the newest stands for all.
+        let mut listed = BTreeSet::new();
+        let recent = recent.filter(|(path, label)| {
+            let folder =
+                if label.is_some() && !IN_BROWSER { (scenarios.read)(path).ok() } else { None };
+            folder.and_then(|folder| Draft::of(&folder)).is_none_or(|draft| {
+                listed.insert((
+                    draft.origin.path().map(Path::to_owned),
+                    draft.edited().files,
+                    draft.folder.files,
+                ))
+            })
+        });
         Self {
             cards: Vec::new(),
             previews: Some(Job::new(cards())),

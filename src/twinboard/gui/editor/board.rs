@@ -3,17 +3,18 @@
 
 use egui::{CollapsingHeader, Key, Role, Ui, WidgetInfo};
 use lucide_icons::Icon;
-use twinboard_configuration::files::edit::{SensorId, SensorText};
+use twinboard_configuration::files::edit::SensorId;
 use twinboard_configuration::files::folder::Folder;
-use twinboard_configuration::system::{BridgeName, HostName};
+use twinboard_configuration::system::{BridgeName, HostName, NodeName};
 use twinboard_execution::world::Snapshot;
-use twinboard_execution::world::snapshot::HostView;
+use twinboard_execution::world::snapshot::{HostView, ProgramView};
 use twinboard_messaging::program::command;
+use twinboard_messaging::program::sensors::preset;
 
+use super::sensors::SensorForm;
 use super::{Files, program};
 use crate::gui::context::outbox::Outbox;
 use crate::gui::style::theme;
-use crate::gui::style::tokens::space;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::controls;
@@ -25,7 +26,7 @@ pub(crate) struct BoardForm {
     board: Option<HostName>,
     title: String,
     /// The sensors of each program.
-    sensors: Vec<(String, Vec<Row>)>,
+    sensors: Vec<(NodeName, SensorForm)>,
     /// The sensors of the other boards, each as (board, name), and whether this board shows them.
     shown: Vec<(SensorId, bool)>,
     /// The tables in `scenario.toml` of the board's programs that run a command or have no sensors.
@@ -33,12 +34,6 @@ pub(crate) struct BoardForm {
     /// The command that is to replace one of its built-in programs.
     command: String,
 }
-
-/// A sensor, and its texts for [`SENSOR_KEYS`].
-type Row = (SensorText, [String; 2]);
-/// The keys of a sensor in `scenario.toml` that have a field, each with the name and the hint of that field.
-const SENSOR_KEYS: [(&str, &str, &str); 2] =
-    [("unit", "Unit", "unit"), ("every", "Interval", "every")];
 
 impl BoardForm {
     /// Lets the next frame read the files again.
@@ -55,9 +50,7 @@ impl BoardForm {
         files: &mut Files,
         outbox: &Outbox,
     ) -> Result<Option<BridgeName>, String> {
-        if self.board.as_ref() != Some(&host.name) {
-            self.read(host, files);
-        }
+        self.read(host, files);
         let mut result = Ok(None);
         let board = host.name.as_str();
         ui.horizontal_wrapped(|ui| {
@@ -82,10 +75,11 @@ impl BoardForm {
                     files.change(&what, outbox, |folder| folder.remove_board(board)).map(|()| None);
             }
         });
-        for (program, sensors) in &mut self.sensors {
-            if let Some(changed) = show_sensors(ui, snapshot, program, sensors, files, outbox) {
-                result = changed.map(|()| None);
-            }
+        for (name, form) in &mut self.sensors {
+            let Some((_, program)) = snapshot.program(name) else { continue };
+            let title = names::part(&snapshot.system, name.as_str());
+            ui.label(theme::bold(&title));
+            form.show(ui, program, &title, files, outbox);
         }
         if host.broker().is_some() && self.choose_shown(ui, snapshot) {
             let shown = self.shown.iter().filter(|(_, is_shown)| *is_shown);
@@ -94,20 +88,8 @@ impl BoardForm {
             let changed = files.change(&what, outbox, |folder| folder.show_sensors(board, &wanted));
             result = changed.map(|()| None);
         }
-        for keys in &self.programs {
-            let name = program::name(keys);
-            for (key, value) in program::show(ui, keys) {
-                result = files
-                    .change(&format!("Changed {}", names::in_words(name)), outbox, |folder| {
-                        program::check(key, &value)?;
-                        folder.set_program_key(name, key, value)
-                    })
-                    .map(|()| None);
-            }
-        }
-        if let Some(replaced) = self.offer_command(ui, snapshot, host, files, outbox) {
-            result = replaced.map(|()| None);
-        }
+        let programs: Vec<_> = host.programs().collect();
+        result = self.show_programs(ui, snapshot, &programs, files, outbox).and(result);
         // After a refused change, the fields return to what the files have.
         if result.is_err() {
             self.forget();
@@ -115,17 +97,43 @@ impl BoardForm {
         result
     }
 
+    /// Shows only the part of the form that is about these programs of the board.
+    pub(super) fn show_programs(
+        &mut self,
+        ui: &mut Ui,
+        snapshot: &Snapshot,
+        programs: &[&ProgramView],
+        files: &mut Files,
+        outbox: &Outbox,
+    ) -> Result<(), String> {
+        let mut result = Ok(());
+        for keys in &self.programs {
+            let name = program::name(keys);
+            if programs.iter().all(|program| program.name.as_str() != name) {
+                continue;
+            }
+            for (key, value) in program::show(ui, keys) {
+                result =
+                    files.change(&format!("Changed {}", names::in_words(name)), outbox, |folder| {
+                        program::check(key, &value)?;
+                        folder.set_program_key(name, key, value)
+                    });
+            }
+        }
+        self.offer_command(ui, snapshot, programs, files, outbox).unwrap_or(result)
+    }
+
     /// A field for a command, and a button for each built-in program that it can replace. Returns the result of a change.
     fn offer_command(
         &mut self,
         ui: &mut Ui,
         snapshot: &Snapshot,
-        host: &HostView,
+        programs: &[&ProgramView],
         files: &mut Files,
         outbox: &Outbox,
     ) -> Option<Result<(), String>> {
         let programs: Vec<_> =
-            host.programs().filter(|program| program.setup.is_built_in()).collect();
+            programs.iter().filter(|program| program.setup.is_built_in()).collect();
         if programs.is_empty() || snapshot.lab.live.is_none() {
             return None;
         }
@@ -188,28 +196,19 @@ impl BoardForm {
         is_changed
     }
 
-    /// Fills the form from the files.
-    fn read(&mut self, host: &HostView, files: &Files) {
+    /// Fills the form from the files, unless it has this board already.
+    pub(super) fn read(&mut self, host: &HostView, files: &Files) {
+        if self.board.as_ref() == Some(&host.name) {
+            return;
+        }
         self.board = Some(host.name.clone());
         self.title.clone_from(&host.title);
-        // Rows are for programs of the kind `sensors` that have a sensor to click, or none yet.
-        let programs = host.programs().filter(|program| program.setup.kind.name == "sensors");
-        let programs = programs.filter(|program| {
-            program.setup.facts.sensors.is_empty() || program.setup.facts.buttons().next().is_some()
-        });
-        let sensors = programs.map(|program| {
-            let name = program.name.to_string();
-            let [units, intervals] =
-                SENSOR_KEYS.map(|(key, ..)| files.source.folder.sensor_keys(&name, key));
-            let sensors = files
-                .source
-                .folder
-                .sensors(&name)
-                .into_iter()
-                .zip(units.into_iter().zip(intervals).map(Into::into));
-            (name, sensors.collect())
-        });
-        self.sensors = sensors.collect();
+        // The sensors of the dual board are edited only in the inspectors of their monitors.
+        let programs =
+            host.programs().filter(|program| !preset::is_preset(program.setup.kind.name));
+        let forms = programs
+            .filter_map(|program| Some((program.name.clone(), SensorForm::read(program, files)?)));
+        self.sensors = forms.collect();
         self.programs = files.source.folder.program_keys();
         self.programs.retain(|keys| {
             host.programs().any(|view| {
@@ -258,65 +257,6 @@ pub(crate) fn add_bridge(
     let what = format!("Added a bridge from {} to {}", title(from), title(to));
     let edit = |folder: &mut Folder| folder.add_bridge(from.as_str(), to.as_str(), login);
     files.change(&what, outbox, edit).map(|name| BridgeName::new(&name))
-}
-
-/// Shows a row for each sensor. Returns the result of a change.
-fn show_sensors(
-    ui: &mut Ui,
-    snapshot: &Snapshot,
-    program: &str,
-    sensors: &mut [Row],
-    files: &mut Files,
-    outbox: &Outbox,
-) -> Option<Result<(), String>> {
-    // What the change is called, the index of its sensor, and the new sensor; none removes it.
-    let mut change = None;
-    let mut result = None;
-    let title = names::part(&snapshot.system, program);
-    ui.label(theme::bold(&title));
-    for (at, (sensor, texts)) in sensors.iter_mut().enumerate() {
-        let name = sensor.name.clone();
-        ui.horizontal_wrapped(|ui| {
-            let renamed =
-                field(ui, &mut sensor.name, 84.0, "name", &format!("Name of sensor {name}"));
-            let hint = "OK or KO";
-            let label = format!("Values of sensor {name}");
-            if field(ui, &mut sensor.values, 140.0, hint, &label) || renamed {
-                change = Some((
-                    format!("Changed the sensor \"{}\"", sensor.name),
-                    at,
-                    Some(sensor.clone()),
-                ));
-            }
-            if Button::symbol(Icon::X, "Remove").of(&format!("sensor {name}")).clicked(ui) {
-                change = Some((format!("Removed the sensor \"{name}\""), at, None));
-            }
-        });
-        ui.horizontal(|ui| {
-            ui.add_space(space::XL);
-            for ((key, label, hint), text) in SENSOR_KEYS.into_iter().zip(texts) {
-                if field(ui, text, 84.0, hint, &format!("{label} of sensor {name}")) {
-                    result = Some(files.change(
-                        &format!("Changed the sensor \"{name}\""),
-                        outbox,
-                        |folder| folder.set_sensor_key(program, at, key, text),
-                    ));
-                }
-            }
-        });
-    }
-    if Button::new("Add sensor").icon(Icon::Plus).of(&format!("to {title}")).clicked(ui) {
-        change = Some(("Added a sensor".to_owned(), sensors.len(), Some(SensorText::default())));
-    }
-    controls::remark(
-        ui,
-        "Values can be a list (shut, open) or a range (10 to 40), with a unit and an interval in seconds.",
-    );
-    let Some((what, at, new)) = change else { return result };
-    Some(files.change(&what, outbox, |folder| match &new {
-        Some(new) => folder.edit_sensor(program, at, new),
-        None => folder.change_sensor(program, at, None),
-    }))
 }
 
 /// A field of one line. Returns whether the user has changed it and left it, with Enter or otherwise.

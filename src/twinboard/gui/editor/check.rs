@@ -23,6 +23,7 @@ impl Editor {
     pub(super) fn files_changed(&mut self) {
         self.read();
         self.board_form.forget();
+        self.node_form.forget();
         self.build_at = Some(0.0);
     }
 

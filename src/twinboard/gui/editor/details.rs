@@ -1,8 +1,8 @@
-//! Adds the editor's sections to the inspector: the findings, the form of a board or a bridge, and
+//! Adds the editor's sections to the inspector: the form of the selected part, the findings, and
 //! *Routes and losses*. The kind of the selected part decides which are shown.
 
 use egui::{Id, Ui, UiBuilder};
-use twinboard_configuration::system::BridgeName;
+use twinboard_configuration::system::{BridgeName, NodeName};
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::HostView;
 
@@ -25,6 +25,30 @@ pub(super) fn board_of<'a>(
 }
 
 impl SystemEditor {
+    /// Shows the settings with which the inspector of a node begins.
+    ///
+    /// # Errors
+    /// Why a switch cannot be changed.
+    pub(crate) fn show_node(
+        &mut self,
+        ui: &mut Ui,
+        snapshot: &Snapshot,
+        node: &NodeName,
+        with_switches: bool,
+        outbox: &Outbox,
+    ) -> Result<(), String> {
+        let Some(editor) = self.editor.as_mut().filter(|editor| !editor.is_of_lesson()) else {
+            return Ok(());
+        };
+        let before = editor.files.changes;
+        let result =
+            editor.node_form.show(ui, snapshot, node, with_switches, &mut editor.files, outbox);
+        if editor.files.changes != before {
+            editor.files_changed();
+        }
+        result
+    }
+
     /// Shows the editor's sections for the selected part. Returns a bridge that was added.
     ///
     /// # Errors
@@ -48,18 +72,26 @@ impl SystemEditor {
                 let is_bridge = snapshot.bridge_of(name).is_some();
                 (is_bridge, is_bridge)
             }
-            Some(Selection::Node(_)) => (true, false),
+            Some(Selection::Node(name)) => {
+                // In simulated time, a program with sensors has no setting but those at the top.
+                let has_more = snapshot.program(name).is_some_and(|(_, program)| {
+                    program.setup.line().is_none()
+                        && (program.setup.sensors.is_empty() || snapshot.lab.live.is_some())
+                });
+                (has_more, false)
+            }
             Some(Selection::Client(_) | Selection::Http(_)) => (false, false),
         };
-        if is_about_files {
-            editor.show_findings(ui, false, outbox);
-        }
         let mut result = Ok(None);
         if has_form && controls::section(ui, "settings", "Settings", is_about_files) {
-            // With an id of its own, a field keeps the focus when findings appear above it.
+            // With an id of its own, a field keeps the focus when lines appear above it.
             let form = UiBuilder::new().scope_id(Id::unique("form of the selected part"));
             result =
                 ui.scope_builder(form, |ui| editor.show_form(ui, snapshot, selected, outbox)).inner;
+        }
+        // Findings come some time after an edit, and must not move the form's buttons.
+        if is_about_files {
+            editor.show_findings(ui, false, outbox);
         }
         if is_about_files
             && controls::section(ui, "effects", "Routes and losses", selected.is_none())
@@ -84,6 +116,13 @@ impl Editor {
             (Some(Selection::Cable(name)), _) => {
                 let bridge = BridgeName::new(name.as_str());
                 bridge::show(ui, snapshot, &bridge, &mut self.files, outbox).map(|()| None)
+            }
+            (Some(Selection::Node(name)), Some(host)) => {
+                let own: Vec<_> = host.programs().filter(|program| program.name == *name).collect();
+                self.board_form.read(host, &self.files);
+                self.board_form
+                    .show_programs(ui, snapshot, &own, &mut self.files, outbox)
+                    .map(|()| None)
             }
             (_, Some(host)) => self.board_form.show(ui, snapshot, host, &mut self.files, outbox),
             (_, None) => Ok(None),

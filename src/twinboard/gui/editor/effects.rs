@@ -2,6 +2,7 @@
 //! forward each topic, and which messages a failure would lose. `reading` computes both.
 
 use egui::{Grid, Label, RichText, TextStyle, Ui};
+use twinboard_configuration::conf::Engine;
 use twinboard_configuration::lint::Route;
 use twinboard_configuration::system::System;
 use twinboard_messaging::mqtt::Topic;
@@ -78,7 +79,13 @@ pub(crate) fn show_losses(ui: &mut Ui, system: &System, losses: &[&Loss]) {
     ui.label(theme::bold("What a failure loses"))
         .on_hover_text("Simulated with test messages, as `twinboard check` does it");
     if losses.is_empty() {
-        ui.label(RichText::new("This is shown when the files have no errors.").color(palette.weak));
+        let mut engines = system.brokers().map(|(.., broker)| &broker.engine);
+        let text = if engines.all(|engine| matches!(engine, Engine::Native | Engine::Mosquitto)) {
+            "This is shown when the files have no errors."
+        } else {
+            "This is simulated only for Twinboard's own broker and for mosquitto."
+        };
+        ui.label(RichText::new(text).color(palette.weak));
     }
     for Loss { row, advice, on_mosquitto } in losses {
         let rules = row.rules.as_ref().map(|rules| format!(" ({rules})")).unwrap_or_default();

@@ -7,13 +7,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use twinboard_configuration::conf::EngineOverride;
+use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::files::folder::home::Home;
 use twinboard_configuration::files::save::draft::Draft;
 use twinboard_configuration::files::save::origin::{Origin, Texts};
 use twinboard_configuration::lint;
 use twinboard_configuration::system::sensor_keys::SensorKeys;
-use twinboard_configuration::system::{Command, System};
+use twinboard_configuration::system::{Command, Node, System};
 use twinboard_execution::run::spec::RunSpec;
 use twinboard_execution::world::request::{LiveRequest, NextState, StateSwap};
 use twinboard_messaging::text::joined;
@@ -116,7 +117,7 @@ pub(crate) struct Files {
     /// The texts that run now.
     pub(super) running: Texts,
     /// Their system; none before the first change.
-    running_system: Option<Arc<System>>,
+    pub running_system: Option<Arc<System>>,
     undo: Vec<Change>,
     redo: Vec<Change>,
     /// What the last change did, until that is shown.
@@ -223,6 +224,7 @@ impl Files {
     /// Says that these texts run, and not those of the source.
     pub(crate) fn set_running(&mut self, texts: Texts) {
         self.running = texts;
+        self.running_system = None;
     }
 
     /// Whether the user has edited texts that do not run yet.
@@ -503,10 +505,18 @@ impl Files {
 fn effects(old: &System, new: &System) -> String {
     let nodes = old.hosts.iter().flat_map(|host| &host.nodes);
     let nodes = nodes.filter(|node| new.find(&node.name).is_some() && !new.has_same(node));
-    let names: Vec<_> = nodes.map(|node| names::part(new, node.name.as_str())).collect();
+    // A program with sensors keeps its states, so its restart is no news.
+    let restarted = nodes
+        .clone()
+        .filter(|node| node.as_broker().is_some() || NodeSwitch::all_of(node).is_empty());
+    let names: Vec<_> = restarted.map(|node| names::part(new, node.name.as_str())).collect();
     let mut text = String::new();
     if !names.is_empty() {
         text += &format!(" Restarted {}.", joined(names, "and"));
+    }
+    let has_disk = |node: &Node| node.as_broker().map(|broker| broker.settings.persistence);
+    if nodes.into_iter().any(|node| has_disk(node) != new.find(&node.name).and_then(has_disk)) {
+        text += " It begins without its retained messages, sessions and queues.";
     }
     for renamed in SensorKeys::of(new).renamed_since(&SensorKeys::of(old)) {
         text += &format!(" {renamed}");

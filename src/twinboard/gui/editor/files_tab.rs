@@ -102,6 +102,7 @@ impl Editor {
         {
             self.files.run(APPLIED_TEXT, system, outbox);
             self.board_form.forget();
+            self.node_form.forget();
         }
         if Button::new("Revert")
             .hint("Discard the changes that are not applied yet")

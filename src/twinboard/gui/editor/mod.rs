@@ -21,6 +21,7 @@ mod files;
 mod files_tab;
 pub(crate) mod keeper;
 mod new_board;
+mod node;
 pub(crate) mod program;
 mod reading;
 mod save_check;
@@ -28,7 +29,9 @@ mod save_dialog;
 mod saving;
 #[cfg(test)]
 mod saving_tests;
+mod sensors;
 mod suggestion;
+mod switches;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -49,11 +52,12 @@ use self::reading::{BridgeIndex, Reading};
 pub(crate) use self::saving::SaveAction;
 use self::saving::Saving;
 pub(crate) use self::suggestion::Suggestion;
+use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
 use twinboard_configuration::files::edit::NewTile;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::files::save::draft::{Draft, Status};
-use twinboard_configuration::system::{BridgeName, HostName, System};
+use twinboard_configuration::system::{BridgeName, HostName, NodeName, System};
 use twinboard_execution::world::Snapshot;
 use twinboard_messaging::mqtt::BridgeRule;
 use twinboard_messaging::text::counted;
@@ -80,6 +84,7 @@ struct Editor {
     files: Files,
     new_board: NewBoard,
     board_form: BoardForm,
+    node_form: node::NodeForm,
     saving: Saving,
     /// What is known about the edited texts: their mistakes, routes and losses.
     reading: Reading,
@@ -169,6 +174,17 @@ impl SystemEditor {
         self.edit(|files| {
             bridge::apply(bridge::Change::Switch(index, switch), bridge, files, outbox)
         })
+    }
+
+    /// Sets a switch of a program or a broker.
+    pub(crate) fn switch_node(
+        &mut self,
+        snapshot: &Snapshot,
+        node: &NodeName,
+        switch: NodeSwitch,
+        outbox: &Outbox,
+    ) -> Result<(), String> {
+        self.edit(|files| switches::apply(snapshot, node, switch, files, outbox))
     }
 
     /// Makes a change that the Lab has suggested.
@@ -422,6 +438,7 @@ impl Editor {
             files,
             new_board: NewBoard::default(),
             board_form: BoardForm::default(),
+            node_form: node::NodeForm::default(),
             reading,
             selected: None,
             keystrokes: 0,

@@ -6,6 +6,7 @@ use egui::Ui;
 use toml::{Table, Value};
 use twinboard_messaging::mqtt::Filter;
 use twinboard_messaging::mqtt::topic::TopicError;
+use twinboard_messaging::program::sensors::preset;
 use twinboard_messaging::program::{self, command};
 
 use super::bridge::typed;
@@ -46,6 +47,7 @@ fn fields(keys: &Table) -> impl Iterator<Item = (&'static str, &'static str, Fie
         .get("kind")
         .and_then(|kind| program::kind(kind.as_str()?))
         .map_or(&[][..], |kind| kind.keys);
+    let is_preset = keys.get("kind").and_then(Value::as_str).is_some_and(preset::is_preset);
     FIELDS.into_iter().filter(move |(key, ..)| match *key {
         "will.retain" => keys.contains_key("will"),
         // A kind with sensors has tables as its topics, which no field can edit. A kind that
@@ -56,6 +58,9 @@ fn fields(keys: &Table) -> impl Iterator<Item = (&'static str, &'static str, Fie
                 && (keys.contains_key("topics") || !kind_keys.contains(&"topic"))
         }
         "topic" => kind_keys.contains(key) && !keys.contains_key("topics"),
+        // A program with sensors has switches for these, which a lesson does not offer.
+        "qos" | "retain" => kind_keys.contains(key) && !kind_keys.contains(&"sensors"),
+        "clean_session" if is_preset => false,
         _ => kind_keys.contains(key),
     })
 }

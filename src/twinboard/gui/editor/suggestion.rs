@@ -2,9 +2,11 @@
 //! added, for example, it offers a tile for that board's sensor on a display.
 
 use twinboard_configuration::files::edit::NewTile;
-use twinboard_configuration::system::{BridgeName, HostName, System};
+use twinboard_configuration::system::{BridgeName, Command, HostName, NodeName, System};
 use twinboard_execution::trace::names;
-use twinboard_messaging::mqtt::BridgeRule;
+use twinboard_execution::world::Snapshot;
+use twinboard_messaging::mqtt::{BridgeRule, Message, QoS, Topic};
+use twinboard_messaging::text::{joined, visible};
 
 use super::Files;
 use crate::gui::context::outbox::Outbox;
@@ -16,6 +18,8 @@ pub(crate) enum Suggestion {
     Loop { from: HostName, to: HostName, rule: BridgeRule },
     /// A tile for the sensor of a new board on the display with this title, and the bridge that it needs.
     Tile(NewTile, String),
+    /// The deletion of retained messages that nothing replaces any more, through this program.
+    DeleteRetained(NodeName, Vec<Topic>),
 }
 
 impl Suggestion {
@@ -61,12 +65,31 @@ impl Suggestion {
         Some(Self::Tile(tile, names::part(&system, display)))
     }
 
+    /// The suggestion after a program has stopped retaining. A simulated run is played again after
+    /// an edit, and so has no old retained message.
+    pub(super) fn of_old_retained(snapshot: &Snapshot, program: &NodeName) -> Option<Self> {
+        let (_, owner) = snapshot.program(program).filter(|_| snapshot.run_status.is_none())?;
+        let others = snapshot.programs().map(|(_, other)| other);
+        let sender = [owner].into_iter().chain(others).find(|sender| {
+            sender.is_online()
+                && sender.setup.is_built_in()
+                && snapshot.broker_of(sender) == snapshot.broker_of(owner)
+        });
+        let retained = owner.setup.sensor_topics.iter().filter(|topic| topic.publish);
+        let topics = retained.map(|topic| topic.topic.clone()).collect();
+        Some(Self::DeleteRetained(sender.unwrap_or(owner).name.clone(), topics))
+    }
+
     /// Its sentence, and the text of its button.
     pub(crate) fn texts(&self) -> (&'static str, String) {
         match self {
             Self::Loop { .. } => (
                 "This makes no loop: no broker sends a message back over the bridge that brought it. A second bridge with this rule would.",
                 "Add that bridge".to_owned(),
+            ),
+            Self::DeleteRetained(..) => (
+                "Its last retained message stays at the broker, so a restart would bring back that old state.",
+                "Delete that message".to_owned(),
             ),
             Self::Tile(_, display) => (
                 "Its sensor needs a bridge to reach the other boards.",
@@ -85,6 +108,18 @@ impl Suggestion {
                 folder.change_rule(&bridge, None, Some(rule))?;
                 first_rules.iter().try_for_each(|old| folder.change_rule(&bridge, Some(old), None))
             }),
+            Self::DeleteRetained(program, topics) => {
+                for topic in topics {
+                    let message = Message::new(topic.clone(), "", QoS::ExactlyOnce, true);
+                    outbox.send(Command::Message { program: program.clone(), message });
+                }
+                let topics = joined(topics.iter().map(visible), "and");
+                let text = format!(
+                    "Published an empty retained message on {topics}, which deletes the old one."
+                );
+                files.message = Some(super::files::Message { text, suggestion: None });
+                Ok(())
+            }
             Self::Tile(tile, _) => files.change("Added a tile and its bridge", outbox, |folder| {
                 let login = system.known_login(&HostName::new(&tile.board));
                 folder.add_bridge(&tile.source, &tile.board, login)?;

@@ -1,25 +1,16 @@
 //! Shows the [account](twinboard_execution::verdict::account) in the notice line. When the user closes that
 //! notice, the line and the header count from there. Cards and reports keep the whole run.
 
-use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
-use twinboard_configuration::system::System;
 use twinboard_execution::verdict::account::{Account, Outcome};
 use twinboard_execution::world::Snapshot;
-use twinboard_messaging::text::{capitalized, listed};
 
 use super::notice::Notice;
 use super::notice_line::Action;
+use crate::gui::texts::account_text::{FEW, sentences};
 use crate::gui::texts::event_text::Level;
-use crate::gui::texts::names;
-
-/// The line has room for so many sentences. A click on the header shows more.
-pub(super) const FEW: usize = 2;
-pub(super) const MANY: usize = 5;
-/// One sentence names at most so many subscribers.
-const MAX_SUBSCRIBERS: usize = 3;
 
 /// What the user has dismissed.
 #[derive(Debug, Default)]
@@ -37,6 +28,15 @@ impl Dismissed {
         self.account = Arc::clone(&snapshot.lab.account);
         self.start = snapshot.lab.history.start;
         self.entry = snapshot.entries.last_number();
+    }
+
+    /// The user has closed a notice that names the misses, but no duplicate.
+    pub(super) fn dismiss_misses(&mut self, snapshot: &Snapshot) {
+        let rest = self.rest(snapshot);
+        if rest.exceptions(&Outcome::WARNINGS).iter().all(|(_, it)| it.outcome() == Outcome::Missed)
+        {
+            self.dismiss(snapshot);
+        }
     }
 
     /// The account without what is dismissed. A fresh start or a step back in time ends that.
@@ -64,31 +64,4 @@ impl Dismissed {
             Notice::new(Level::Normal, text).closable("Close the note", Action::CloseRetainedAgain),
         )
     }
-}
-
-/// Who, how many and why, with one sentence for each of at most `most` causes. The newest warning
-/// comes first. `None` if no message has one of these outcomes.
-pub(super) fn sentences(
-    system: &System,
-    account: &Account,
-    outcomes: &[Outcome],
-    most: usize,
-) -> Option<String> {
-    let mut all = account.exceptions(outcomes);
-    all.sort_by_key(|(_, it)| Reverse((Outcome::WARNINGS.contains(&it.outcome()), it.example)));
-    let mut texts = Vec::new();
-    while texts.len() < most
-        && let Some(&(_, first)) = all.first()
-    {
-        let alike = all.extract_if(.., |(_, other)| other.cause == first.cause);
-        let statements: Vec<_> =
-            alike.map(|(subscriber, exception)| subscriber.statement(exception)).collect();
-        let sentence = format!("{}: {}.", listed(statements, MAX_SUBSCRIBERS), first.why());
-        texts.push(capitalized(&names::unquoted(system, &sentence)));
-    }
-    if !all.is_empty() {
-        let place = if most < MANY { "A click on the header" } else { "The exported report" };
-        texts.push(format!("{place} shows more."));
-    }
-    if texts.is_empty() { None } else { Some(texts.join(" ")) }
 }

@@ -19,12 +19,12 @@ use twinboard_execution::world::condition::holds;
 use twinboard_messaging::text::counted;
 
 use super::FrameContext;
-use super::account;
 use super::notice::Notice;
 use super::notice_line::Action;
 use crate::gui::context::clock::Clock;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::context::view::ViewContext;
+use crate::gui::texts::account_text;
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::Button;
 use std::path::PathBuf;
@@ -128,11 +128,11 @@ impl Demos {
         let demo = self.demo.as_ref()?;
         let sentence = demo.sentence.clone();
         let exceptions = || {
-            account::sentences(
+            account_text::sentences(
                 &snapshot.system,
                 &snapshot.lab.account,
                 &Outcome::WARNINGS,
-                account::FEW,
+                account_text::FEW,
             )
         };
         let notice = match &demo.problem {

@@ -78,6 +78,13 @@ impl Lab {
             {
                 self.map.selected = None;
             }
+            if let Selection::Node(node) = part {
+                inspector::heading(ui, cx.name_of(node.as_str()));
+                let with_switches = self.covers_map || !self.map.with_switches.contains(node);
+                if let Err(why) = self.editor.show_node(ui, cx, node, with_switches, outbox) {
+                    self.line.failure = Some(why);
+                }
+            }
             next = inspector::show(ui, cx, part, Section::Main, outbox);
             self.slow_motion_button(ui, part, frame);
             self.testing.show(ui, part, frame);

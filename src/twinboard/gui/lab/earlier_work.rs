@@ -72,6 +72,11 @@ impl Offer {
 }
 
 impl EarlierWork {
+    /// Whether it names the edits of the system and asks nothing, so that it can follow another notice.
+    pub(super) fn names_only_edits(&self) -> bool {
+        !self.is_closed && self.edits.is_some() && self.draft.is_none() && self.last_work.is_none()
+    }
+
     /// Adds the notes and the offers to an `urgent` notice, which would otherwise hide them until
     /// they end. Without one, they are a notice of their own.
     pub(super) fn notice(&self, urgent: Option<Notice>, snapshot: &Snapshot) -> Option<Notice> {

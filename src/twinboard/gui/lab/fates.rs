@@ -13,11 +13,12 @@ use twinboard_execution::verdict::account::Account;
 use twinboard_execution::verdict::journey::HopState;
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::is_at_rest;
+use twinboard_execution::world::reading::loss_text::stale_display;
 use twinboard_execution::world::reading::truth::Tile;
 use twinboard_messaging::program::Origin;
 
 use super::notice::Notice;
-use super::notice_line::Action;
+use super::notice_line::{Action, why_button};
 use super::{FrameContext, Lab};
 use crate::gui::context::truth::{USUAL_DELAY, lasts};
 use crate::gui::context::view::ViewContext;
@@ -107,6 +108,11 @@ fn last_clicked_sensor(snapshot: &Snapshot) -> Option<Subject> {
     clicks.max_by_key(|(at, _)| *at).map(|(_, subject)| subject)
 }
 
+fn with_republish(notice: Notice, program: &NodeName) -> Notice {
+    notice
+        .with(Button::primary("Publish again").icon(Icon::Send), Action::Republish(program.clone()))
+}
+
 impl Lab {
     /// Gives the map its callouts.
     pub(super) fn follow_fates(&mut self, ui: &Ui, frame: FrameContext<'_>, wrong: &[Tile<'_>]) {
@@ -155,8 +161,13 @@ impl Lab {
     pub(super) fn republish_notice(&self, cx: &ViewContext) -> Option<Notice> {
         // While a message is held or on its way, the tile may still become right by itself.
         let is_held = super::verdict::is_held_in_cable(cx);
-        if self.verdict.level != Level::Bad || is_held || self.demos.is_open() || !is_at_rest(cx) {
+        if is_held || self.demos.is_open() || !self.verdict.needs_message() || !is_at_rest(cx) {
             return None;
+        }
+        if let Some(source) = &self.verdict.source_without_retain {
+            let text = stale_display(&names::part(&cx.system, source.as_str()));
+            let notice = Notice::new(Level::Warn, text).titled("A display lacks the last state.");
+            return Some(with_republish(notice, source).with(why_button(), Action::Why));
         }
         // Find a wrong tile whose owner, the program with the sensor, can publish again on the
         // tile's topic, and to whose broker the bridges would forward that message.
@@ -177,10 +188,7 @@ impl Lab {
         );
         let notice = Notice::new(Level::Warn, text)
             .titled("The way is open, but a display has missed a state.");
-        Some(notice.with(
-            Button::primary("Publish again").icon(Icon::Send),
-            Action::Republish(owner.name.clone()),
-        ))
+        Some(with_republish(notice, &owner.name))
     }
 
     /// Selects the part at which the state of a wrong tile was held up, and says why.
@@ -214,6 +222,9 @@ impl Lab {
             Some(Request::Switch(bridge, index, switch)) => {
                 self.line.failure =
                     self.editor.switch_rule(bridge.as_str(), index, switch, outbox).err();
+            }
+            Some(Request::SwitchNode(node, switch)) => {
+                self.line.failure = self.editor.switch_node(cx, &node, switch, outbox).err();
             }
             Some(Request::ShowHandshake) => {
                 self.slow_motion.shows_rows = false;

@@ -13,7 +13,6 @@ use lucide_icons::Icon;
 use twinboard_configuration::system::{self, Command, NodeName};
 use twinboard_execution::run::story::Tone;
 use twinboard_execution::trace::Entry;
-use twinboard_execution::verdict::account::Outcome;
 use twinboard_execution::verdict::ledger::SessionKey;
 use twinboard_execution::verdict::{Cause, Diagnosis};
 use twinboard_execution::world::Snapshot;
@@ -21,7 +20,7 @@ use twinboard_execution::world::snapshot::{CableView, RunState};
 use twinboard_execution::world::stored_data::Unassigned;
 use twinboard_messaging::mqtt::BridgeRule;
 
-use super::account::{self, Dismissed};
+use super::account::Dismissed;
 use super::demo::DemoAction;
 use super::hints::Hint;
 use super::lost_state::{self, KnownLosses};
@@ -34,6 +33,7 @@ use crate::gui::dialogs::why_restore::WhyRestore;
 use crate::gui::editor::Suggestion;
 use crate::gui::map;
 use crate::gui::map::Request;
+use crate::gui::texts::account_text;
 use crate::gui::texts::event_text::{EventText, Level};
 use crate::gui::texts::names;
 use crate::gui::texts::restore_text::Restore;
@@ -272,7 +272,7 @@ impl Line {
     }
 }
 
-fn why_button() -> Button<'static> {
+pub(super) fn why_button() -> Button<'static> {
     Button::quiet("Why?").icon(Icon::Lightbulb)
 }
 
@@ -322,22 +322,23 @@ impl Lab {
         {
             self.begin_work();
         }
-        if let Some(urgent) = self.earlier_work.notice(urgent, snapshot) {
-            return Some(urgent);
-        }
-        let hint = self.hints.notice(snapshot);
         // That a broker has got another port is news until the first command. After that, it ranks
         // below what the user does.
         let new_ports =
             if snapshot.commands_done == 0 { self.line.first_error(&ports) } else { None };
+        let mut of_start = new_ports.or_else(|| lost_state::republished(snapshot)).or(restored);
+        let first = urgent.or_else(|| of_start.take_if(|_| self.earlier_work.names_only_edits()));
+        if let Some(notice) = self.earlier_work.notice(first, snapshot) {
+            return Some(notice);
+        }
+        let hint = self.hints.notice(snapshot);
         let is_slow = snapshot.cables.iter().any(CableView::is_in_slow_motion);
         let command = if is_slow {
             Some("Slow motion: click a sensor, or publish a message.".to_owned())
         } else {
             command
         };
-        let mut notice = new_ports
-            .or(restored)
+        let mut notice = of_start
             .or_else(|| self.demos.script_notice(snapshot))
             .or_else(|| command.map(|text| Notice { text, ..Notice::default() }))
             .or_else(|| self.line.dismissed_account.warning(snapshot))
@@ -414,6 +415,10 @@ impl Lab {
         }
         let losses = self.line.known_losses.undismissed(cx);
         let mut notice = lost_state::notice(&cx.system, &losses)?;
+        let account = self.line.dismissed_account.rest(cx);
+        if let Some(missed) = account_text::missed_changes(cx, &account) {
+            notice.text += &format!(" {missed}");
+        }
         if self.line.start.is_some() {
             notice.buttons.insert(0, (why_button(), Action::Why));
         }
@@ -454,13 +459,13 @@ impl Lab {
         if line.restore.is_dismissed {
             return None;
         }
-        let mut text = text?;
-        let account = line.dismissed_account.rest(snapshot);
-        if let Some(missed) = account::sentences(&snapshot.system, &account, &[Outcome::Missed], 1)
-        {
-            text = format!("{text} {missed}");
-        }
-        let notice = Notice::new(Level::Normal, text).with(why_button(), Action::Why);
+        let text = text?;
+        let notice =
+            match account_text::missed_changes(snapshot, &line.dismissed_account.rest(snapshot)) {
+                Some(missed) => Notice::new(Level::Warn, format!("{text} {missed}")),
+                None => Notice::new(Level::Normal, text),
+            };
+        let notice = notice.with(why_button(), Action::Why);
         Some(notice.closable("Close what came back", Action::CloseRestore))
     }
 
@@ -487,7 +492,10 @@ impl Lab {
             }
             Action::DismissAccount => self.line.dismissed_account.dismiss(cx),
             Action::CloseRetainedAgain => self.line.dismissed_account.knows_retained = true,
-            Action::CloseLosses => self.line.known_losses.close_shown(cx),
+            Action::CloseLosses => {
+                self.line.known_losses.close_shown(cx);
+                self.line.dismissed_account.dismiss_misses(cx);
+            }
             Action::Start(node) => {
                 outbox.send(Command::Node { node: node.clone(), action: system::Action::Start });
                 outbox.request(AppRequest::Reopen(node));
@@ -508,7 +516,10 @@ impl Lab {
                 let told = self.line.restore.explanation(cx);
                 self.why_restore = Some(WhyRestore::new(cx, told));
             }
-            Action::CloseRestore => self.line.restore.is_dismissed = true,
+            Action::CloseRestore => {
+                self.line.restore.is_dismissed = true;
+                self.line.dismissed_account.dismiss_misses(cx);
+            }
             Action::PlayDemo => self.play_demo(frame),
             Action::Demo(action) => self.demos.act(action, frame),
             Action::Help => self.shows_help = true,

@@ -87,6 +87,7 @@ impl Lab {
     /// Shows the map, the tabs and the inspector.
     pub(super) fn show_body(&mut self, ui: &mut Ui, bars: &Bars, frame: FrameContext<'_>) {
         let size = bars.body.size() + egui::vec2(0.0, bars.borrowed);
+        self.map.edited = self.editor.files().and_then(|files| files.running_system.clone());
         self.map.can_build = self.editor.can_build() && !self.is_teaching();
         let is_beside = size.x >= BESIDE_MIN_WIDTH && size.x > BESIDE_MIN_RATIO * size.y;
         let is_too_low = size.y < USEFUL_MAP + MIN_TABS.y && !is_beside;

@@ -8,7 +8,7 @@ use egui::{
     pos2, vec2,
 };
 use lucide_icons::Icon;
-use twinboard_configuration::system::CableName;
+use twinboard_configuration::system::{CableName, NodeName, System};
 
 use super::Request;
 use super::Selection;
@@ -20,6 +20,7 @@ use crate::gui::style::tokens::{Palette, radius, space};
 use crate::gui::texts::event_text::{self, Level};
 use crate::gui::widgets::controls;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// One frame of the map.
 pub(super) struct Canvas<'a> {
@@ -27,6 +28,10 @@ pub(super) struct Canvas<'a> {
     pub palette: &'a Palette,
     pub look: Look,
     pub cx: &'a ViewContext,
+    /// The system after the last edit, which a snapshot has only when its nodes have restarted.
+    pub edited: Arc<System>,
+    /// The nodes whose switches are shown so far.
+    pub with_switches: BTreeSet<NodeName>,
     pub outbox: &'a Outbox,
     pub selected: Option<Selection>,
     /// Whether the cards have buttons that restart parts and switch the power. In a lesson they have not.

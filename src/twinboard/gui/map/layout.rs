@@ -5,6 +5,7 @@
 //! changes, so that nothing moves while the user watches.
 
 use egui::{Pos2, Rangef, Rect, Vec2, pos2, vec2};
+use twinboard_messaging::program::SensorName;
 
 use super::board::BoardCard;
 use super::cards::{Cards, Style};
@@ -126,10 +127,12 @@ struct State {
     conditions: Conditions,
     grid: Grid,
     style: Style,
-    /// The largest look for the next frame. It may grow again only when a card is removed.
+    /// The largest look for the next frame. It may grow again only when a card is removed, or the
+    /// sensors are edited.
     look: Look,
     /// The number of cards inside the boards, by which a removed card is noticed.
     nodes: usize,
+    sensors: Vec<SensorName>,
     columns: Columns,
     rows: Vec<Rangef>,
 }
@@ -181,9 +184,16 @@ impl Layout {
             self.state = None;
         }
         let nodes = cards.boards.iter().map(|board| board.nodes.len()).sum();
+        let shown =
+            cards.boards.iter().flat_map(|board| &board.nodes).flat_map(|node| &node.sensors);
+        let sensors: Vec<_> = shown.map(|sensor| sensor.state.name.clone()).collect();
         let (grid, places) = match self.state.take().filter(|old| old.conditions == conditions) {
             Some(old) => {
-                let largest_look = if nodes >= old.nodes { Some(old.look) } else { None };
+                let largest_look = if nodes >= old.nodes && sensors == old.sensors {
+                    Some(old.look)
+                } else {
+                    None
+                };
                 let places = Draft { grid: &old.grid, cards, conditions }.best(largest_look);
                 (old.grid, places)
             }
@@ -195,6 +205,7 @@ impl Layout {
             style: cards.style,
             look: places.look,
             nodes,
+            sensors,
             columns: places.columns,
             rows: places.rows.clone(),
         });

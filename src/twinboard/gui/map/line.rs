@@ -35,7 +35,7 @@ pub(super) enum Line {
     Strip(Vec<StripPart>),
     /// What a program received last; `None` before the first message. A click shows its path.
     Received(Option<Received>),
-    /// Its session and its subscriptions, in ever fewer words.
+    /// Its session and its subscriptions, in ever fewer words. Switches take their place.
     Session(Vec<String>),
 }
 
@@ -211,7 +211,11 @@ impl NodeCard {
                 let font = egui::FontId::monospace(sizes.small_font().size);
                 canvas.text(room, &[words], font, palette.weak);
             }
-            Line::Session(texts) => canvas.remark(room, texts, palette.weak),
+            Line::Session(texts) => {
+                if !self.show_switches(canvas, room, &texts[0]) {
+                    canvas.remark(room, texts, palette.weak);
+                }
+            }
             Line::Received(None) => canvas.remark(room, &["Nothing received yet"], palette.weak),
             Line::Received(Some(received)) => {
                 let texts = received.texts();

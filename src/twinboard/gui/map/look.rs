@@ -53,6 +53,11 @@ impl Look {
         self.sizes.target + if self.sizes.is_touch() { 0.0 } else { self.gap() }
     }
 
+    /// Whether the cards of nodes have room for switches. A finger needs more than a line.
+    pub(super) fn has_switches(self) -> bool {
+        self.detail == Detail::Full && !self.sizes.is_touch()
+    }
+
     /// The sizes of the buttons on a card.
     pub(super) fn button_sizes(self) -> Sizes {
         Sizes { control: self.sizes.target, ..self.sizes }

@@ -39,6 +39,7 @@ mod traffic;
 mod wires;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use egui::{Rect, ScrollArea, Sense, Stroke, Ui, vec2};
@@ -61,9 +62,10 @@ use self::routes::Routes;
 use self::scene::LessonOverlay;
 use self::traffic::Traffic;
 pub(crate) use self::traffic::can_replay;
+use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::Command;
 use twinboard_configuration::system::run_control::RunControl;
-use twinboard_configuration::system::{CableName, HostName, NodeName};
+use twinboard_configuration::system::{CableName, HostName, NodeName, System};
 use twinboard_execution::trace::PacketEvent;
 use twinboard_execution::verdict::ledger::SessionKey;
 use twinboard_execution::world::Snapshot;
@@ -110,6 +112,7 @@ impl Selection {
 pub(crate) enum Request {
     /// Changes the rule with this index.
     Switch(CableName, usize, Switch),
+    SwitchNode(NodeName, NodeSwitch),
     /// Switches slow motion on or off for a cable.
     SlowMotion(CableName, bool),
     /// Ends the connections of a cable once.
@@ -138,6 +141,10 @@ pub(crate) struct Map {
     shown_boards: usize,
     /// Whether the user can add bridges.
     pub can_build: bool,
+    /// The system after the last edit, until the world has followed it.
+    pub edited: Option<Arc<System>>,
+    /// The nodes whose switches had room in the last frame.
+    pub with_switches: BTreeSet<NodeName>,
     pub new_bridge: NewBridge,
     pub layout: Layout,
     pub traffic: Traffic,
@@ -224,6 +231,8 @@ impl Map {
                 cx,
                 outbox,
                 selected: self.selected.clone(),
+                edited: Arc::clone(self.edited.as_ref().unwrap_or(&cx.system)),
+                with_switches: BTreeSet::new(),
                 has_buttons: !self.is_of_lesson(),
                 clicked: None,
                 request: None,
@@ -246,6 +255,7 @@ impl Map {
             }
             self.callouts.show(&mut canvas, &cards, &places, packet.as_ref());
             self.new_bridge.finish(&mut canvas, &cards.boards, &places.boards);
+            self.with_switches = canvas.with_switches;
             if let Some(program) = &canvas.followed {
                 self.traffic.show_way(ui, program);
             }
@@ -307,6 +317,7 @@ impl Map {
                 self.traffic.stop();
             }
             Request::Switch(..)
+            | Request::SwitchNode(..)
             | Request::ShowHandshake
             | Request::ReplayLoop
             | Request::Close(_) => return Some(request),

@@ -20,6 +20,8 @@ mod programs;
 mod remote;
 mod slow_motion;
 mod stillness;
+mod switch_table;
+mod switches;
 mod systems;
 mod table;
 mod teacher;

@@ -1,6 +1,7 @@
 //! The words and colours that several windows use for the same things, so that a client, an event
 //! or a bridge is described alike everywhere.
 
+pub(super) mod account_text;
 pub(super) mod clients;
 pub(super) mod event_text;
 pub(super) mod handshake_text;

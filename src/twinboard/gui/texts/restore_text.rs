@@ -20,7 +20,7 @@ use twinboard_execution::world::snapshot::{BrokerView, HostView, NodeView};
 use twinboard_messaging::broker::status::FromDisk;
 use twinboard_messaging::program::sensor::{Kept, list};
 use twinboard_messaging::program::{ConnectionState, SensorName};
-use twinboard_messaging::text::{capitalized, counted, joined};
+use twinboard_messaging::text::{capitalized, counted, joined, visible};
 
 use super::names;
 
@@ -173,6 +173,12 @@ pub(crate) fn sources<'a>(
             Source::Publisher(_) => "new messages".to_owned(),
             Source::Default => "defaults".to_owned(),
             Source::Memory | Source::Changed | Source::Missing | Source::Untraced => continue,
+        };
+        let from = match tile.topic() {
+            Some(topic) if tile.is_own() && tile.sensor.topic.as_ref() != Some(topic) => {
+                format!("{from} (the copy on {})", visible(topic))
+            }
+            _ => from,
         };
         match groups.iter_mut().find(|(known, _)| *known == from) {
             Some((_, sensors)) => sensors.push(&tile.sensor.name),

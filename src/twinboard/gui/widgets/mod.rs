@@ -7,6 +7,7 @@ pub(super) mod dialog;
 pub(super) mod findings;
 pub(super) mod handshake;
 pub(super) mod job;
+pub(super) mod node_switch;
 pub(super) mod rule_switch;
 pub(super) mod symbol;
 

@@ -148,8 +148,9 @@ impl<'a> Systems<'a> {
     /// The table of a display's copy on the laptop. It has a client id of its own, and a clean
     /// session, so that the broker queues nothing for a laptop that is gone.
     fn keys_of_watcher(&self, display: &Program, broker: &Machine<'_>) -> Table {
-        let built_in = sensors::keys_of(display.setup.kind.name).and_then(|keys| keys.parse().ok());
-        let mut keys: Table = built_in.unwrap_or_else(|| display.setup.written_keys().collect());
+        let written: Table = display.setup.written_keys().collect();
+        let mut keys = sensors::preset::defaults(display.setup.kind.name, written.get("sensors"));
+        keys.extend(written);
         let id = format!("{}_watcher", display.setup.facts.session.client_id);
         if is_plain_client(display) {
             // Its name is its client id.
@@ -335,6 +336,26 @@ mod tests {
             }
         }
         assert!(count > 15, "{count}");
+    }
+
+    #[test]
+    fn the_machines_and_the_laptop_get_the_edited_sensors_and_switches() {
+        let mut folder = Folder::builtin("dual-board").expect("built in");
+        folder.add_preset_sensor("card1_monitor").expect("added");
+        folder.rename_preset_sensor("card1_monitor", 3, "pump").expect("renamed");
+        for program in ["card1_monitor", "card2_monitor", "global_display"] {
+            folder.set_program_key(program, "qos", 1.into()).expect("set");
+        }
+        let files = folder.all_machine_files();
+        for machine in ["board1/programs", "board2/programs", "laptop"] {
+            for (.., program) in open(&files, machine).expect("a scenario").programs() {
+                let pump = &program.setup.sensors[3];
+                assert_eq!((pump.name.as_str(), &*pump.key), ("pump", "sensor_7"));
+                assert!(
+                    program.setup.sensor_topics.iter().all(|it| it.has(3) && it.qos.level() == 1)
+                );
+            }
+        }
     }
 
     #[test]

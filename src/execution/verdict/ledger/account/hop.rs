@@ -247,6 +247,14 @@ impl<'a> Hop<'a> {
         }
         let was_interrupted =
             packet.is_some() || delay.is_some_and(HopState::is_loss) || self.was_disconnected();
+        if is_qos0
+            && !is_clean
+            && packet.is_none()
+            && ledger.system.has_journal(broker)
+            && ledger.has_ended_since(broker, message.first_entry())
+        {
+            return Miss::Qos0NotSaved;
+        }
         if was_interrupted && is_qos0 && !is_clean && delay != Some(&HopState::Queued) {
             return if packet.is_some_and(|packet| !packet.outcome.arrived()) {
                 Miss::Qos0Dropped

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use twinboard_configuration::system::NodeName;
 use twinboard_messaging::broker::acl::Action;
 use twinboard_messaging::broker::http;
 use twinboard_messaging::broker::inventory::SessionInventory;
@@ -249,21 +250,31 @@ impl Ledger {
     /// An edit of a bridge restarts its broker. One that saves nothing then begins anew, as at the
     /// first start, so the interests of its running programs begin with their next SUBACK.
     pub(in crate::verdict::ledger) fn suspend_interests_for_edit(&mut self) {
-        let restarting = self.book.subscribers.iter().filter(|subscriber| {
+        self.renew_interests(|ledger, _, session, login| {
+            ledger.saves_nothing(&session.broker) && ledger.has_ended_since(&session.broker, login)
+        });
+    }
+
+    /// The interests of these programs begin anew with their next SUBACK, because an edit makes them
+    /// connect again. `is_affected` also gets the entry of a running program's last connection.
+    pub(in crate::verdict::ledger) fn renew_interests(
+        &mut self,
+        is_affected: impl Fn(&Self, &NodeName, &SessionKey, u64) -> bool,
+    ) {
+        let affected = self.book.subscribers.iter().filter(|subscriber| {
             let (Identity::Program(name), Some(login)) = (&subscriber.identity, &subscriber.login)
             else {
                 return false;
             };
-            let broker = &subscriber.account.session.broker;
-            self.saves_nothing(broker)
-                && self.has_ended_since(broker, login.entry)
-                && self.book.program_ends.get(name).is_none_or(|end| *end < login.at)
+            self.book.program_ends.get(name).is_none_or(|end| *end < login.at)
+                && is_affected(self, name, &subscriber.account.session, login.entry)
         });
-        for id in restarting.map(|subscriber| subscriber.account.id).collect::<Vec<_>>() {
+        for id in affected.map(|subscriber| subscriber.account.id).collect::<Vec<_>>() {
             if let Some(subscriber) = self.book.subscribers.get_mut(id) {
                 subscriber.filters.clear();
             }
         }
+        self.book.reaches.invalidate();
     }
 
     /// A board or its broker is switched off. If it is a spare one, its programs leave with it.

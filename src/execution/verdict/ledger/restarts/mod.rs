@@ -19,8 +19,10 @@ use twinboard_messaging::mqtt::packet::SubscribeOptions;
 
 use self::log::Wipe;
 use self::opening::{Opening, queued_messages};
+use super::session::IncomingPublish;
 use super::session::{DeliveryKey, Subscription};
 use super::{Delivery, DeliveryProgress, Ledger, Message, SessionKey};
+use crate::trace::fact::SystemFacts;
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::Cause;
 use crate::verdict::journey::{HopState, Loss};
@@ -128,11 +130,22 @@ impl Ledger {
             });
         }
         let is_in_memory = self.is_in_memory(&broker) && self.brokers.reports(&broker);
-        if is_in_memory {
+        if self.is_in_memory(&broker) && !has_no_disk {
             self.restarts.wiped(&broker, board, Wipe::InMemory);
         }
         if (has_no_disk || is_in_memory) && !is_restart {
             self.reconcile(&broker, &Inventory::default(), Loss::QueueGone);
+        }
+    }
+
+    /// Notes the brokers that start empty because an edit has switched their persistence.
+    pub(super) fn follow_persistence(&mut self, new: &SystemFacts) {
+        for board in &new.without_persistence ^ &self.system.without_persistence {
+            if [new, &self.system].iter().all(|system| system.packet_limits.contains_key(&board)) {
+                let broker = Endpoint::Board(board.clone());
+                self.restarts.wiped(&broker, &board, Wipe::InMemory);
+                self.renew_interests(|_, _, session, _| session.broker == broker);
+            }
         }
     }
 
@@ -265,6 +278,7 @@ impl Ledger {
             self.lose_unsaved(&key);
             if let Some(listed) = listed {
                 self.note_unread_publishes(&key, listed);
+                self.lose_queued_qos0(&key);
             }
             let queue = listed.map(|listed| &listed.queue);
             self.journeys.lose_wills(&key, loss, |number| {
@@ -291,8 +305,9 @@ impl Ledger {
         self.lose_unacknowledged_copies();
     }
 
-    /// Notes which unacknowledged QoS 2 messages of a client the broker had not saved when it ended.
-    /// It will take their resends for new messages.
+    /// Notes which unacknowledged QoS 2 messages of a client the broker had not saved when it ended,
+    /// and which PUBRELs. It will take a resend of the former for a new message, and a PUBLISH in
+    /// place of the latter for a resend.
     fn note_unread_publishes(&mut self, key: &SessionKey, listed: &SessionInventory) {
         if !self.has_quirk(&key.broker, Quirk::SavesWithoutEvents) {
             return;
@@ -302,6 +317,38 @@ impl Ledger {
             let is_qos2 = message.qos_on_arrival() == QoS::ExactlyOnce;
             if is_qos2 && !message.promised && !listed.received.contains(&id) {
                 self.count_no_forward(publish.message);
+            }
+        }
+        for id in &listed.received {
+            if let Some(message) = self.session(key).released.remove(id)
+                && let Some(released) = self.messages.get(message)
+                && let Some(packet) = released.last_publish()
+            {
+                let content =
+                    (packet.topic().unwrap_or(&released.topic).clone(), released.payload.clone());
+                let publish =
+                    IncomingPublish { message, content, connection: packet.connection.number };
+                self.session(key).incoming.entry(*id).or_insert(publish);
+            }
+        }
+    }
+
+    /// Ends the QoS 0 deliveries that rumqttd had queued, because its journal does not save them.
+    fn lose_queued_qos0(&mut self, key: &SessionKey) {
+        if !self.has_quirk(&key.broker, Quirk::SavesWithoutEvents) {
+            return;
+        }
+        for (message, index) in self.session(key).pending.clone() {
+            if self.messages.get(message).is_some_and(|it| {
+                it.deliveries[index].qos == QoS::AtMostOnce
+                    && (it.promised || it.packet_id.is_none())
+            }) {
+                self.end_delivery(
+                    key,
+                    (message, index),
+                    DeliveryProgress::SessionEnded,
+                    Loss::QueueGone,
+                );
             }
         }
     }

@@ -31,6 +31,7 @@ use std::time::SystemTime;
 use thiserror::Error;
 use time::OffsetDateTime;
 use time::macros::format_description;
+use twinboard_configuration::conf::Engine;
 use twinboard_configuration::files::folder::{DRAFT, draft_time};
 use twinboard_configuration::system::name::HostName;
 use twinboard_messaging::os::fsync;
@@ -233,6 +234,27 @@ impl Data {
             return Ok(None);
         }
         self.add_archive(&self.state(), now).map(Some)
+    }
+
+    /// Moves what one engine has saved for a board to a new folder, from which no start reads it.
+    /// Returns that folder, if there was anything.
+    pub(crate) fn archive_board(
+        &self,
+        board: &HostName,
+        engine: &Engine,
+        now: OffsetDateTime,
+    ) -> Result<Option<PathBuf>, DataError> {
+        let saved = if *engine == Engine::Native {
+            ["db-shm", "db-wal", "db"].map(|end| self.store(board).with_extension(end)).to_vec()
+        } else {
+            vec![self.engine(board, engine.name())]
+        };
+        let prefix = format!("{} ", folder_name(board.as_str()));
+        let to = free_name(&self.folder.join("erased"), &prefix, now);
+        for path in saved.iter().filter(|path| path.exists()) {
+            move_folder(path, &to.join(path.file_name().unwrap_or_default()))?;
+        }
+        Ok(to.exists().then_some(to))
     }
 
     /// Moves a state among the archives, and returns its new folder.

@@ -39,7 +39,7 @@ impl RetainedSync {
             }
             (Self::Counting(count), Packet::Publish(_)) => *self = Self::Counting(count + 1),
             (Self::Counting(..MAX_INFLIGHT) | Self::Queried, Packet::PingResp) => {
-                *self = Self::Complete
+                *self = Self::Complete;
             }
             (Self::Counting(_), Packet::PingResp) => *self = Self::NeedsQuery,
             _ => {}

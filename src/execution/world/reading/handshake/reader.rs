@@ -249,8 +249,10 @@ impl Handshake {
             let may_go_on = event.repeated || self.is_open() || self.can_be_resumed();
             return may_go_on && publish.packet_id == self.last().id;
         }
-        // rumqttd resends without the flag, and with a new packet id.
-        self.to_come().first() == Some(&PacketKind::PUBLISH)
+        // rumqttd resends without the flag, and with a new packet id. A client that does so has
+        // lost its state, and sends a new message.
+        (publish.packet_id == self.last().id || event.sender().as_board().is_some())
+            && self.to_come().first() == Some(&PacketKind::PUBLISH)
             && event.connection.number != self.last().connection
     }
 

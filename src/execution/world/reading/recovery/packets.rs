@@ -113,13 +113,17 @@ impl<'a> Arrivals<'a> {
     /// Where the broker had the message that it has `sent`, and has not received since `start`.
     fn keeper_of(&self, sent: Arrival<'_>, came: u64, start: &Entry) -> Source {
         let broker = sent.packet.sender();
-        let is_from_disk = self.disk_read_at(broker).is_some_and(|read| came < read);
+        // A message in a restored queue has come with the broker's report of its disk.
+        let is_restored =
+            self.snapshot.entries.get(came).is_some_and(|entry| entry.event.is_fact());
+        let is_from_disk = self.disk_read_at(broker).is_some_and(|read| is_restored || came < read);
         let is_old = is_from_disk || (1..start.number).contains(&came);
         let is_to_program = matches!(sent.packet.receiver(), Endpoint::Program(_));
         let kept = match (is_to_program, sent.publish.retain) {
             (true, true) => KeptAs::Retained,
             (true, false) if is_old => KeptAs::QueuedForProgram,
             (false, false) if is_old => KeptAs::QueuedForBridge,
+            (false, true) if is_restored => KeptAs::QueuedForBridge,
             (false, true) => self.kept_for_bridge(sent, came).unwrap_or(KeptAs::Unknown),
             (_, false) => KeptAs::Unknown,
         };

@@ -33,7 +33,12 @@ fn a_system_starts_with_its_draft_and_names_the_edit() {
     let mut user = with_unforwarded_ko(&[Kill, start(BUILT_IN)]);
     let edit =
         r#"board2.conf has "topic sensors/card1 out 2" instead of "topic sensors/card1 in 2""#;
-    user.lab().app.expect(&[edit, "\"Reset\" returns to the original"]);
+    user.lab().app.expect(&[
+        edit,
+        "\"Reset\" returns to the original",
+        "The system started:",
+        "Why?",
+    ]);
 }
 
 #[test]
@@ -181,4 +186,14 @@ fn the_undo_of_a_reset_has_its_data_even_if_that_could_not_be_copied() {
     std::fs::write(user.lab().snapshot.data.join("copying"), "").expect("a file in its way");
     user.take_all(&[Reset, Undo]);
     expect_unforwarded_ko(&mut user);
+}
+
+#[test]
+fn drafts_with_the_same_edit_are_one_row_under_open() {
+    let steps = [start(BUILT_IN), EditRule, Reset, Step::SwitchSession, Reset, EditRule, Reset];
+    let mut user = play(&steps);
+    let app = &mut user.lab().app;
+    app.click("Open");
+    let rows = app.names().into_iter().filter(|name| name.starts_with("Discard Unsaved"));
+    assert_eq!(rows.count(), 2, "{:?}", app.names());
 }

@@ -47,6 +47,13 @@ pub(super) enum Step {
     TypeRule,
     /// Switches the first rule between `in` and `out`.
     TurnRule,
+    /// Switches the persistent session of card 2's monitor.
+    SwitchSession,
+    /// Clicks a switch of a part twice.
+    SwitchOffAndOn {
+        switch: &'static str,
+        part: &'static str,
+    },
     TypeMistake,
     AddBoard,
     /// Gives the third board a second sensor.
@@ -70,6 +77,8 @@ pub(super) struct Design {
     pub rule: Rule,
     /// The sensors of a third board.
     pub added: Vec<Sensor>,
+    /// Whether card 2's monitor has a clean session.
+    pub has_clean_session: bool,
     pub comments: usize,
 }
 
@@ -178,7 +187,11 @@ impl Draft {
         if self.after.rule != self.before.rule {
             design.rule = self.after.rule;
         }
-        if self.after.added != self.before.added {
+        // Both are in `scenario.toml`.
+        if self.after.added != self.before.added
+            || self.after.has_clean_session != self.before.has_clean_session
+        {
+            design.has_clean_session = self.after.has_clean_session;
             design.added.clone_from(&self.after.added);
         }
         design
@@ -342,6 +355,8 @@ impl Model {
             }
             Step::EditRule | Step::TypeRule => lab.design.rule.has_qos_1 ^= true,
             Step::TurnRule => lab.design.rule.is_out ^= true,
+            Step::SwitchSession => lab.design.has_clean_session ^= true,
+            Step::SwitchOffAndOn { .. } => lab.undo = None,
             Step::TypeMistake => lab.has_typed_mistake = true,
             Step::AddBoard => lab.design.added = vec![switch("sensor7")],
             Step::AddSensor => lab.design.added.push(switch("sensor8")),
@@ -422,6 +437,12 @@ impl Model {
         if !lab.has_typed_mistake {
             add(2, Step::EditRule);
             add(1, Step::TypeRule);
+            add(2, Step::SwitchSession);
+            add(1, Step::SwitchOffAndOn { switch: "Retain", part: "Card 1 monitor" });
+            // With `out`, nobody would publish board 2's copy of `sensors/card1` again.
+            if !lab.design.rule.is_out {
+                add(1, Step::SwitchOffAndOn { switch: "Disk", part: "Board 2's broker" });
+            }
             add(1, Step::TypeMistake);
             add(1, Step::PlayDemo);
             // With `out`, mosquitto sends board 2's old copy back, in a race with the monitor.

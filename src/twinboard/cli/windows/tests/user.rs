@@ -282,6 +282,10 @@ impl OpenLab {
             design: Design {
                 rule: Rule { has_qos_1: rule.ends_with('1'), is_out: rule.starts_with("out") },
                 added,
+                has_clean_session: self
+                    .snapshot
+                    .programs()
+                    .any(|(_, view)| view.setup.facts.session.clean_session),
                 comments: brokers
                     .first()
                     .map_or(0, |first| first.conf.text.matches(COMMENT).count()),
@@ -305,13 +309,16 @@ impl OpenLab {
                 let new = Rule { has_qos_1: !rule.has_qos_1, ..rule };
                 self.apply_text(&line_of(rule), &line_of(new));
             }
+            Step::SwitchSession => self.switch_node("Persistent session", "Card 2 monitor"),
+            Step::SwitchOffAndOn { switch, part } => {
+                self.switch_node(switch, part);
+                self.switch_node(switch, part);
+            }
             Step::TypeMistake => self.type_text(|text| format!("{text}{MISTAKE}")),
             Step::AddBoard => self.app.click_all(&["Add board", "Sensor board"]),
             Step::AddSensor => {
                 self.show_added_board();
-                // The findings of the last edit may just now appear above the button, and move it.
-                self.app.target("Add sensor to *").click_accesskit();
-                self.app.frames(4);
+                self.app.click("Add sensor to *");
             }
             Step::ChangeValues => {
                 let values = if added[0].has_texts { " " } else { "shut, open" };
@@ -347,8 +354,16 @@ impl OpenLab {
         self.app.click(&first.unwrap_or(start));
     }
 
+    fn switch_node(&mut self, switch: &str, part: &str) {
+        let name = format!("{switch} of {part}");
+        if self.app.find(&name).is_none() {
+            self.app.select(part);
+        }
+        self.app.click(&name);
+    }
+
     fn show_added_board(&mut self) {
-        if self.app.find("Name of sensor *").is_none() {
+        if self.app.find("Values of sensor *").is_none() {
             self.app.select("Board 3");
         }
     }

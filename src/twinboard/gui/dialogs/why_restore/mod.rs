@@ -6,17 +6,19 @@ mod picture;
 mod rows;
 mod table;
 
-use egui::{Key, Label, Ui, vec2};
+use egui::{Key, Label, RichText, Ui, vec2};
 use twinboard_configuration::conf::Engine;
 use twinboard_configuration::system::System;
 use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::loss_text;
 use twinboard_execution::world::reading::recovery::Recovery;
 use twinboard_messaging::text::{counted, joined};
 
 use self::table::Table;
 use crate::gui::context::clock::Clock;
 use crate::gui::style::theme;
-use crate::gui::texts::restore_text;
+use crate::gui::texts::account_text;
+use crate::gui::texts::{names, restore_text};
 use crate::gui::widgets::dialog;
 
 pub(crate) const TITLE: &str = "What restores the state?";
@@ -31,6 +33,8 @@ pub(crate) struct WhyRestore {
     cards: Vec<rows::Card>,
     /// What no arrow shows, such as a disk from which no tile has its state.
     remark: Option<String>,
+    /// The states that are lost and the changes that were missed, with their causes.
+    losses: Vec<String>,
     clock: Clock,
     /// None if this system's restart cannot be repeated in a simulation.
     table: Option<Table>,
@@ -60,6 +64,7 @@ impl WhyRestore {
             table: if can_simulate { Some(Table::new(snapshot, start)) } else { None },
             recovery,
             cards: Vec::new(),
+            losses: Vec::new(),
             remark: Some("The trace no longer has the last start.".to_owned()),
             clock: Clock::new(snapshot),
         };
@@ -73,6 +78,9 @@ impl WhyRestore {
         recovery.follow(snapshot);
         self.cards = rows::cards(&snapshot.system, recovery);
         self.remark = restore_text::remark(snapshot, recovery);
+        let system = &snapshot.system;
+        self.losses = loss_text::sentences(snapshot, |part| names::part(system, part));
+        self.losses.extend(account_text::missed_changes(snapshot, &snapshot.lab.account));
     }
 
     /// Returns whether it stays open.
@@ -82,6 +90,9 @@ impl WhyRestore {
             picture::show(ui, &self.cards, &self.clock);
             if let Some(remark) = &self.remark {
                 ui.add(Label::new(remark).wrap());
+            }
+            for loss in &self.losses {
+                ui.add(Label::new(RichText::new(loss).color(theme::palette(ui).warn)).wrap());
             }
             if let Some(table) = &mut self.table {
                 table.show(ui);

@@ -11,13 +11,17 @@ use twinboard_execution::run::restore_losses::{
     self, Conclusion, Replacement, UnrestoredState, Variant,
 };
 use twinboard_execution::trace::Entry;
+use twinboard_execution::verdict::account::Outcome;
 use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::lost_states::lost_states;
 use twinboard_messaging::program::sensor::list;
 use twinboard_messaging::text::{capitalized, counted, joined};
 
 use crate::gui::style::theme;
 use crate::gui::style::tokens::{NARROW, radius, space};
-use crate::gui::texts::{names, restore_text};
+use crate::gui::texts::account_text;
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::{event_text, names, restore_text};
 use crate::gui::widgets::job::{self, Job};
 use crate::gui::widgets::{controls, dialog};
 
@@ -44,7 +48,7 @@ struct Content {
 struct Row {
     change: String,
     result: String,
-    is_loss: bool,
+    level: Level,
     reason: String,
 }
 
@@ -56,11 +60,13 @@ impl Table {
         let subject =
             if command.is_some() { "The same restart" } else { "A power failure of all boards" };
         let restart = Restart::of(snapshot, command.map_or(0, |command| command.number));
+        let has_losses = !lost_states(snapshot).is_empty()
+            || (restart.has_passing_state() && snapshot.lab.account.count(Outcome::Missed) > 0);
         let has_journal = snapshot.system.brokers().any(|(.., broker)| broker.has_journal());
         let stand_in = if has_journal { " on Twinboard's own broker" } else { "" };
         Self {
             heading: format!("{subject}, simulated{stand_in} with one feature less"),
-            job: Some(Job::new(simulate(restart, Arc::clone(&snapshot.system)))),
+            job: Some(Job::new(simulate(restart, Arc::clone(&snapshot.system), has_losses))),
             content: None,
         }
     }
@@ -90,14 +96,20 @@ impl Table {
     }
 }
 
-async fn simulate(restart: Restart, system: Arc<System>) -> Result<Content, String> {
+/// `has_losses` says that the real restart has lost a state, or missed a change.
+async fn simulate(
+    restart: Restart,
+    system: Arc<System>,
+    has_losses: bool,
+) -> Result<Content, String> {
     let (variants, conclusion) = restore_losses::examine(&restart).await?;
-    let rows = variants.iter().map(|variant| Row::new(&system, variant, &conclusion)).collect();
+    let has_losses = has_losses || matches!(conclusion, Conclusion::LosesAlready(_));
+    let rows = variants.iter().map(|variant| Row::new(&system, variant, has_losses)).collect();
     Ok(Content { rows, conclusion: conclusion_text(&conclusion) })
 }
 
 impl Row {
-    fn new(system: &System, variant: &Variant, conclusion: &Conclusion) -> Self {
+    fn new(system: &System, variant: &Variant, has_losses: bool) -> Self {
         let change = match variant.without {
             Support::Qos2 => "With QoS 0".to_owned(),
             support => format!("Without {}", name(support)),
@@ -107,19 +119,26 @@ impl Row {
             return Self {
                 change,
                 result,
-                is_loss: true,
+                level: Level::Bad,
                 reason: loss_text(system, first, &variant.lost),
             };
         }
-        let result = match conclusion {
-            Conclusion::LosesAlready(_) => "nothing more lost",
-            _ => "nothing lost",
-        };
+        if let Some(account) = &variant.with_misses {
+            let missed = account_text::sentences(system, account, &[Outcome::Missed], 1);
+            let reason = format!("The last states arrive. {}", missed.unwrap_or_default());
+            return Self {
+                change,
+                result: "changes missed".to_owned(),
+                level: Level::Warn,
+                reason,
+            };
+        }
+        let result = if has_losses { "nothing more lost" } else { "nothing lost" };
         let reason = match restore_text::sources(system, variant.other_sources.iter()) {
             Some(sources) => format!("{}.", capitalized(&sources)),
             None => "The sources are the same.".to_owned(),
         };
-        Self { change, result: result.to_owned(), is_loss: false, reason }
+        Self { change, result: result.to_owned(), level: Level::Good, reason }
     }
 
     /// Shows the three cells side by side. On a phone, the reason is below the other two.
@@ -150,11 +169,7 @@ impl Row {
         let corner = rect.min + Vec2::DOWN * padding;
         painter.galley(corner, change, palette.text);
         painter.galley(corner + reason_at, reason, palette.weak);
-        let (colour, fill) = if self.is_loss {
-            (palette.bad, palette.bad_fill)
-        } else {
-            (palette.good, palette.good_fill)
-        };
+        let (fill, colour) = event_text::tint(palette, self.level);
         let margin = vec2(radius::S, 1.0);
         let badge =
             Rect::from_min_size(corner + vec2(result_left, 0.0), result.size() + 2.0 * margin);

@@ -9,9 +9,10 @@ use twinboard_execution::world::reading::truth::Tile;
 use super::{Evidence, Verdict};
 use crate::gui::context::truth::lasts;
 use crate::gui::context::view::ViewContext;
+use crate::gui::lab::Lab;
 use crate::gui::lab::tabs::Tab;
-use crate::gui::lab::{Lab, account};
 use crate::gui::map::Selection;
+use crate::gui::texts::account_text;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
@@ -69,9 +70,12 @@ impl Lab {
         let place = Align2::LEFT_CENTER.anchor_size(room.left_center(), badge.size(ui));
         if badge.show_at(ui, ui.scope_id().with("verdict"), place).clicked() {
             self.show_evidence(ui, evidence.clone(), cx);
-            if let Some(text) =
-                account::sentences(&cx.system, &cx.lab.account, &Outcome::ALL, account::MANY)
-            {
+            if let Some(text) = account_text::sentences(
+                &cx.system,
+                &cx.lab.account,
+                &Outcome::ALL,
+                account_text::MANY,
+            ) {
                 self.line.add_to_explanation(&text);
             }
         }

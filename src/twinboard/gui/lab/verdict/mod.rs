@@ -1,11 +1,12 @@
 //! Chooses what the badge in the Lab's header says. It answers two questions: do the displays show
 //! the true states of the sensors, and has each subscriber got each message once? It is yellow for
-//! a miss or a duplicate that MQTT allows, and red for a broken promise.
+//! a miss or a duplicate that MQTT allows or a switch explains, and red for a broken promise.
 //!
 //! `snapshot.verdict` is not this file's [`Verdict`], but one of its inputs.
 
 mod badge;
 mod messages;
+mod settings;
 
 use std::collections::BTreeSet;
 
@@ -18,6 +19,7 @@ use twinboard_execution::verdict::Breach;
 use twinboard_execution::verdict::RumqttdLimit;
 use twinboard_execution::verdict::account::{Account, Doubt, Outcome, Reason, Wait};
 use twinboard_execution::verdict::{Cause, Counts};
+use twinboard_execution::world::reading::loss_text;
 use twinboard_execution::world::reading::lost_states::LostState;
 use twinboard_execution::world::reading::pending;
 use twinboard_execution::world::reading::truth::Tile;
@@ -27,7 +29,6 @@ use twinboard_messaging::program::SensorState;
 use twinboard_messaging::text::{counted, shortened, visible};
 
 use self::messages::unfinished;
-use super::lost_state;
 use crate::gui::context::view::ViewContext;
 use crate::gui::parts::remote;
 use crate::gui::parts::standby::Replication;
@@ -51,6 +52,8 @@ pub(crate) struct Verdict {
     short: String,
     pub level: Level,
     evidence: Evidence,
+    /// The program whose missing retain flag explains the wrong tiles.
+    pub source_without_retain: Option<NodeName>,
 }
 
 /// What a click on the verdict shows.
@@ -80,6 +83,7 @@ impl Verdict {
             short: short.into(),
             level,
             evidence: Evidence::Timeline,
+            source_without_retain: None,
         }
     }
 
@@ -105,6 +109,7 @@ impl Verdict {
         let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(cx) && !is_held);
         let has_lasting_breach = lasts("found", !cx.lab.breaches.is_empty());
         let mut breach = cx.verdict.breaches.first();
+        let of_disk = breach.take_if(|_| settings::are_breaches_of_disk(cx));
         if breach.is_none() && has_lasting_breach {
             breach = cx.lab.breaches.first();
         }
@@ -141,6 +146,9 @@ impl Verdict {
                     .brokers()
                     .any(|(_, broker)| broker.bridges.iter().any(|bridge| bridge.queued > 0));
             let is_final = stays_wrong || (breach.is_some() && !may_arrive);
+            if is_final && let Some(verdict) = Self::of_missing_retain(cx, wrong) {
+                return verdict;
+            }
             return Self::of_wrong_tiles(cx, wrong, is_final).with_counts(account);
         }
         if let Some(breach) = breach {
@@ -150,6 +158,12 @@ impl Verdict {
         if missed > 0 {
             let text = format!("Incomplete: {} not seen", counted(missed, "packet"));
             return Self::new(Level::Warn, text, "Incomplete");
+        }
+        if losses.is_empty()
+            && let Some(breach) = of_disk
+            && let Some(verdict) = Self::of_missing_disk(cx, breach)
+        {
+            return verdict.with_effect(breach.kind, cx, account);
         }
         Self::of_lost_states(losses)
             .or_else(|| Self::of_dropped_lines(cx))
@@ -170,11 +184,12 @@ impl Verdict {
             && cx.tiles().iter().any(Tile::is_wrong)
     }
 
-    /// The verdict if a broker has ended by itself, and was not started again.
+    /// The verdict if a broker has ended by itself or could not start.
     fn of_crash(snapshot: &Snapshot) -> Option<Self> {
         let (_, broker) = snapshot.brokers().find(|(host, broker)| {
             matches!(broker.run, RunState::Failed(_))
-                && snapshot.lab.totals.crashes.contains_key(&host.name)
+                && (snapshot.lab.totals.crashes.contains_key(&host.name)
+                    || snapshot.lab.history.has_failed(&host.name))
         })?;
         let name = names::part(&snapshot.system, broker.name.as_str());
         let verdict = Self::new(Level::Bad, format!("{name} has failed"), "Broker failed");
@@ -277,7 +292,7 @@ impl Verdict {
     /// The verdict if sensors have lost their states in a restart.
     fn of_lost_states(losses: &[&LostState]) -> Option<Self> {
         let program = losses.first()?.program.clone();
-        let verdict = Self::new(Level::Warn, lost_state::title(losses), "State lost");
+        let verdict = Self::new(Level::Warn, loss_text::title(losses), "State lost");
         Some(verdict.leading_to(Evidence::Node(program)))
     }
 

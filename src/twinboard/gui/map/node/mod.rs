@@ -2,10 +2,12 @@
 //! room.
 
 mod paint;
+mod switches;
 
 use std::time::Duration;
 
 use lucide_icons::Icon;
+use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::{Action, CableName, NodeName};
 use twinboard_execution::verdict::account::{Account, Outcome};
 use twinboard_execution::world::Snapshot;
@@ -53,6 +55,8 @@ pub(super) struct NodeCard {
     pub action: Option<CardAction>,
     /// Whether it has a second button, *Stop*, while it runs.
     can_stop: bool,
+    /// Whether it has switches that the user may change.
+    has_switches: bool,
     /// How many messages are queued for a program that is not running.
     pub queued: usize,
     /// What a subscriber has not got exactly once: "2 missed" and "1 duplicated".
@@ -120,6 +124,9 @@ impl NodeCard {
             card.state = (words.to_owned(), level);
             card.runs = false;
         }
+        card.has_switches = sources.abilities.can_edit
+            && !sources.are_tiles
+            && sources.cx.system.find(&id).is_some_and(|node| !NodeSwitch::all_of(node).is_empty());
         let is_remote =
             matches!(node, NodeView::Broker(broker) if remote::is_remote(sources.cx, broker));
         if host.power && !is_remote {
@@ -187,6 +194,7 @@ impl NodeCard {
             runs: true,
             action: None,
             can_stop: false,
+            has_switches: false,
             queued: 0,
             exceptions: Vec::new(),
             holdings: None,

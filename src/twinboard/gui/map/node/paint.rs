@@ -110,8 +110,14 @@ impl NodeCard {
         self.holdings.is_some() && look.detail >= Detail::Brief
     }
 
+    /// Whether it has the line for a broker's chips and its switch.
+    fn has_chip_line(&self, look: Look) -> bool {
+        self.shows_chips(look)
+            || (self.has_switches && self.lines.is_empty() && look.has_switches())
+    }
+
     pub(in crate::gui::map) fn height(&self, look: Look, width: f32) -> f32 {
-        let chips = if self.shows_chips(look) { look.sizes.line() } else { 0.0 };
+        let chips = if self.has_chip_line(look) { look.sizes.line() } else { 0.0 };
         let room = Rect::from_min_size(egui::Pos2::ZERO, vec2(width - 2.0 * look.padding(), 0.0));
         let sensors = self.sensor_places(room, look).last().map_or(0.0, Rect::bottom);
         let lines: f32 = self.shown_lines(look).map(|line| line.height(look)).sum();
@@ -186,11 +192,11 @@ impl NodeCard {
             take_top(&mut room, Self::head_height(look))
         };
         self.show_head(canvas, head);
-        if self.shows_chips(look)
-            && let Some(holdings) = &self.holdings
-        {
-            let place = take_top(&mut room, look.sizes.line());
-            holdings.show(canvas, place, self.runs);
+        if self.has_chip_line(look) {
+            let place = self.show_disk_switch(canvas, take_top(&mut room, look.sizes.line()));
+            if let Some(holdings) = &self.holdings {
+                holdings.show(canvas, place, self.runs);
+            }
         }
         let places = self.sensor_places(room, look);
         room.min.y = places.last().map_or(room.top(), |last| last.bottom() + space::XS);

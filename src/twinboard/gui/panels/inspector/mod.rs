@@ -37,7 +37,7 @@ use crate::gui::texts::part_text::pending_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::{IN_BROWSER, controls};
 
-/// The two parts of what is shown. The editor's settings are between them.
+/// The two parts of what is shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Section {
     /// The name, the state, the buttons, and what is special about this kind of part.
@@ -117,7 +117,7 @@ pub(crate) fn show(
 }
 
 /// The name of a part. It leaves room for the button that closes the inspector.
-fn heading(ui: &mut Ui, name: &str) {
+pub(crate) fn heading(ui: &mut Ui, name: &str) {
     let size = vec2(ui.available_width() - theme::sizes(ui).control, 0.0);
     ui.allocate_ui(size, |ui| {
         ui.set_min_height(theme::sizes(ui).target);
@@ -171,11 +171,10 @@ fn board(ui: &mut Ui, cx: &ViewContext, host: &HostView, outbox: &Outbox) -> Opt
     list.inner
 }
 
-/// The main section of a broker, a program or a balancer.
+/// The main section of a broker, a program or a balancer, below its heading and its settings.
 fn node(ui: &mut Ui, cx: &ViewContext, host: &HostView, node: &NodeView, outbox: &Outbox) {
     let id = node.name();
     let name = cx.name_of(node.name().as_str());
-    heading(ui, name);
     if cx.system.remote_address(id.as_str()).is_none()
         && let Some(action) = controls::actions(ui, name, node.run(), host.power, true)
     {

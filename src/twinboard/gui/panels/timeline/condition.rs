@@ -83,9 +83,7 @@ impl Condition {
         match (&change.what, change.command()) {
             (ChangeKind::Connected(_), _) => self.is_connected = Some(true),
             (ChangeKind::Disconnected, _) => self.is_connected = Some(false),
-            (ChangeKind::Problem(Problem::Reported(entry)), _)
-                if entry.event.broker_failure().is_some() =>
-            {
+            _ if change.broker_failure().is_some() => {
                 self.down = Some((SpanKind::Down, "failed"));
             }
             (_, Some(Event::Power { on, .. })) => {
@@ -196,7 +194,7 @@ mod tests {
 
     /// This lab starts a shell in place of rumqttd's process.
     #[test]
-    #[cfg(all(unix, feature = "live"))]
+    #[cfg(all(feature = "live", target_os = "linux"))]
     fn a_broker_that_cannot_start_has_failed() {
         use crate::gui::tests::own_clients::{LiveLab, dual_board};
 

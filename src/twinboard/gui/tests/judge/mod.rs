@@ -38,6 +38,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinboard_configuration::conf::node_switch::NodeSwitch;
+use twinboard_configuration::files::folder::Folder;
 use twinboard_execution::trace::EntryLog;
 use twinboard_execution::world::sim::World;
 use twinboard_messaging::broker::acl::Action as Access;
@@ -420,4 +422,29 @@ fn the_lab_tells_the_truth_about_a_system_that_was_built_with_the_mouse() {
     app.click_all(&["Bridge from Board 1", "Bridge to Board 2"]);
     let (folder, _) = app.harness.state().lab.editor.folder().expect("files");
     judge_lab(&Lab::of(folder));
+}
+
+/// Each schedule has a seventh sensor, a renamed one, and switches that its seed chooses.
+#[test]
+fn the_lab_tells_the_truth_about_the_dual_board_with_other_switches() {
+    let lab = |seed| {
+        let mut random = Random(seed);
+        let mut folder = Folder::builtin("dual-board").expect("it is built in");
+        folder.add_preset_sensor("card1_monitor").expect("added");
+        folder.rename_preset_sensor("card2_monitor", 1, "pump").expect("renamed");
+        for node in ["card1_monitor", "card2_monitor", "global_display"] {
+            let switch = match random.next_u64() % 4 {
+                0 => NodeSwitch::Qos(QoS::AtLeastOnce),
+                1 => NodeSwitch::PersistentSession(false),
+                2 if node != "global_display" => NodeSwitch::Retain(false),
+                _ => NodeSwitch::Qos(QoS::AtMostOnce),
+            };
+            println!("seed {seed} has {switch:?} on {node}");
+            folder.set_switch(node, switch).expect("switched");
+        }
+        (Lab::of(&folder), seed)
+    };
+    let labs: Vec<_> = seeds().map(lab).collect();
+    let schedules = labs.iter().map(|(lab, seed)| (lab, generator::schedule(lab, *seed)));
+    judge_schedules("switches", schedules.collect());
 }

@@ -91,23 +91,29 @@ pub(super) fn faults(
             faults.extend(check_label(cell, &cx, expected));
         }
     }
-    faults.extend(check_header(&cx, total));
+    faults.extend(check_header(cell, &cx, total));
     faults
 }
 
-fn check_header(cx: &ViewContext, total: (u64, u64)) -> Option<String> {
+fn check_header(cell: Cell, cx: &ViewContext, total: (u64, u64)) -> Option<String> {
     let wrong: Vec<_> = tiles(cx).into_iter().filter(Tile::is_wrong).collect();
     let header = Header::of(cx, &cx.lab.account, &wrong, &[], |_, holds| holds);
-    let level = if !cx.verdict.breaches.is_empty() || !wrong.is_empty() {
+    let has_breach = !cx.verdict.breaches.is_empty();
+    let is_of_disk = has_breach && cell.failure == Failure::RestartWithoutDisk;
+    let level = if is_of_disk && wrong.is_empty() {
+        Level::Warn
+    } else if has_breach || !wrong.is_empty() {
         Level::Bad
     } else if total == (0, 0) {
         Level::Good
     } else {
         Level::Warn
     };
-    // A red header names the broken promise or the wrong display.
+    // Such a header names the broken promise or the wrong display.
     if header.level == level
-        && (level == Level::Bad || counts(&header.text.replace("Tally 2", "Tally")) == total)
+        && (level == Level::Bad
+            || is_of_disk
+            || counts(&header.text.replace("Tally 2", "Tally")) == total)
     {
         return None;
     }

@@ -1,0 +1,169 @@
+//! Follows whether a broker retains what a program with sensors has last published, and if not,
+//! why. That explains a lost state by the settings of its time, which the user may have changed since.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use twinboard_configuration::system::{Action, HostName, NodeName, System, Target};
+use twinboard_messaging::mqtt::Topic;
+
+use crate::trace::fact::Fact;
+use crate::trace::{Entry, Event, PacketEvent};
+use crate::world::reading::lost_states::LossReason;
+
+/// How many changes are kept for one topic.
+const MAX_CHANGES: usize = 50;
+
+#[derive(Debug, Clone, Default)]
+pub struct Retention {
+    topics: Arc<BTreeMap<(HostName, Topic), StateTopic>>,
+    /// The boards whose brokers forget all when they end.
+    without_disk: Arc<BTreeSet<HostName>>,
+}
+
+/// A topic on which a program publishes its states, at its broker.
+#[derive(Debug, Clone)]
+struct StateTopic {
+    program: NodeName,
+    /// From each time on: why the broker lacks the last state, or `None` if it has it.
+    changes: VecDeque<(Duration, Option<LossReason>)>,
+}
+
+/// Somebody has deleted the retained message with a program's states.
+#[derive(Debug)]
+pub struct Deletion<'a> {
+    pub at: Duration,
+    pub board: &'a HostName,
+    pub topic: &'a Topic,
+    pub program: &'a NodeName,
+    pub republished_at: Option<Duration>,
+}
+
+impl Retention {
+    /// Why the broker lacked the program's last state on this topic just before a time.
+    pub(crate) fn gap(
+        &self,
+        board: &HostName,
+        topic: &Topic,
+        before: Duration,
+    ) -> Option<LossReason> {
+        let changes = &self.topics.get(&(board.clone(), topic.clone()))?.changes;
+        changes.iter().rfind(|(at, _)| *at < before)?.1.clone()
+    }
+
+    pub fn deletions(&self) -> Vec<Deletion<'_>> {
+        let mut all = Vec::new();
+        for ((board, topic), StateTopic { program, changes }) in self.topics.iter() {
+            for (index, (at, reason)) in changes.iter().enumerate() {
+                if matches!(reason, Some(LossReason::Deleted(_))) {
+                    let next = changes.get(index + 1).filter(|(_, reason)| reason.is_none());
+                    let republished_at = next.map(|(at, _)| *at);
+                    all.push(Deletion { at: *at, board, topic, program, republished_at });
+                }
+            }
+        }
+        all
+    }
+
+    /// The same topics after a fresh start.
+    pub(super) fn forgotten(&self) -> Self {
+        let mut fresh = self.clone();
+        for topic in Arc::make_mut(&mut fresh.topics).values_mut() {
+            topic.changes.clear();
+        }
+        fresh
+    }
+
+    pub(super) fn follow_system(&mut self, system: &System, now: Duration) {
+        let forgetful = system.brokers().filter(|(.., broker)| {
+            !broker.uses_disk() && !broker.is_remote() && broker.settings.standby.is_none()
+        });
+        let without_disk: BTreeSet<_> = forgetful.map(|(_, host, _)| host.name.clone()).collect();
+        for board in &without_disk - &self.without_disk {
+            self.lose_all(&board, now, &LossReason::NoPersistence(board.clone()));
+        }
+        let mut topics = BTreeMap::new();
+        for (_, name, program) in system.programs() {
+            let Target::Node(broker) = &program.target else { continue };
+            let board = HostName::new(broker.as_str());
+            for topic in program.setup.sensor_topics.iter().filter(|topic| topic.publish) {
+                // The lab's previous start is taken to have had the same settings.
+                let first = if without_disk.contains(&board) {
+                    Some(LossReason::NoPersistence(board.clone()))
+                } else {
+                    (!topic.retain).then_some(LossReason::NotRetained)
+                };
+                let key = (board.clone(), topic.topic.clone());
+                let changes = match self.topics.get(&key) {
+                    Some(known) => known.changes.clone(),
+                    None => VecDeque::from([(Duration::ZERO, first)]),
+                };
+                topics.insert(key, StateTopic { program: name.clone(), changes });
+            }
+        }
+        *self = Self { topics: Arc::new(topics), without_disk: Arc::new(without_disk) };
+    }
+
+    pub(super) fn record(&mut self, entry: &Entry) {
+        if self.topics.is_empty() {
+            return;
+        }
+        let ended = match &entry.event {
+            Event::Packet(packet) => return self.record_packet(entry.at, packet),
+            Event::Node { node, action: Action::Stop | Action::Kill | Action::Restart } => {
+                HostName::new(node.as_str())
+            }
+            Event::Power { board, on: false } => board.clone(),
+            event => match event.fact() {
+                Some(Fact::BrokerCrashed { board, .. }) => board,
+                Some(Fact::DiskErased { board }) => {
+                    return self.lose_all(&board, entry.at, &LossReason::DiskErased(board.clone()));
+                }
+                _ => return,
+            },
+        };
+        if self.without_disk.contains(&ended) {
+            self.lose_all(&ended, entry.at, &LossReason::NoPersistence(ended.clone()));
+        }
+    }
+
+    fn record_packet(&mut self, at: Duration, packet: &PacketEvent) {
+        let (Some(publish), Some(topic), Some(board)) =
+            (packet.publish(), packet.topic(), packet.receiver().as_board())
+        else {
+            return;
+        };
+        let key = (board.clone(), topic.clone());
+        let Some(known) = self.topics.get(&key).filter(|_| packet.outcome.arrived()) else {
+            return;
+        };
+        let has_state = known.changes.back().is_none_or(|(_, reason)| reason.is_none());
+        if publish.payload.is_empty() {
+            if publish.retain && has_state {
+                self.change(&key, at, Some(LossReason::Deleted(topic.clone())));
+            }
+        } else if packet.sender().name() == known.program.as_str() {
+            self.change(&key, at, (!publish.retain).then_some(LossReason::NotRetained));
+        }
+    }
+
+    fn lose_all(&mut self, board: &HostName, at: Duration, reason: &LossReason) {
+        let keys: Vec<_> = self.topics.keys().filter(|(its, _)| its == board).cloned().collect();
+        for key in keys {
+            self.change(&key, at, Some(reason.clone()));
+        }
+    }
+
+    fn change(&mut self, key: &(HostName, Topic), at: Duration, reason: Option<LossReason>) {
+        // Snapshots share the map, which must not be copied for each message.
+        if self.topics[key].changes.back().is_some_and(|(_, last)| *last == reason) {
+            return;
+        }
+        let Some(topic) = Arc::make_mut(&mut self.topics).get_mut(key) else { return };
+        if topic.changes.len() == MAX_CHANGES {
+            topic.changes.pop_front();
+        }
+        topic.changes.push_back((at, reason));
+    }
+}

@@ -1,0 +1,328 @@
+//! What each switch of the dual board does at a failure. The expected results follow from these
+//! rules of MQTT, and the tiles, the header, the notice line, *Why?* and the report must agree.
+//!
+//! - A subscriber that was away gets all messages if its session is persistent, and both it and the
+//!   publisher use QoS 1 or 2. [MQTT-3.1.2-5]
+//! - Each SUBSCRIBE then brings the retained message. [MQTT-3.8.4-3]
+//! - A message without the retain flag leaves the retained one as it is. [MQTT-3.3.1-12]
+
+use std::collections::BTreeSet;
+
+use twinboard_configuration::conf::node_switch::NodeSwitch::{
+    self, Disk, PersistentSession, Qos, Retain,
+};
+use twinboard_configuration::system::System;
+use twinboard_execution::trace::Event;
+use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::world::reading::lost_states::lost_states;
+use twinboard_messaging::mqtt::QoS;
+use twinboard_messaging::random::Random;
+
+use super::*;
+use crate::gui::texts::event_text::Level;
+
+pub(super) const CARD1: &str = "card1_monitor";
+pub(super) const CARD2: &str = "card2_monitor";
+pub(super) const DISPLAY: &str = "global_display";
+const BOTH: [bool; 2] = [true, false];
+const LEVELS: [QoS; 3] = [QoS::ExactlyOnce, QoS::AtLeastOnce, QoS::AtMostOnce];
+
+/// What a program shows, in the order of its sensors: `O` is OK, `K` is KO, and `?` is unknown.
+pub(super) fn tiles(snapshot: &Snapshot, name: &str) -> String {
+    let (_, view) = snapshot.program(&program(name)).expect("a program");
+    let mut sensors: Vec<_> = view.state.sensors().collect();
+    sensors.sort_by_key(|sensor| sensor.place);
+    sensors.iter().map(|it| it.state.map_or('?', |is_ok| if is_ok { 'O' } else { 'K' })).collect()
+}
+
+fn run_files(lab: &mut SimLab, files: &Folder) {
+    let system = System::build("lab", files.open("lab").expect("valid files")).expect("a system");
+    lab.execute(Command::ChangeSystem(Arc::new(system), Arc::new(files.clone())));
+}
+
+/// Runs the edited files, and checks that this changes no tile and raises no alarm.
+fn edit(lab: &mut SimLab, files: &Folder) {
+    let all_tiles = |lab: &mut SimLab| [CARD1, CARD2, DISPLAY].map(|it| tiles(&lab.snapshot(), it));
+    let before = all_tiles(lab);
+    run_files(lab, files);
+    assert_eq!(all_tiles(lab), before);
+    let after = lab.snapshot();
+    assert!(after.verdict.is_kept(), "{:?}", after.verdict);
+    assert_eq!(lost_states(&after), []);
+}
+
+/// The dual board with these switches. If it `is_used`, it has first run without them.
+fn lab_with(switches: &[(&str, NodeSwitch)], is_used: bool) -> SimLab {
+    let mut files = Folder::builtin("dual-board").expect("it is built in");
+    let mut lab = SimLab::of(&files);
+    for (node, switch) in switches {
+        files.set_switch(node, *switch).expect("it has this switch");
+        if is_used {
+            edit(&mut lab, &files);
+        }
+    }
+    if is_used { lab } else { SimLab::of(&files) }
+}
+
+/// Sets sensors 1 to 3 to KO while a program of board 2 is down. Returns how many of these three
+/// changes it then receives on `topic`.
+fn click_while_down(lab: &mut SimLab, name: &str, is_power: bool, topic: &str) -> usize {
+    let since = lab.snapshot().entries.last_number();
+    if is_power {
+        lab.power("board2", false)
+    } else {
+        lab.act(name, Action::Stop)
+    };
+    for sensor in 1..=3 {
+        lab.execute(Command::Set {
+            program: program(CARD1),
+            sensor: sensor.into(),
+            value: false.into(),
+        });
+    }
+    if is_power {
+        lab.power("board2", true)
+    } else {
+        lab.act(name, Action::Start)
+    };
+    let snapshot = lab.snapshot();
+    let payloads = snapshot.entries.since(since).filter_map(|entry| {
+        let Event::Packet(packet) = &entry.event else { return None };
+        let publish = packet.publish().filter(|it| it.topic.as_str() == topic)?;
+        (packet.receiver().name() == name).then(|| publish.payload.clone())
+    });
+    payloads.filter(|it| it.starts_with(b"{\"sensor_1\": false")).collect::<BTreeSet<_>>().len()
+}
+
+/// Checks that the window, *Why?* and the report have each text exactly if its flag is set, and
+/// that the header is then yellow, and else green.
+#[track_caller]
+fn check_texts(lab: &mut SimLab, case: &str, texts: &[(&str, bool)]) {
+    let mut app = TestApp::new(&lab.snapshot());
+    app.frames(8);
+    let level = if texts.iter().any(|(_, is_said)| *is_said) { Level::Warn } else { Level::Good };
+    assert_eq!(app.verdict_level(), level, "{case}: {:?}", app.names());
+    let window = app.names();
+    app.click("Why?");
+    // The dialog from its title on, without the table of simulated restarts.
+    let dialog = app.names().into_iter().skip_while(|it| !it.ends_with("each state come from?"));
+    let why: Vec<_> = dialog.take_while(|it| !it.starts_with("The same restart")).collect();
+    let end = lab.execute(Command::Judge).snapshot();
+    let missed = end.lab.account.exceptions(&[Outcome::Missed]);
+    let report: Vec<_> =
+        missed.iter().map(|(_, miss)| miss.why()).chain(end.verdict.notes.clone()).collect();
+    for (place, said) in [("window", window), ("Why?", why), ("report", report)] {
+        for (text, is_said) in texts {
+            assert_eq!(said.concat().contains(text), *is_said, "{case}, {place}, {text}: {said:?}");
+        }
+    }
+}
+
+const RETAIN_IS_OFF: &str = "\"Retain\" is off";
+
+fn check_card2(is_power: bool, is_used: bool) {
+    for (qos, retain, session) in LEVELS.into_iter().flat_map(|qos| {
+        BOTH.into_iter().flat_map(move |retain| BOTH.map(|session| (qos, retain, session)))
+    }) {
+        let switches = [Qos(qos), Retain(retain), PersistentSession(session)].map(|it| (CARD2, it));
+        let case = format!("{switches:?}");
+        let mut lab = lab_with(&switches, is_used);
+        lab.click(CARD2, 5);
+        let received = click_while_down(&mut lab, CARD2, is_power, "sensors/card1");
+        let is_queued = session && qos != QoS::AtMostOnce;
+        // After a power failure, it depends on whether the bridge or the monitor connects first.
+        if is_queued || !is_power {
+            assert_eq!(received, if is_queued { 3 } else { 1 }, "{case}");
+        }
+        assert_eq!(
+            tiles(&lab.snapshot(), CARD2),
+            if retain { "KKKOKO" } else { "KKKOOO" },
+            "{case}"
+        );
+        let why_missed = if session { "QoS 0 messages are neither" } else { "has a clean session" };
+        let texts = [
+            ("Sensor 5 has lost its KO", !retain),
+            (RETAIN_IS_OFF, !retain),
+            (why_missed, received < 3),
+        ];
+        check_texts(&mut lab, &case, &texts);
+
+        let mut lab = lab_with(&[&switches[..], &[(CARD1, Retain(false))]].concat(), is_used);
+        for sensor in 1..=3 {
+            lab.execute(Command::Set {
+                program: program(CARD1),
+                sensor: sensor.into(),
+                value: true.into(),
+            });
+        }
+        click_while_down(&mut lab, CARD2, false, "sensors/card1");
+        let last = match (is_used, is_queued, retain) {
+            (false, true, _) => "KKK",
+            (false, false, false) => "???",
+            _ => "OOO",
+        };
+        assert_eq!(&tiles(&lab.snapshot(), CARD2)[..3], last, "{case}, without card 1's retain");
+        if !is_power {
+            check_texts(
+                &mut lab,
+                &format!("{case}, without card 1's retain"),
+                &[(RETAIN_IS_OFF, last != "KKK")],
+            );
+        }
+    }
+}
+
+#[test]
+fn card_2_is_stopped() {
+    check_card2(false, false);
+}
+
+#[test]
+fn card_2_is_stopped_with_used_data() {
+    check_card2(false, true);
+}
+
+#[test]
+fn card_2_loses_its_power() {
+    check_card2(true, false);
+}
+
+#[test]
+fn card_2_loses_its_power_with_used_data() {
+    check_card2(true, true);
+}
+
+#[test]
+fn the_display_gets_all_changes_only_with_a_session_and_qos_on_both_sides() {
+    for (node, switch, cause) in [
+        (DISPLAY, Qos(QoS::AtLeastOnce), None),
+        (DISPLAY, Qos(QoS::AtMostOnce), Some("QoS 0 messages are neither")),
+        (CARD2, Qos(QoS::AtMostOnce), Some("QoS 0 messages are neither")),
+        (DISPLAY, PersistentSession(false), Some("has a clean session")),
+    ] {
+        let mut lab = lab_with(&[(node, switch)], true);
+        let received = click_while_down(&mut lab, DISPLAY, false, "sensors/all");
+        assert_eq!(
+            (received, &*tiles(&lab.snapshot(), DISPLAY)),
+            (cause.map_or(3, |_| 1), "KKKOOO")
+        );
+        let texts = [(cause.unwrap_or("was disconnected"), cause.is_some()), ("has lost", false)];
+        check_texts(&mut lab, &format!("{node} {switch:?}"), &texts);
+    }
+}
+
+#[test]
+fn card_1_restores_from_the_copy_unless_it_has_an_old_retained_message() {
+    for (switch, is_used, is_restored) in [
+        (Retain(false), false, true),
+        (Retain(false), true, false),
+        (PersistentSession(false), true, true),
+        (Qos(QoS::AtMostOnce), true, true),
+    ] {
+        for is_power in BOTH {
+            let case = format!("{switch:?}, used: {is_used}, power: {is_power}");
+            let mut lab = lab_with(&[(CARD1, switch)], is_used);
+            lab.click(CARD1, 2);
+            if is_power {
+                lab.power("board1", false).power("board1", true)
+            } else {
+                lab.act(CARD1, Action::Restart)
+            };
+            assert_eq!(
+                tiles(&lab.snapshot(), CARD1),
+                if is_restored { "OKO" } else { "OOO" },
+                "{case}"
+            );
+            assert_eq!(
+                TestApp::new(&lab.snapshot()).shows_part("the copy on sensors/all"),
+                !is_used,
+                "{case}"
+            );
+            check_texts(&mut lab, &case, &[(RETAIN_IS_OFF, !is_restored)]);
+        }
+    }
+}
+
+#[test]
+fn a_disk_matters_only_when_its_broker_ends() {
+    for is_used in BOTH {
+        let mut lab = lab_with(&[("board2", Disk(false))], is_used);
+        lab.click(CARD2, 5).click(CARD1, 2).act(CARD2, Action::Restart);
+        assert_eq!(tiles(&lab.snapshot(), DISPLAY), "OKOOKO");
+        check_texts(&mut lab, "a restart", &[("has lost", false)]);
+        lab.power("board2", false).power("board2", true);
+        assert_eq!(tiles(&lab.snapshot(), DISPLAY), "OKOOOO");
+        check_texts(
+            &mut lab,
+            "power",
+            &[("Sensor 5 has lost its KO", true), ("\"Disk\" is off", true)],
+        );
+        assert!(!lab.snapshot().verdict.is_kept(), "a lost session is a violation");
+
+        let mut lab = lab_with(&[("board1", Disk(false))], is_used);
+        lab.click(CARD1, 2).power("board1", false).power("board1", true);
+        assert_eq!(tiles(&lab.snapshot(), CARD1), "OKO");
+        let app = TestApp::new(&lab.snapshot());
+        assert!(app.shows_part("the copy on sensors/all") && app.shows_part("\"Disk\" is off"));
+        assert_eq!(app.verdict_level(), Level::Warn);
+    }
+}
+
+#[test]
+fn a_deletion_is_named_and_blames_no_program() {
+    let delete = "mosquitto_pub -h board2 -t sensors/all -q 2 -r -n";
+    let mut lab = SimLab::builtin("dual-board");
+    let snapshot = lab.click(CARD2, 5).console(delete).snapshot();
+    assert!(snapshot.programs().all(|(_, program)| program.state.ignored_count == 0));
+    assert!(TestApp::new(&snapshot).shows_part("Card 2 monitor has published it again"));
+    lab.act(CARD2, Action::Stop).console(delete).act(CARD2, Action::Start);
+    check_texts(&mut lab, "", &[("sensors/all was deleted", true)]);
+    assert!(lab.snapshot().verdict.is_kept());
+}
+
+#[test]
+fn random_switches_and_clicks_change_no_sensor_and_raise_no_alarm() {
+    for seed in 0..6 {
+        let mut random = Random(seed);
+        let mut pick =
+            |count: u8| u8::try_from(random.next_u64() % u64::from(count)).expect("small");
+        let mut files = Folder::builtin("dual-board").expect("it is built in");
+        let mut lab = SimLab::of(&files);
+        for _ in 0..15 {
+            let sensor = pick(6);
+            lab.click([CARD1, CARD2][usize::from(sensor / 3)], sensor + 1);
+            let is_on = pick(2) == 0;
+            let (nodes, switch): (&[_], _) = match pick(4) {
+                0 => (&[CARD1, CARD2, DISPLAY], Qos(LEVELS[usize::from(pick(3))])),
+                1 => (&[CARD1, CARD2, DISPLAY], PersistentSession(is_on)),
+                2 => (&[CARD1, CARD2], Retain(is_on)),
+                _ => (&["board1", "board2"], Disk(is_on)),
+            };
+            let node = nodes[usize::from(pick(6)) % nodes.len()];
+            // The broker starts empty, and only retained messages bring its bridge up to date.
+            if matches!(switch, Disk(_)) && files.scenario().contains("retain = false") {
+                continue;
+            }
+            println!("seed {seed}: {node} {switch:?}");
+            files.set_switch(node, switch).expect("it has this switch");
+            edit(&mut lab, &files);
+            let account = lab.snapshot().lab.account;
+            let missed = account.exceptions(&[Outcome::Missed]);
+            assert!(missed.is_empty(), "{missed:?}");
+        }
+    }
+}
+
+#[test]
+fn a_removed_sensor_comes_back_without_an_alarm_and_a_stopped_program_keeps_its_tiles() {
+    let original = Folder::builtin("dual-board").expect("it is built in");
+    let mut files = original.clone();
+    let mut lab = SimLab::of(&files);
+    files.remove_preset_sensor(CARD1, 1).expect("removed");
+    run_files(lab.click(CARD1, 2).click(CARD2, 5), &files);
+    run_files(&mut lab, &original);
+    assert!(lab.execute(Command::Judge).snapshot().verdict.is_kept());
+    let mut files = original;
+    files.set_switch(CARD2, Retain(false)).expect("it has this switch");
+    edit(lab.act(CARD2, Action::Stop), &files);
+}

@@ -1,0 +1,167 @@
+//! Tests the edits of the dual board in the window: its switches, its sensors and its ports.
+
+use egui_kittest::kittest::Queryable;
+
+use super::switch_table::{CARD1, CARD2, DISPLAY, tiles};
+use super::*;
+use crate::gui::texts::event_text::Level;
+
+fn dual_board(size: egui::Vec2) -> TestApp {
+    let mut app = TestApp::playing("dual-board", size);
+    app.frames(10);
+    app
+}
+
+/// The Lab beside the windows of the programs, on a screen of 1366x768.
+fn on_laptop() -> TestApp {
+    dual_board(vec2(1028.0, 724.0))
+}
+
+fn click_slowly(app: &mut TestApp, names: &[&str]) {
+    for name in names {
+        app.click(name);
+        app.frames(8);
+    }
+}
+
+fn enter(app: &mut TestApp, field: &str, text: &str) {
+    app.write(field, text);
+    app.press(Key::Enter);
+    app.frames(8);
+}
+
+#[test]
+fn a_switch_acts_at_the_next_failure_and_not_on_an_earlier_one() {
+    let mut app = on_laptop();
+    let restart = "Restart Card 2 monitor on the map";
+    click_slowly(&mut app, &["Click sensor 5 of *", restart, "Retain of Card 2 monitor"]);
+    assert_eq!((&*tiles(&app.snapshot(), DISPLAY), app.verdict_level()), ("OOOOKO", Level::Good));
+    click_slowly(&mut app, &[restart]);
+    assert_eq!((&*tiles(&app.snapshot(), DISPLAY), app.verdict_level()), ("OOOOOO", Level::Warn));
+    assert!(app.shows_part("\"Retain\" is off"));
+    click_slowly(&mut app, &["Undo*"]);
+    assert_eq!(tiles(&app.snapshot(), DISPLAY), "OOOOOO");
+    click_slowly(&mut app, &["Click sensor 4 of *", restart]);
+    assert_eq!(tiles(&app.snapshot(), DISPLAY), "OOOKOO");
+}
+
+#[test]
+fn a_switch_that_discards_a_queue_says_so() {
+    for switch in ["Persistent session of Global display", "Disk of Board 2's broker"] {
+        let mut app = on_laptop();
+        click_slowly(&mut app, &["Stop Global display on the map", "Click sensor 5 of *"]);
+        app.click(switch);
+        assert!(app.shows_part("That discards 1 queued message."), "{:?}", app.names());
+    }
+}
+
+#[test]
+fn on_a_phone_the_inspector_begins_with_the_switches() {
+    let mut app = dual_board(PHONE);
+    app.select("Card 2 monitor");
+    assert!(app.place("Retain of Card 2 monitor").bottom() < app.place("Name of sensor 4").top());
+    click_slowly(&mut app, &["QoS 2 of Card 2 monitor", "QoS 0: *"]);
+    assert!(app.shows("QoS 0 of Card 2 monitor") && app.shows_part("sensors/card1 (QoS 0)"));
+}
+
+#[test]
+fn an_added_sensor_reaches_all_and_a_renamed_one_keeps_its_state_and_its_key() {
+    let mut app = on_laptop();
+    app.select("Card 1 monitor");
+    assert!(app.find("Delete Board 1").is_none());
+    click_slowly(&mut app, &["Add sensor to *", "Click sensor 7 of *"]);
+    enter(&mut app, "Name of sensor 7", "Pump");
+    click_slowly(&mut app, &["Remove sensor 2", "Restart Card 1 monitor on the map"]);
+    let snapshot = app.snapshot();
+    assert_eq!([CARD1, CARD2, DISPLAY].map(|it| tiles(&snapshot, it)), ["OOK", "OOKOOO", "OOKOOO"]);
+    assert!(app.shows("Global display shows Pump as KO"));
+    let retained = &snapshot.hosts[0].broker().expect("a broker").retained;
+    let payload = r#"{"sensor_1": true, "sensor_3": true, "sensor_7": false}"#;
+    assert!(retained.iter().any(|message| message.payload == payload), "{retained:?}");
+
+    click_slowly(&mut app, &["Set all to OK*"]);
+    assert_eq!(tiles(&app.snapshot(), DISPLAY), "OOOOOO");
+    enter(&mut app, "Interval of sensor 1", "1");
+    assert!((0..40).any(|_| {
+        app.frames(1);
+        tiles(&app.snapshot(), DISPLAY) == "KOOOOO"
+    }));
+}
+
+#[test]
+fn a_bad_name_number_or_port_has_its_reason_beside_the_field() {
+    let mut app = on_laptop();
+    let before = app.snapshot().system;
+    for (part, field, text, reason) in [
+        ("Card 1 monitor", "Name of sensor 1", "Sensor 5", "There is a sensor \"5\" already"),
+        ("Card 1 monitor", "Name of sensor 1", " ", "A sensor needs a name"),
+        ("Card 1 monitor", "Interval of sensor 1", "-1", "The interval is a number"),
+        ("Board 1's broker", "Port of Board 1's broker", "1884", "A broker of this system has"),
+        ("Board 1's broker", "Port of Board 1's broker", "70000", "Write a number from"),
+    ] {
+        app.select(part);
+        enter(&mut app, field, text);
+        let beside = app.harness.get_by_label_contains(reason).rect();
+        assert!(app.place(field).expand(30.0).y_range().intersects(beside.y_range()));
+        assert!(Arc::ptr_eq(&app.snapshot().system, &before));
+    }
+    enter(&mut app, "Port of Board 1's broker", "2000");
+    click_slowly(&mut app, &["Click sensor 1 of *"]);
+    assert_eq!(tiles(&app.snapshot(), DISPLAY), "KOOOOO");
+    assert!(app.shows_part("Port 2000 on"));
+}
+
+#[test]
+fn why_tells_a_missed_change_from_a_lost_state() {
+    let mut app = on_laptop();
+    let click = "Click sensor 2 of *";
+    click_slowly(
+        &mut app,
+        &[
+            "Stop Card 2 monitor on the map",
+            click,
+            click,
+            "Start Card 2 monitor on the map",
+            "Why?",
+        ],
+    );
+    app.frames(20);
+    for row in [
+        "Without persistent sessions: changes missed",
+        "With QoS 0: changes missed",
+        "disks: nothing lost",
+    ] {
+        assert!(app.shows_part(row), "{row}: {:?}", app.names());
+    }
+}
+
+#[test]
+fn a_miss_names_its_switch_until_the_line_is_closed() {
+    let mut app = on_laptop();
+    let click = "Click sensor 2 of *";
+    click_slowly(
+        &mut app,
+        &[
+            "Persistent session of Card 2 monitor",
+            "Stop Card 2 monitor on the map",
+            click,
+            click,
+            "Start Card 2 monitor on the map",
+        ],
+    );
+    assert!(app.shows_part("\"Persistent session\" is off on Card 2 monitor."));
+    click_slowly(&mut app, &["Close what came back"]);
+    assert_eq!(app.verdict_level(), Level::Good);
+}
+
+#[test]
+fn a_name_that_crowds_the_map_leaves_the_focus_and_its_undo_brings_the_switches_back() {
+    let mut app = on_laptop();
+    app.select("Card 1 monitor");
+    app.write("Name of sensor 2", "Door");
+    app.press(Key::Tab);
+    app.frames(8);
+    assert!(app.target("Interval of sensor Door").is_focused());
+    click_slowly(&mut app, &["Undo*"]);
+    assert!(app.shows("Disk of Board 2's broker"));
+}
