@@ -75,8 +75,8 @@ impl Ledger {
                 }
                 // PUBREL frees the packet id: the next PUBLISH with it is a new message.
                 if let Some(end) = receiver {
+                    self.resends.release(&end.session, ack.id);
                     let session = self.session(&end.session);
-                    session.inherited_ids.remove(&ack.id);
                     // A new process of a client may release an id that the broker had not saved.
                     if let Some(incoming) = session.incoming.remove(&ack.id)
                         && !self.is_unsaved_by_journal(incoming.message)

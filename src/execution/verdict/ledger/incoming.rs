@@ -60,10 +60,9 @@ impl Ledger {
         if let Some((parent, _)) = delivery {
             self.note_reused_id(&end.session, packet, parent);
         }
-        let session = self.session(&end.session);
+        let session = self.brokers.session(&end.session);
         if let Some(id) = publish.packet_id
-            && let Some(unfinished) = session.incoming.get(&id)
-            && session.is_repeat(unfinished, publish, sent_topic, connection)
+            && let Some(unfinished) = self.resends.repeated(&end.session, session, packet)
         {
             // A repeated PUBLISH. A broker recognizes it with QoS 2, but may forward it again with
             // QoS 1.
@@ -97,9 +96,15 @@ impl Ledger {
         };
         let publisher = Publisher { client: end.session.client.clone(), rule };
         let key = self.add_message(&end.session, publish, &topic, publisher, entry, delivery);
+        if let Some(id) = publish.packet_id
+            && publish.qos == QoS::ExactlyOnce
+            && self.session(&end.session).persistent
+        {
+            self.resends.add(&end.session, id, key);
+        }
         if may_be_resend
             && let Some(message) = self.messages.get_mut(key)
-            && message.has_inherited_id
+            && self.resends.has_inherited_id(key)
         {
             message.deliveries.iter_mut().for_each(|delivery| delivery.owed = false);
         }
@@ -107,7 +112,7 @@ impl Ledger {
         self.account_for_message(key, entry);
         let session = self.session(&end.session);
         if publish.qos == QoS::ExactlyOnce {
-            session.last_new_qos2 = publish.packet_id.map(|id| (connection, id));
+            session.new_qos2_connection = Some(connection);
         }
         match publish.packet_id {
             Some(id) => {
@@ -129,12 +134,11 @@ impl Ledger {
         packet: &PublishPacket<'_>,
         parent: MessageKey,
     ) {
-        let PublishPacket { publish, topic, connection, .. } = *packet;
+        let publish = packet.publish;
         if let Some(id) = publish.packet_id
             && !publish.dup
             && let Some(session) = self.find_session(from)
-            && let Some(unfinished) = session.incoming.get(&id)
-            && session.is_repeat(unfinished, publish, topic, connection)
+            && let Some(unfinished) = self.resends.repeated(from, session, packet)
             && self
                 .messages
                 .get(unfinished.message)
@@ -194,8 +198,6 @@ impl Ledger {
         } else {
             self.counts.published += 1;
         }
-        let has_inherited_id = publish.qos == QoS::ExactlyOnce
-            && publish.packet_id.is_some_and(|id| self.session(from).inherited_ids.remove(&id));
         let key = self.messages.add(Message {
             // `add` assigns the real key.
             key: MessageKey(0),
@@ -210,7 +212,6 @@ impl Ledger {
                 .map(|seconds| entry.at + Duration::from_secs(seconds.into())),
             publisher,
             packet_id: publish.packet_id,
-            has_inherited_id,
             incoming_packets: vec![Arc::clone(entry)],
             promised: false,
             passed_on: 0,

@@ -58,8 +58,6 @@ pub struct Message {
     pub expires_at: Option<Duration>,
     pub publisher: Publisher,
     pub packet_id: Option<PacketId>,
-    /// Whether that id was open before the trace began, so that this may be a resend.
-    pub has_inherited_id: bool,
     /// The PUBLISH packets and the handshake by which it came.
     pub incoming_packets: Vec<Arc<Entry>>,
     /// Whether an acknowledgement arrived that makes the broker responsible.

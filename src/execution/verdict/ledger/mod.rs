@@ -38,6 +38,7 @@ mod message;
 mod outgoing;
 mod pairs;
 mod queue;
+mod resends;
 mod restarts;
 mod routing;
 mod rumqttd;
@@ -122,6 +123,7 @@ pub struct Ledger {
     /// The messages that a broker may or may not still have.
     doubts: Doubts,
     displaced: DisplacedDeliveries,
+    resends: resends::Resends,
     rumqttd: RumqttdLog,
     refusals: Refusals,
     /// The user's own clients.

@@ -13,7 +13,7 @@ use twinboard_messaging::broker::event::Cause;
 use twinboard_messaging::broker::{MessageId, http};
 use twinboard_messaging::mqtt::packet::{Publish, SubscribeOptions};
 use twinboard_messaging::mqtt::{
-    BridgeRule, BridgeRules, ClientId, Direction, Filter, PacketId, QoS, Topic, reused_id,
+    BridgeRule, BridgeRules, ClientId, Direction, Filter, PacketId, QoS, Topic,
 };
 
 use super::message::{Delivery, DeliveryProgress, Message, MessageKey, Messages};
@@ -62,10 +62,9 @@ pub struct Session {
     pub rules: Option<OutgoingRules>,
     /// QoS 1 and 2 messages from the client whose handshake is not finished.
     pub incoming: BTreeMap<PacketId, IncomingPublish>,
-    /// The connection and the packet id of the client's last new QoS 2 message.
-    pub last_new_qos2: Option<(u64, PacketId)>,
-    /// The ids of its QoS 2 messages that were open before the trace, until it uses them.
-    pub inherited_ids: BTreeSet<PacketId>,
+    /// The connection on which the client last sent a new QoS 2 message. Unfinished messages are
+    /// repeated first on a connection [MQTT-4.4.0-1], so older ones are not repeated any more.
+    pub new_qos2_connection: Option<u64>,
     /// Messages from the client whose PUBREL came, but not their PUBCOMP.
     pub released: BTreeMap<PacketId, MessageKey>,
     /// QoS 1 and 2 messages to the client whose handshake is not finished.
@@ -221,7 +220,8 @@ impl Session {
     }
 
     /// Whether a PUBLISH repeats the earlier one with the same packet id. A client that lost its
-    /// state may use the id again for an equal message: see [`reused_id`].
+    /// state may use the id again for an equal message. But a repeated message has DUP, and comes
+    /// before new ones. [MQTT-3.3.1-1, MQTT-4.4.0-1]
     pub fn is_repeat(
         &self,
         earlier: &IncomingPublish,
@@ -231,9 +231,10 @@ impl Session {
     ) -> bool {
         let (earlier_topic, earlier_payload) = &earlier.content;
         let is_same_content = earlier_topic == topic && *earlier_payload == publish.payload;
-        let last_new = self.last_new_qos2.filter(|(on, _)| *on == connection).map(|(_, id)| id);
         is_same_content
-            && (earlier.connection == connection || !reused_id::is_new_message(publish, last_new))
+            && (publish.dup
+                || earlier.connection == connection
+                || self.new_qos2_connection != Some(connection))
     }
 
     /// Removes and returns what the native broker reported of this PUBLISH. Repeated packets have a
@@ -253,8 +254,7 @@ impl Session {
     pub fn has_given_up(&self, message: MessageKey, id: PacketId) -> bool {
         match self.incoming.get(&id) {
             Some(incoming) if incoming.message == message => {
-                // Unfinished messages are repeated first on a connection. [MQTT-4.4.0-1]
-                self.last_new_qos2.is_some_and(|(connection, _)| connection > incoming.connection)
+                self.new_qos2_connection.is_some_and(|connection| connection > incoming.connection)
             }
             _ => true,
         }

@@ -220,7 +220,10 @@ impl Walk<'_> {
         let hop = Hop::new(self.search, self.record, message, to);
         if !hop.was_sent() {
             // The broker has passed on its first PUBLISH, before the trace. [MQTT-4.3.3-2]
-            if message.has_inherited_id && message.promised && message.number.is_none() {
+            if ledger.resends.has_inherited_id(message.key)
+                && message.promised
+                && message.number.is_none()
+            {
                 return Some(Finding::NotCounted);
             }
             let by_closing = ledger

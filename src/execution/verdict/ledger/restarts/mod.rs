@@ -80,7 +80,7 @@ impl Ledger {
                 && listed.queue.items.is_empty();
             for id in &listed.received {
                 self.brokers.add_used_id(&key, *id);
-                self.session(&key).inherited_ids.insert(*id);
+                self.resends.inherit(&key, *id);
             }
             self.counts.unjudged =
                 self.counts.unjudged.saturating_add(listed.queue.left_out as u64);

@@ -152,7 +152,6 @@ fn restored_message(
         passed_on: 0,
         number: None,
         other_numbers: Vec::new(),
-        has_inherited_id: false,
         parent: None,
         original: None,
         visits: BTreeMap::from([(broker.clone(), 1)]),
