@@ -14,6 +14,7 @@ use twinboard::system::{Action, CableName, Command, HostName, NodeName};
 use twinboard::trace::Event;
 use twinboard::world::snapshot::RunState;
 use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::world::reading::handshake::Reader;
 
 use crate::common::answer::{answer_in, assert_says, folder, with_script};
 use crate::common::client::{Client, ClientEvent};
@@ -449,6 +450,17 @@ fn a_damaged_journal_is_named_and_left_as_it_is() {
     }
 }
 
+/// Restarts the broker without the message at this place in a client's queue.
+fn lose_from_journal(world: &mut World, data: &Path, client: &str, place: usize) {
+    world.execute_ok(on_node("hub", Action::Stop));
+    let (mut store, stored) = twinboard::store::Store::open(&journal_file(data)).expect("it opens");
+    let client = ClientId::new(client);
+    let number = *stored.sessions[&client].deliveries.keys().nth(place).expect("it is queued");
+    store.commit(&[twinboard::broker::Record::Dequeue { client, number }]).expect("written");
+    drop(store);
+    world.execute_ok(on_node("hub", Action::Start));
+}
+
 /// Of other brokers, the verdict assumes that so long a queue may have been full.
 #[test]
 fn the_verdict_does_not_excuse_a_message_that_the_journal_has_lost() {
@@ -458,13 +470,7 @@ fn the_verdict_does_not_excuse_a_message_that_the_journal_has_lost() {
     let mut writer = subscriber(&world, "hub", "writer");
     publish_many(&mut writer, "sleeper", 600, "1", QoS::ExactlyOnce, false);
     publish_many(&mut writer, "sleeper/end", 1, "end", QoS::ExactlyOnce, false);
-    world.execute_ok(on_node("hub", Action::Stop));
-    let (mut store, _) =
-        twinboard::store::Store::open(&journal_file(data.path())).expect("it opens");
-    let loss = twinboard::broker::Record::Dequeue { client: ClientId::new("sleeper"), number: 550 };
-    store.commit(&[loss]).expect("written");
-    drop(store);
-    world.execute_ok(on_node("hub", Action::Start));
+    lose_from_journal(&mut world, data.path(), "sleeper", 550);
     resume(&world, &mut sleeper);
     assert_eq!(topics_until_end(&mut sleeper).len(), 599);
     world.execute_ok(Command::Judge);
@@ -518,6 +524,53 @@ fn a_late_resend_is_delivered_once_also_after_the_end_of_twinboard() {
             assert!(missed.is_empty(), "{case}: {missed:?}");
             world.end();
         }
+    }
+}
+
+/// A client that has lost its state uses an id that is open since the lab's last start.
+#[test]
+fn a_new_message_with_an_id_from_before_the_trace_is_owed() {
+    for (dup, payload, id_before) in [(false, "new", 11), (true, "new", 11), (false, "old", 9)] {
+        let data = tempfile::tempdir().expect("a folder");
+        let world = start_hub(data.path());
+        let mut writer = session(&world, "hub", "writer");
+        publish_unreleased(&mut writer, 10, "old", false);
+        world.end();
+
+        let mut world = start_hub(data.path());
+        resume(&world, &mut writer);
+        publish_unreleased(&mut writer, id_before, "unheard", false);
+        let mut reader = offline_session(&world, "reader");
+        publish_unreleased(&mut writer, 10, payload, dup);
+        publish_many(&mut writer, "reader/end", 1, "end", QoS::ExactlyOnce, false);
+        lose_from_journal(&mut world, data.path(), "reader", 0);
+        resume(&world, &mut reader);
+        assert_eq!(topics_until_end(&mut reader), [""; 0]);
+        world.execute_ok(Command::Judge);
+        let snapshot = world.snapshot();
+        let counts = (snapshot.verdict.counts.lost, snapshot.lab.account.count(Outcome::Missed));
+        assert_eq!(counts, (1, 1), "{payload}, DUP: {dup}");
+        world.end();
+    }
+}
+
+/// A new process of a client publishes the same state as the old one, whose handshake is open.
+#[test]
+fn an_equal_publish_with_another_id_has_its_own_diagram() {
+    for (id, count) in [(PacketId::MAX, 1), (PacketId::MIN, 2)] {
+        let data = tempfile::tempdir().expect("a folder");
+        let mut world = start_hub(data.path());
+        let mut writer = session(&world, "hub", "writer");
+        let topic = Topic::parse("reader/one").expect("a topic");
+        let message = Message::new(topic, "one", QoS::ExactlyOnce, false);
+        let first = Packet::Publish(Publish::of(&message, Some(PacketId::MAX)));
+        kill_before_reading(&mut world, &mut writer, &first);
+        publish_unreleased(&mut writer, id.get(), "one", false);
+        world.execute_ok(Command::Judge);
+        let handshakes =
+            Reader::of_cables([CableName::new("hub")].into(), 0).read(world.snapshot());
+        assert_eq!(handshakes.len(), count);
+        world.end();
     }
 }
 
@@ -589,8 +642,9 @@ fn the_verdict_knows_which_packets_a_killed_broker_has_not_read() {
         resume(&world, &mut reader);
         assert_eq!(topics_until_end(&mut reader).len(), usize::from(is_pubrel));
         reader.ping().expect("the last handshake ends");
-        // A message without a PUBREC is still its publisher's.
-        assert_eq!(causes_of_misses(world), [""; 0]);
+        let causes = causes_of_misses(world);
+        assert_eq!(causes.len(), usize::from(!is_pubrel), "{causes:?}");
+        assert!(causes.iter().all(|why| why.contains("did not resend")), "{causes:?}");
     }
 }
 

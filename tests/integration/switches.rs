@@ -51,6 +51,15 @@ fn check_switches(engine: &str) {
     world.wait_until("the first click is missed", |it| it.lab.account.count(Outcome::Missed) == 1);
     switch(&mut world, CARD2, Retain(true));
 
+    // Board 1 retains an old KO, which its bridge must not bring to the display.
+    switch(&mut world, CARD1, Retain(false));
+    world.set(CARD1, 1, true);
+    for (board, is_on) in [("board2", false), ("board2", true), ("board1", false), ("board1", true)]
+    {
+        switch(&mut world, board, Disk(is_on));
+    }
+    switch(&mut world, CARD1, Retain(true));
+
     let board = HostName::new("board2");
     let power = |on| Command::Power { board: board.clone(), on };
     world.set(CARD2, 5, false);

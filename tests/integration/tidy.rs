@@ -463,9 +463,8 @@ fn pure_modules_use_no_sockets_threads_clocks_or_files() {
 
 #[test]
 fn commands_print_through_one_file() {
-    // The terminal interface prints one line, which is Base64. The journal writes JSON to the lab.
-    let allowed =
-        ["cli/process/output.rs", "tui/mod.rs", "engine/rumqttd/journal/control.rs"].map(Path::new);
+    // The terminal interface prints one line, which is Base64.
+    let allowed = ["cli/process/output.rs", "tui/mod.rs"].map(Path::new);
     check("Print with cli/process/output.rs, which escapes users' text.", |source, report| {
         if source.is_tests() || allowed.contains(&source.path.as_path()) {
             return;

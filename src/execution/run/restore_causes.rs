@@ -210,7 +210,7 @@ impl Restart {
     }
 
     /// Whether a sensor has changed twice during the failure, so that the last states lack a change.
-    pub fn has_passing_state(&self) -> bool {
+    pub fn changes_a_sensor_twice(&self) -> bool {
         let mut changed = BTreeSet::new();
         self.steps.iter().any(|step| {
             matches!(step, StepAction::Set { program, sensor, .. } if !changed.insert((program, sensor)))
@@ -244,7 +244,7 @@ impl Restart {
 }
 
 /// The commands from the last time that nothing was broken, up to the one in the entry `number`.
-fn commands_of_restart<'a>(
+pub fn commands_of_restart<'a>(
     snapshot: &'a Snapshot,
     system: &System,
     number: u64,
@@ -257,7 +257,7 @@ fn commands_of_restart<'a>(
         let Event::Cable { command, .. } = &entry.event else { return true };
         !matches!(command, CableCommand::Set(Fault { kind: FaultKind::Hold(_), .. }))
     });
-    commands.split_off(last_failure(system, &commands).start)
+    commands.split_off(start_of_last_failure(system, &commands))
 }
 
 fn is_just_after_start(commands: &[&Arc<Entry>], at: Duration) -> bool {
@@ -266,13 +266,8 @@ fn is_just_after_start(commands: &[&Arc<Entry>], at: Duration) -> bool {
         .any(|entry| is_start(&entry.event) && (entry.at..entry.at + RESTORE_TIME).contains(&at))
 }
 
-pub(super) struct Failure {
-    /// The index of the last command before which no part was broken.
-    pub start: usize,
-    pub is_over: bool,
-}
-
-pub(super) fn last_failure(system: &System, commands: &[&Arc<Entry>]) -> Failure {
+/// The index of the last command before which no part was broken.
+fn start_of_last_failure(system: &System, commands: &[&Arc<Entry>]) -> usize {
     let mut cables = CableFaults::default();
     // The names of the other parts that are broken.
     let mut broken = BTreeSet::new();
@@ -299,7 +294,7 @@ pub(super) fn last_failure(system: &System, commands: &[&Arc<Entry>]) -> Failure
             }
         }
     }
-    Failure { start: last, is_over: broken.is_empty() && !cables.has_lasting_fault() }
+    last
 }
 
 fn step_of(event: &Event, system: &System) -> Option<StepAction> {

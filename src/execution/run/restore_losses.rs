@@ -66,7 +66,7 @@ pub async fn examine(restart: &Restart) -> Result<(Vec<Variant>, Conclusion), St
         let other_sources = one_per_sensor(changed).into_iter().cloned().collect();
         let lost = further_losses(restart, &story, &lost_anyway);
         let misses = |story: &Story| story.end.lab.account.count(Outcome::Missed);
-        let misses_more = restart.has_passing_state() && misses(&story) > misses(&unchanged);
+        let misses_more = restart.changes_a_sensor_twice() && misses(&story) > misses(&unchanged);
         let with_misses = misses_more.then(|| Arc::clone(&story.end.lab.account));
         variants.push(Variant { without, lost, with_misses, other_sources });
     }

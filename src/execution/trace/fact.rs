@@ -17,7 +17,7 @@ use twinboard_configuration::system::{Broker, CableName, HostName, NodeName, Sys
 use twinboard_messaging::broker::StateChange;
 use twinboard_messaging::broker::acl::Acl;
 use twinboard_messaging::broker::inventory::PayloadDigest;
-use twinboard_messaging::mqtt::{ClientId, Filter};
+use twinboard_messaging::mqtt::{ClientId, Filter, PacketId};
 
 use super::Endpoint;
 
@@ -29,6 +29,14 @@ pub enum Fact {
     Broker {
         board: HostName,
         change: StateChange,
+    },
+    /// A journal starts with this QoS 2 message, whose PUBREL has not come. The digest is that of
+    /// its PUBLISH, and tells a resend from a new message with the same id.
+    Unreleased {
+        board: HostName,
+        client: ClientId,
+        packet_id: PacketId,
+        digest: u64,
     },
     /// A broker has ended by itself. The first line of `why` says how, and any others are the end
     /// of its log.

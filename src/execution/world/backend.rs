@@ -3,6 +3,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use twinboard_configuration::system::DiskFault;
 use twinboard_configuration::system::name::CableName;
@@ -110,6 +111,9 @@ pub(super) trait WorldBackend {
     async fn handle_live(&mut self, _request: LiveRequest) -> Result<(), String> {
         Err(LiveRequest::NEEDS_REAL_TIME.to_owned())
     }
+
+    /// Lets the nodes work for a while, and records what they do.
+    async fn wait(&mut self, time: Duration);
 
     /// Gives the final verdict on everything so far.
     async fn judge(&mut self);

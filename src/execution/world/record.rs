@@ -19,6 +19,7 @@ use twinboard_configuration::system::name::{CableName, HostName};
 use twinboard_messaging::broker::status::Role;
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::program::sensors::handover::Handover;
+use twinboard_messaging::program::{ProgramState, Setup};
 use twinboard_messaging::text::joined;
 
 use super::commands::membership::Membership;
@@ -101,6 +102,8 @@ pub(super) struct WorldRecord {
     pub(super) history: History,
     /// For the edited programs that are about to start.
     pub(super) handovers: BTreeMap<NodeName, Handover>,
+    /// What each program was and showed before edits removed sensors from it, for *Undo*.
+    pub(super) before_removals: BTreeMap<NodeName, Vec<(Setup, ProgramState)>>,
     pub(super) console: Transcript,
     pub(super) membership: Membership,
     /// Those of `causes` that are present mistakes of the user's own clients, the newest first.

@@ -346,6 +346,17 @@ impl Snapshot {
         cable?.target.as_board()
     }
 
+    /// A program through which the user can publish at the broker of a board.
+    #[doc(hidden)]
+    pub fn publisher_at(&self, board: &HostName) -> Option<&ProgramView> {
+        self.programs().map(|(_, program)| program).find(|program| {
+            program.run == RunState::Running
+                && program.is_online()
+                && program.setup.is_built_in()
+                && self.broker_of(program) == Some(board)
+        })
+    }
+
     /// A bridge and the host of its broker.
     pub fn bridge(&self, name: &BridgeName) -> Option<(&HostView, &BridgeView)> {
         self.brokers().find_map(|(host, broker)| {

@@ -156,6 +156,8 @@ pub struct StateMessage {
     pub is_retained: bool,
     /// Whether its publishers can still send another one.
     pub(crate) liveness: Liveness,
+    /// The whole value, of which a window may show only the beginning.
+    pub(crate) value: serde_json::Value,
 }
 
 /// What [heartbeats](super::sensors::heartbeat) show of the source of a state, the worst first.

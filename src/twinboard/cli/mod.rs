@@ -273,7 +273,7 @@ fn dispatch(cli: Cli, offset: UtcOffset) -> anyhow::Result<ExitCode> {
         Some(Command::Bench(bench)) => bench::run(&bench),
         Some(Command::Rumqttd { port, journal: true, .. }) => {
             process::crash::exit_at_panic();
-            if let Err(error) = rumqttd::run_with_journal(port) {
+            if let Err(error) = rumqttd::run_with_journal(port, process::output::data()) {
                 process::crash::exit_with_reason(&error.to_string());
             }
             Ok(ExitCode::SUCCESS)

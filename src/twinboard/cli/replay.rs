@@ -70,7 +70,7 @@ pub(crate) fn run(replay: &Replay, offset: UtcOffset) -> anyhow::Result<ExitCode
         return open_tui(system, spec);
     }
     if replay.windows.windows {
-        return replay.windows.show(spec.scenario.folder()?, system, spec, offset);
+        return replay.windows.show(spec.last_folder()?, system, spec, offset);
     }
     // Tell the user if this run differs from the one that was saved.
     if spec.is_changed || spec.checksum.is_some() {

@@ -4,6 +4,7 @@
 //! is a released public enum, which cannot get more variants. `compat` encodes each of them in an
 //! existing variant, and `StepAction::private_step` decodes it.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,8 @@ pub enum PrivateStep {
     EraseDisk(String),
     /// Let a counter go on beyond its limit.
     KeepCounting(String),
+    /// Run these files from now on. Only a simulated run has this step, and no script.
+    Edit(BTreeMap<String, String>),
 }
 
 impl PrivateStep {
@@ -34,6 +37,7 @@ impl fmt::Display for PrivateStep {
             Self::Console(line) => write!(f, "run {}", console::without_passwords(line)),
             Self::KeepCounting(program) => write!(f, "let {program} keep counting"),
             Self::EraseDisk(board) => write!(f, "erase the disk of {board}"),
+            Self::Edit(_) => write!(f, "edit the system"),
         }
     }
 }
@@ -54,6 +58,9 @@ impl ScenarioReader<'_> {
             }
             PrivateStep::KeepCounting(program) => self.check_program_can(at, program, "publish"),
             PrivateStep::EraseDisk(board) => self.check_board(at, board),
+            PrivateStep::Edit(_) => {
+                self.add_mistake(at, "a script cannot edit its files", None);
+            }
         }
     }
 }

@@ -451,11 +451,11 @@ fn settings_of_counters_and_tallies_are_read() {
     wrong("kind = 'tally', limit = 1", "a tally has no `limit`");
     wrong(
         "kind = 'counter', topics = ['a']",
-        "help: it belongs to card1, card2, the display, a board with sensors, a tally, a client and",
+        "help: it belongs to card1, card2, the display, a board with sensors, a tally, a client and a command; a counter has",
     );
     wrong(
         "kind = 'card1', rate = 1",
-        "help: it belongs to a counter; card1 has sensors, topics, qos, retain, clean_session, forgets",
+        "help: it belongs to a counter; card1 has sensors, topics, qos, retain, clean_session, forgets, heartbeat, address",
     );
     wrong("kind = 'counter', qos = 3", "`qos` must be 0, 1 or 2, not 3");
     wrong("kind = 'counter', limit = 0", "`limit` must be at least 1");

@@ -104,3 +104,12 @@ fn bridges_programs_and_console_lines_follow_a_port() {
         assert_eq!(folder.scenario(), scenario.replace("1883", "2000"));
     }
 }
+
+#[test]
+fn a_removed_sensor_takes_the_sentences_about_it_along() {
+    let mut folder = dual_board();
+    folder.remove_preset_sensor("card2_monitor", 1).expect("removed");
+    let scenario = folder.scenario();
+    assert!(!scenario.contains("a sensor of board 2 fails"));
+    assert!(scenario.contains("power_off") && scenario.contains("A sensor of board 1 fails"));
+}

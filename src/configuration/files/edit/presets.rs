@@ -4,7 +4,7 @@
 //! Other programs show these sensors under the same names and keys, and their lists follow.
 
 use toml_edit::visit_mut::{VisitMut, visit_table_like_mut};
-use toml_edit::{Array, DocumentMut, InlineTable, Item, TableLike, Value};
+use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, TableLike, Value};
 use twinboard_messaging::program::SensorName;
 use twinboard_messaging::program::sensors::{Sensor, preset};
 
@@ -86,7 +86,7 @@ impl Folder {
     }
 
     /// Removes the sensor with the index `at` among a monitor's own ones, with its tiles, and with
-    /// the steps and expectations about it.
+    /// the steps, sentences and expectations about it.
     #[doc(hidden)]
     pub fn remove_preset_sensor(&mut self, program: &str, at: usize) -> Result<(), String> {
         let own = self.own_sensors(program);
@@ -95,7 +95,25 @@ impl Folder {
             return Err("a monitor needs at least one sensor".to_owned());
         }
         self.edit_lists_with(sensor, |list, at| drop(list.remove(at)))?;
-        self.remove_steps_with(|item| names_sensor(item, sensor.name.as_str()))
+        let is_about_it = |item: &Item| names_sensor(item, sensor.name.as_str());
+        self.remove_sentences_about(is_about_it)?;
+        self.remove_steps_with(is_about_it)
+    }
+
+    /// Removes the sentence of each step that `fits`. It is the last `say` up to that step.
+    fn remove_sentences_about(&mut self, fits: impl Fn(&Item) -> bool) -> Result<(), String> {
+        self.edit_scenario(|document| {
+            let steps = document.get_mut("step").and_then(Item::as_array_of_tables_mut);
+            let steps: Vec<_> = steps.into_iter().flat_map(ArrayOfTables::iter_mut).collect();
+            let mut is_outdated = false;
+            for step in steps.into_iter().rev() {
+                is_outdated |= step.iter().any(|(_, value)| fits(value));
+                if is_outdated && step.remove("say").is_some() {
+                    is_outdated = false;
+                }
+            }
+            Ok(())
+        })
     }
 
     /// The sensors and tiles of the programs with these names.

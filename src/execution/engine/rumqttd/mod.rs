@@ -83,9 +83,15 @@ pub fn run_for_board(port: u16) -> io::Result<()> {
 
 /// As [`run_for_board`], with a journal in the working folder. It returns after a stop.
 #[doc(hidden)]
-pub fn run_with_journal(port: u16) -> io::Result<()> {
+pub fn run_with_journal(port: u16, reports: io::Stdout) -> io::Result<()> {
     let file = std::env::current_dir()?.join(journal::FILE);
-    journal::run(runtime_for_board()?, router(BOARD_SEGMENTS), server_settings(port), &file)
+    journal::run(
+        runtime_for_board()?,
+        router(BOARD_SEGMENTS),
+        server_settings(port),
+        &file,
+        reports,
+    )
 }
 
 fn runtime_for_board() -> io::Result<Runtime> {

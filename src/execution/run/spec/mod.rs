@@ -10,6 +10,7 @@
 //! A built-in scenario is saved as its name and a digest of its files. Any other scenario is saved
 //! with its files, so the run can be repeated on another machine. Secrets are removed from them.
 
+mod edits;
 mod text;
 
 #[cfg(test)]

@@ -22,6 +22,10 @@
 //! after = 118
 //! at = 3.000021
 //! cut = "bridge_to_broker1"
+//!
+//! [[by_hand]]
+//! at = 4.5
+//! edit."scenario.toml" = "…"          # and each other file that runs from now on
 //! ```
 
 use std::collections::BTreeMap;
@@ -36,11 +40,12 @@ use flate2::read::ZlibDecoder;
 use flate2::write::ZlibEncoder;
 use serde::Deserialize;
 use toml::Table;
-use twinboard_configuration::conf::scenario::Step;
 use twinboard_configuration::conf::scenario::write::quoted;
+use twinboard_configuration::conf::scenario::{PrivateStep, Step};
 use twinboard_configuration::conf::{text_file, toml_error};
 use twinboard_configuration::files::folder::{CheckedScenario, Folder};
 use twinboard_messaging::program::console::Line;
+use twinboard_messaging::program::keys::parse_seconds;
 use twinboard_messaging::random::Random;
 use twinboard_messaging::text::brief;
 
@@ -75,6 +80,13 @@ struct Raw {
     time: f64,
     checksum: Option<u32>,
     files: Option<BTreeMap<String, String>>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RawEdit {
+    at: f64,
+    edit: BTreeMap<String, String>,
 }
 
 fn yes() -> bool {
@@ -167,7 +179,14 @@ impl RunSpec {
         for manual_step in &self.manual_steps {
             text.push_str("\n[[by_hand]]\n");
             write_key(&mut text, "after", &manual_step.after_turn.to_string());
-            text.push_str(&manual_step.step().to_toml()?);
+            let Some(files) = manual_step.edited_files() else {
+                text.push_str(&manual_step.step().to_toml()?);
+                continue;
+            };
+            write_key(&mut text, "at", &format!("{:?}", manual_step.at.as_secs_f64()));
+            for (name, file) in &files {
+                write_key(&mut text, &format!("edit.{}", quoted(name)), &literal(file));
+            }
         }
         if let Source::Files(folder) = &self.scenario {
             text.push_str("\n[files]\n");
@@ -244,15 +263,18 @@ fn parse_body(text: &str) -> Result<RunSpec, RunSpecError> {
         (Source::Builtin(_), Some(was)) => !digests::is_same(&was, &digest(&scenario.folder()?)),
         _ => false,
     };
-    let checked = open(&scenario.folder()?)?;
+    let mut checked = open(&scenario.folder()?)?;
     let mut steps = Vec::new();
     for (index, table) in raw.step.iter().enumerate() {
         steps.push(parse_step(&checked, table, || format!("step {}", index + 1))?);
     }
     let mut manual_steps = Vec::new();
     for (index, table) in raw.by_hand.into_iter().enumerate() {
-        manual_steps
-            .push(parse_manual_step(&checked, table, || format!("step {} by hand", index + 1))?);
+        let step = parse_manual_step(&checked, table, || format!("step {} by hand", index + 1))?;
+        if let Some(files) = step.edited_files() {
+            checked = open(&scenario.folder_with(files)?)?;
+        }
+        manual_steps.push(step);
     }
     let steps = if raw.script && steps.is_empty() { None } else { Some(steps) };
     let at = Duration::try_from_secs_f64(raw.time);
@@ -290,6 +312,12 @@ fn parse_manual_step(
         Some(toml::Value::Integer(after)) if after >= 0 => after.unsigned_abs(),
         Some(_) => return Err(to_error("`after` must be a whole number, 0 or more")),
     };
+    if table.contains_key("edit") {
+        let RawEdit { at, edit } =
+            table.try_into().map_err(|why| to_error(&brief(why.message())))?;
+        let at = parse_seconds("at", at).map_err(|why| to_error(&why))?;
+        return Ok(ManualStep { at, after_turn: after, action: PrivateStep::Edit(edit).into() });
+    }
     let step = parse_step(scenario, &table, &which)?;
     let Some(at) = step.at else {
         return Err(to_error("`at` is missing: add the time in seconds"));

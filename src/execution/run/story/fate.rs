@@ -177,7 +177,8 @@ fn others<'a>(snapshot: &'a Snapshot, program: &NodeName) -> Vec<&'a ProgramView
 fn shown_at(snapshot: &Snapshot, tile: &Tile<'_>, change: &Change) -> Option<Duration> {
     let lane = snapshot.lab.history.sensor(&tile.viewer.name, &tile.shown.name);
     let mut later = lane.iter().filter(|shown| shown.at + REORDERED_TIME >= change.at);
-    later.find(|shown| shown.has_value_of(tile.truth)).map(|shown| shown.at)
+    let at = later.find(|shown| shown.has_value_of(tile.truth))?.at;
+    if tile.has_kept_value(snapshot, tile.truth, change.at..at) { None } else { Some(at) }
 }
 
 /// Explains a tile that has shown the new state, until a restart or another message replaced it.

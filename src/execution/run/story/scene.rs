@@ -271,7 +271,7 @@ pub fn payload_text(payload: &[u8]) -> String {
 
 /// Summarizes a JSON object of sensor states as "sensors 2, 3 KO". A preview of its first
 /// characters would hide the differences. None for any other payload.
-fn states_text(payload: &[u8]) -> Option<String> {
+pub fn states_text(payload: &[u8]) -> Option<String> {
     if !payload.starts_with(b"{\"sensor_") {
         return None;
     }

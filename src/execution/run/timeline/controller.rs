@@ -232,25 +232,24 @@ impl Controller {
         self.what_if = None;
     }
 
-    /// Runs another system. What the user did so far is done in it, too, and it goes on at the same
-    /// time. A lesson begins again, with those steps of the system that have a time.
-    fn change_system(&mut self, system: Arc<System>, files: &Folder) -> Result<(), String> {
-        let snapshot = self.timeline.snapshot();
-        let old = self.timeline.spec();
-        // A script's steps are played again as they are.
-        let has_script = !old.steps.as_deref().unwrap_or(&system.steps).is_empty();
-        let steps = if has_script {
-            old.manual_steps.clone()
-        } else {
-            super::after_edit::steps(&old.manual_steps, &snapshot, &system)
-        };
+    /// Runs another system. Unless that is [a step](super::edits), what the user did so far is done
+    /// in it, too, and it goes on at the same time. A lesson begins again, with those steps of the
+    /// system that have a time.
+    fn change_system(&mut self, system: Arc<System>, files: &Arc<Folder>) -> Result<(), String> {
         let is_lesson = files.files.contains_key(LESSON_FILE);
+        if !is_lesson && self.timeline.takes_as_step(&system) {
+            self.timeline.edit(system, Arc::clone(files));
+            self.shared = None;
+            self.what_if = None;
+            return Ok(());
+        }
+        let old = self.timeline.spec();
         let checked = files.open(HOST).map_err(|why| why.to_string())?;
         let is_possible = |step: &&ManualStep| {
             let text = step.step().to_toml();
             !is_lesson && text.is_ok_and(|text| checked.step(&text).is_ok())
         };
-        let manual_steps = steps.iter().filter(is_possible);
+        let manual_steps = old.manual_steps.iter().filter(is_possible);
         // The turns of the new run have other numbers.
         let manual_steps = manual_steps.map(|step| ManualStep { after_turn: 0, ..step.clone() });
         let spec = RunSpec {
@@ -260,7 +259,7 @@ impl Controller {
             } else {
                 old.steps.clone()
             },
-            ..RunSpec::new(files.clone(), old.seed)
+            ..RunSpec::new(Folder::clone(files), old.seed)
         };
         let now = self.timeline.moment().at;
         self.replace(Timeline::new(system, spec)?);
@@ -273,14 +272,11 @@ impl Controller {
 
     /// Begins the run again, without what the user has done, and archives the old one.
     fn fresh_start(&mut self) -> Result<(), String> {
-        let spec = RunSpec {
-            manual_steps: Vec::new(),
-            moment: Moment::default(),
-            checksum: None,
-            ..self.timeline.spec().clone()
-        };
-        let old =
-            self.replace(Timeline::new(Arc::new(self.timeline.system().without_console()), spec)?);
+        let old = self.timeline.spec();
+        let files = old.last_folder().map_err(|why| why.to_string())?;
+        let spec = RunSpec { steps: old.steps.clone(), ..RunSpec::new(files, old.seed) };
+        let system = Arc::new(self.timeline.last_system().without_console());
+        let old = self.replace(Timeline::new(system, spec)?);
         self.fresh_starts += 1;
         self.archived.insert(0, (format!("run {}", self.fresh_starts).into(), old));
         self.archived.truncate(MAX_ARCHIVED);
@@ -401,6 +397,7 @@ fn save(spec: &RunSpec, path: &Path) -> Result<PathBuf, String> {
 
 #[cfg(test)]
 pub(super) mod tests {
+    use twinboard_configuration::conf::node_switch::NodeSwitch;
     use twinboard_configuration::files::edit::Template;
     use twinboard_configuration::system::NodeName;
     use twinboard_messaging::program::SensorName;
@@ -568,6 +565,58 @@ pub(super) mod tests {
             snapshot.programs().map(|(_, program)| program.state.clone()).collect::<Vec<_>>()
         };
         assert_eq!(states(&opened.snapshot()), states(&snapshot));
+    }
+
+    /// Switches card 1's *Retain* off and adds sensor 7 at 3 s, clicks it, and switches a disk off.
+    fn edited_run() -> (Controller, Folder) {
+        let mut controller = Controller::new(timeline());
+        let mut files = Folder::builtin("dual-board").expect("a built-in scenario");
+        files.add_preset_sensor("card1_monitor").expect("added");
+        for (at, node, switch) in [
+            (3_000, "card1_monitor", NodeSwitch::Retain(false)),
+            (5_000, "board2", NodeSwitch::Disk(false)),
+        ] {
+            controller.timeline.jump_to_time(ms(at));
+            files.set_switch(node, switch).expect("switched");
+            let system = RunSpec::new(files.clone(), 0).to_system().expect("a system");
+            let change = Command::ChangeSystem(Arc::new(system), Arc::new(files.clone()));
+            assert!(controller.execute([change, toggle(7)].into_iter()).is_continue());
+        }
+        controller.timeline.jump_to_time(ms(9_000));
+        (controller, files)
+    }
+
+    #[test]
+    fn a_link_repeats_the_switches_at_their_times() {
+        let (controller, files) = edited_run();
+        let spec = RunSpec::read(&controller.string(None).expect("a string")).expect("a run");
+        assert_eq!(spec.last_folder().expect("files").files, files.files);
+        let system = Arc::new(spec.to_system().expect("a system"));
+        let opened = Controller::new(Timeline::new(system, spec).expect("a run"));
+        assert!(opened.timeline.entries() == controller.timeline.entries());
+
+        let text = controller.timeline.spec().text().expect("a text");
+        for (right, wrong) in
+            [("at = 3.0\n", "at = -3\n"), ("at = 3.0\n", ""), ("retain = false", "retain = 7")]
+        {
+            RunSpec::read(&text.replacen(right, wrong, 1)).expect_err(wrong);
+        }
+    }
+
+    #[test]
+    fn the_edits_stay_after_a_step_in_the_past_and_after_a_fresh_start() {
+        let sensors = |controller: &Controller| {
+            let (.., card1) = controller.timeline.system().programs().next().expect("card 1");
+            card1.setup.sensors.len()
+        };
+        for command in [toggle(1), Command::FreshStart] {
+            let (mut controller, files) = edited_run();
+            controller.timeline.jump_to_time(ms(2_000));
+            assert_eq!(sensors(&controller), 3);
+            assert!(controller.execute([command].into_iter()).is_continue());
+            assert_eq!(sensors(&controller), 4);
+            assert_eq!(controller.timeline.spec().last_folder().expect("files").files, files.files);
+        }
     }
 
     #[test]

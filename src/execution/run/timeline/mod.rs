@@ -14,8 +14,8 @@
 //!
 //! Stepping skips facts. A *notable* entry is one that the trace does not class as a detail.
 
-mod after_edit;
 mod controller;
+mod edits;
 mod marks;
 mod sim_run;
 mod what_if;
@@ -31,7 +31,7 @@ use std::time::Duration;
 
 use flate2::CrcWriter;
 use twinboard_configuration::conf::scenario::StepAction;
-use twinboard_configuration::system::command::to_step_action;
+use twinboard_configuration::system::command::{to_command, to_step_action};
 use twinboard_configuration::system::{Command, System};
 
 use super::explore::repair_and_judge;
@@ -291,14 +291,23 @@ impl Timeline {
 
     /// Like [`Self::command`], for the action of a step.
     fn take_step(&mut self, action: StepAction) {
+        // The editor has the last files, so a step in the past must not remove their edit.
+        if let Some((system, files)) = self.run.later_edit() {
+            self.edit(system, files);
+        }
+        let command = to_command(&action);
+        self.add_step(action, command);
+    }
+
+    fn add_step(&mut self, action: StepAction, command: Command) {
         let position = self.position();
         self.entries.truncate(self.entries().len());
         self.checkpoints.retain(|checkpoint| checkpoint.position() <= position);
         self.near_checkpoint = None;
-        self.run.execute_manual(action);
+        self.run.execute_manual(action, command);
         self.known = Moment::default();
         self.record_progress();
-        self.spec.manual_steps = self.run.manual_steps_done().to_vec();
+        self.spec.manual_steps = self.run.manual_steps_done();
     }
 
     /// The verdict if everything were repaired now, and what would not settle. The run stays the

@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use twinboard_configuration::conf::scenario::{Step, StepAction};
+use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::command::to_command;
 use twinboard_configuration::system::{Command, System};
 
@@ -39,8 +40,8 @@ pub struct SimRun {
     /// Steps that replace the script, sorted by time.
     schedule: Arc<[Step]>,
     schedule_done: usize,
-    /// Steps that a user did by hand.
-    manual_steps: Arc<[ManualStep]>,
+    /// Steps that a user did by hand, each with its command.
+    manual_steps: Arc<[(ManualStep, Command)]>,
     manual_done: usize,
 }
 
@@ -84,7 +85,8 @@ impl SimRun {
         let is_command = |step: &&Step| !step.action.is_wait();
         let schedule = spec.steps.iter().flatten().filter(is_command).cloned().collect();
         let world = World::new(system, spec.seed)?;
-        let manual = spec.manual_steps.clone().into();
+        let commands = spec.manual_commands().map_err(|why| why.to_string())?;
+        let manual = spec.manual_steps.iter().cloned().zip(commands).collect();
         Ok(Self {
             world,
             position: 0,
@@ -186,16 +188,28 @@ impl SimRun {
     }
 
     /// Carries out a user's step now and removes the later ones.
-    pub(super) fn execute_manual(&mut self, action: StepAction) {
+    pub(super) fn execute_manual(&mut self, action: StepAction, command: Command) {
         let done = &self.manual_steps[..self.manual_done];
         let step = ManualStep { at: self.now(), after_turn: self.position(), action };
-        self.manual_steps = done.iter().cloned().chain([step]).collect();
+        self.manual_steps = done.iter().cloned().chain([(step, command)]).collect();
         self.step_until(Some(self.now()));
     }
 
     /// The user's steps that are done.
-    pub(super) fn manual_steps_done(&self) -> &[ManualStep] {
-        &self.manual_steps[..self.manual_done]
+    pub(super) fn manual_steps_done(&self) -> Vec<ManualStep> {
+        self.manual_steps[..self.manual_done].iter().map(|(step, _)| step.clone()).collect()
+    }
+
+    /// The system and the files of the user's last edit, if that is still to come.
+    pub(super) fn later_edit(&self) -> Option<(Arc<System>, Arc<Folder>)> {
+        self.manual_steps[self.manual_done..].iter().rev().find_map(|(_, command)| match command {
+            Command::ChangeSystem(system, files) => Some((Arc::clone(system), Arc::clone(files))),
+            _ => None,
+        })
+    }
+
+    fn next_manual_step(&self) -> Option<&ManualStep> {
+        self.manual_steps.get(self.manual_done).map(|(step, _)| step)
     }
 
     /// Takes the later manual steps from another run, which must have the same past.
@@ -217,7 +231,7 @@ impl SimRun {
     /// What goes first of all that is due now, in the order that the head of this file lists.
     fn first_due(&self) -> Option<Due> {
         let is_due = |at: Duration| at <= self.now();
-        let manual_step = self.manual_steps.get(self.manual_done).filter(|step| is_due(step.at));
+        let manual_step = self.next_manual_step().filter(|step| is_due(step.at));
         if manual_step.is_some_and(|step| step.after_turn <= self.position) {
             Some(Due::ManualStep)
         } else if self.world.next_at().is_some_and(is_due) {
@@ -237,7 +251,7 @@ impl SimRun {
     fn take_due_command(&mut self) -> Option<Command> {
         match self.first_due()? {
             Due::ManualStep => {
-                let command = to_command(&self.manual_steps[self.manual_done].action);
+                let (_, command) = self.manual_steps[self.manual_done].clone();
                 self.manual_done += 1;
                 Some(command)
             }
@@ -257,7 +271,7 @@ impl SimRun {
 
     /// The time of the next event or step, if there is any.
     pub fn next_at(&self) -> Option<Duration> {
-        let manual = self.manual_steps.get(self.manual_done).map(|step| step.at);
+        let manual = self.next_manual_step().map(|step| step.at);
         let times = [manual, self.world.next_at(), self.next_scheduled_at(), self.next_check()];
         times.into_iter().flatten().min()
     }

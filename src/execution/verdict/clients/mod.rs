@@ -148,6 +148,13 @@ impl Clients {
         }
     }
 
+    /// An edit has emptied this broker. No session would get what its clients miss until they return.
+    pub(super) fn excuse_absence(&mut self, broker: &Endpoint) {
+        for followed in self.all.values_mut().filter(|it| it.client.session.broker == *broker) {
+            followed.subscribing.is_absence_excused = true;
+        }
+    }
+
     /// What this broker retains is no longer certain, so no client is expected to get it.
     pub(super) fn forget_retained(&mut self, broker: &Endpoint) {
         self.retained.restart(broker, true);

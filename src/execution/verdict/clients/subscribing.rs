@@ -41,6 +41,8 @@ pub(super) struct Subscribing {
     owed: BTreeMap<Topic, u64>,
     /// The last message that it has received on a topic which several of its filters match.
     last: Option<Arrival>,
+    /// Whether what it misses until its next connection is no mistake of its own.
+    pub is_absence_excused: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -109,6 +111,7 @@ impl Subscribing {
             self.owed.clear();
         }
         self.last = None;
+        self.is_absence_excused = false;
         self.has_only_read_state = None;
     }
 
@@ -174,7 +177,7 @@ impl Subscribing {
         if client.matching(topic).count() > 1 && self.owed.len() < MAX_TOPICS {
             *self.owed.entry(topic.clone()).or_default() += 1;
         }
-        if client.connection.is_none() {
+        if client.connection.is_none() && !self.is_absence_excused {
             self.note_if_missed(client, qos, message);
         }
     }

@@ -307,7 +307,12 @@ impl Ledger {
             && !session.has_expired(entry.at);
         let forgotten =
             is_missing && !std::mem::take(&mut session.may_be_forgotten) && self.saw_all_packets();
+        let had_no_disk =
+            self.restarts.sessions_without_disk.remove(key) || self.saves_nothing(&key.broker);
         if forgotten {
+            let totals = Arc::make_mut(&mut self.totals);
+            totals.sessions_without_disk += u64::from(had_no_disk);
+            totals.has_lost_session_since_switch = true;
             let owed = lost_messages
                 .unwrap_or(self.session(key).pending.len() + self.session(key).outgoing.len());
             self.anomalies.forgotten_sessions.add(owed, key, entry);

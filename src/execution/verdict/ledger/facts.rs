@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use twinboard_configuration::system::{Action, CableName, HostName, NodeName};
 use twinboard_messaging::broker::StateChange;
+use twinboard_messaging::broker::durable::Digest;
 use twinboard_messaging::mqtt::ClientId;
 use twinboard_messaging::text::counted;
 
@@ -26,6 +27,10 @@ pub struct Totals {
     pub crashes: BTreeMap<HostName, String>,
     /// The messages that each program had received and not processed when its processes ended.
     pub unprocessed: BTreeMap<NodeName, u64>,
+    /// How many persistent sessions were lost because their brokers had no disk.
+    pub sessions_without_disk: u64,
+    /// Whether any was lost since an edit has last switched a disk.
+    pub has_lost_session_since_switch: bool,
 }
 
 impl Totals {
@@ -76,6 +81,10 @@ impl Ledger {
                     self.end_session(&SessionKey { broker, client }, false);
                 }
             },
+            Fact::Unreleased { board, client, packet_id, digest } => {
+                let from = SessionKey { broker: Endpoint::Board(board), client };
+                self.resends.set_digest(from, packet_id, Digest(digest));
+            }
             Fact::BrokerCrashed { board, why } => {
                 let broker = SessionKey::of_whole_broker(&Endpoint::Board(board.clone()));
                 let how = why.lines().next().unwrap_or_default();

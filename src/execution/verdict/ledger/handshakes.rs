@@ -119,6 +119,14 @@ impl Ledger {
         })
     }
 
+    /// Whether the publisher has released the id of a message that its broker had not saved. It
+    /// must not send that PUBLISH again. [MQTT-4.3.3-1]
+    pub(super) fn is_released_unsaved(&self, message: &Message) -> bool {
+        let session = self.find_session(&message.publisher_key());
+        let open = message.packet_id.and_then(|id| session?.incoming.get(&id));
+        self.is_unsaved_by_journal(message.key) && open.is_none_or(|it| it.message != message.key)
+    }
+
     /// Adds a cause if a user's client has published a message again, where it had to repeat only
     /// the PUBREL. [MQTT-4.3.3-1] The message has just been acknowledged.
     pub(super) fn note_publish_after_pubrel(&mut self, key: MessageKey) {

@@ -50,13 +50,10 @@ impl Ledger {
             return;
         }
         let has_no_events = self.has_quirk(&end.session.broker, Quirk::SavesWithoutEvents);
-        // The id may be open since before the trace. Without DUP, only the broker knows whether this
-        // is the same message.
-        let may_be_resend = has_no_events
-            && !publish.dup
-            && publish
-                .packet_id
-                .is_some_and(|id| self.brokers.take_used_id((*end.session).clone(), id));
+        // A journal does not report whether it takes a PUBLISH for a resend, so the digest decides.
+        if has_no_events && let Some(id) = publish.packet_id {
+            self.brokers.take_used_id((*end.session).clone(), id);
+        }
         if let Some((parent, _)) = delivery {
             self.note_reused_id(&end.session, packet, parent);
         }
@@ -100,13 +97,10 @@ impl Ledger {
             && publish.qos == QoS::ExactlyOnce
             && self.session(&end.session).persistent
         {
-            self.resends.add(&end.session, id, key);
-        }
-        if may_be_resend
-            && let Some(message) = self.messages.get_mut(key)
-            && self.resends.has_inherited_id(key)
-        {
-            message.deliveries.iter_mut().for_each(|delivery| delivery.owed = false);
+            self.resends.add(&end.session, packet, key);
+            if has_no_events && self.resends.is_inherited(key) {
+                self.brokers.add_used_id(&end.session, id);
+            }
         }
         Recorder::of(self).follow_arrival(&end.session, packet, key);
         self.account_for_message(key, entry);

@@ -42,7 +42,7 @@ impl Ledger {
                 }),
                 Wipe::InMemory => causes.add(Cause::InMemory, &whole_broker, || {
                     format!(
-                        "`{machine}` has no persistence, and lost its sessions and their queues \
+                        "`{machine}` had no persistence, and lost its sessions and their queues \
                          when it ended"
                     )
                 }),

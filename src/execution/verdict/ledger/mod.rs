@@ -374,7 +374,7 @@ impl Ledger {
         self.tracker().same_brokers.broker(endpoint)
     }
 
-    fn tracker(&self) -> &Tracker {
+    pub(crate) fn tracker(&self) -> &Tracker {
         &self.protocol.tracker
     }
 

@@ -1,20 +1,31 @@
 //! Replaces the system of a running world after an edit. Only the changed nodes restart.
 //!
 //! An edit is no failure: a program keeps the states of its sensors. A broker whose persistence is
-//! switched gets an empty disk, because an old state must not come back later.
+//! switched gets an empty disk, because an old state must not come back later. Its bridges then
+//! subscribe again, and could miss a change or bring an old retained state. So the programs with
+//! sensors *pause* until the bridges are back.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
-use twinboard_configuration::system::{Action, Node, NodeIndex, NodeName, Role, System};
+use twinboard_configuration::system::{
+    Action, CableName, HostName, Node, NodeIndex, NodeName, Role, System,
+};
 use twinboard_messaging::program::sensors::handover::Handover;
 use twinboard_messaging::program::{ProgramState, Setup};
 
 use super::{is_program, record_request, retry_bridges, start};
 use crate::trace::Event;
 use crate::trace::fact::Fact;
+use crate::verdict::is_quiet;
 use crate::world::backend::WorldBackend;
 use crate::world::snapshot::RunState;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// A bridge of mosquitto cannot be told to connect, and usually tries again within this time.
+const BRIDGE_TIMEOUT: Duration = Duration::from_secs(7);
+const PROGRAM_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Ends the nodes that the new system does not have, or has in another way, and starts those that
 /// are new in it. What was stopped by hand stays stopped.
@@ -25,17 +36,20 @@ pub(super) async fn change_system<W: WorldBackend>(
     let old = Arc::clone(world.system());
     let new = Arc::new(Arc::unwrap_or_clone(new).with_console_of(&old, |_| true));
     let last_states = last_states_of_stopped(world, &old, &new);
+    let switched = switched_disks(&old, &new);
+    let bridges = bridge_connections(world, &switched);
+    let paused =
+        if bridges.is_empty() { Vec::new() } else { pause_programs(world, &old, &new).await };
     let restarted = end_changed_nodes(world, &old, &new).await;
+    let handovers = world.recorded().handovers.iter().filter(|(_, handover)| handover.is_current);
+    let were_online: Vec<_> = handovers.map(|(name, _)| name.clone()).collect();
     let mut result = world.replace_system(new).await;
     let system = Arc::clone(world.system());
     for (name, state) in last_states {
         world.set_last_state(system.node_index(name)?, state);
     }
-    for (index, host, broker) in system.brokers() {
-        let before = old.find(&NodeName::new(host.name.as_str())).and_then(Node::as_broker);
-        if before.is_some_and(|before| before.settings.persistence != broker.settings.persistence) {
-            result = result.and(world.archive_disk(index.host));
-        }
+    for board in switched_disks(&old, &system) {
+        result = result.and(world.archive_disk(system.host_index(&board)?));
     }
     for (at, host) in system.hosts.iter().enumerate() {
         if !host.spare && old.host_index(&host.name).is_err() {
@@ -49,8 +63,90 @@ pub(super) async fn change_system<W: WorldBackend>(
             result = result.and(start(world, index).await);
         }
     }
+    result = result.and(retry_bridges(world));
+    if !paused.is_empty() {
+        let are_back = |world: &mut W| {
+            let present = bridge_connections(world, &switched);
+            let mut awaited =
+                bridges.iter().filter(|(cable, _)| world.cable_state(cable).is_some());
+            awaited.all(|(cable, old)| present.get(cable) > Some(old))
+        };
+        wait_until(world, BRIDGE_TIMEOUT, are_back).await;
+    }
+    for name in paused {
+        result = result.and(start(world, system.node_index(name)?).await);
+    }
     world.recorded().handovers.clear();
-    result.and(retry_bridges(world))
+    // The next edit must not end these programs in the middle of their start.
+    if !were_online.is_empty() {
+        let have_started = |world: &mut W| {
+            let mut programs = were_online.iter().filter_map(|name| system.node_index(name).ok());
+            programs.all(|index| world.connection(index).is_online())
+                && is_quiet(&world.recorded().ledger)
+        };
+        wait_until(world, PROGRAM_TIMEOUT, have_started).await;
+    }
+    result
+}
+
+/// The boards whose brokers have another `persistence` in the `new` system.
+fn switched_disks(old: &System, new: &System) -> Vec<HostName> {
+    let switched = new.brokers().filter(|(_, host, broker)| {
+        let before = old.find(&NodeName::new(host.name.as_str())).and_then(Node::as_broker);
+        before.is_some_and(|before| before.settings.persistence != broker.settings.persistence)
+    });
+    switched.map(|(_, host, _)| host.name.clone()).collect()
+}
+
+/// The numbers of the connections of the bridges at these boards, if they await no answer.
+fn bridge_connections<W: WorldBackend>(
+    world: &mut W,
+    boards: &[HostName],
+) -> BTreeMap<CableName, u64> {
+    let connections = world.recorded().ledger.tracker().connections();
+    let ready =
+        connections.filter(|it| it.is_accepted && it.requests.is_empty()).map(|it| &it.ends);
+    let of_bridges = ready.filter(|ends| {
+        ends.dialer.as_board().is_some() && boards.iter().any(|board| ends.has_end_at(board))
+    });
+    of_bridges.map(|ends| (ends.cable.clone(), ends.number)).collect()
+}
+
+/// Ends the running programs with sensors, and returns their names.
+async fn pause_programs<'a, W: WorldBackend>(
+    world: &mut W,
+    old: &'a System,
+    new: &System,
+) -> Vec<&'a NodeName> {
+    let mut paused = Vec::new();
+    for (index, name, _) in old.programs() {
+        if let Some(before) = with_sensors(old.node(index))
+            && let Some(after) = new.find(name).and_then(with_sensors)
+            && *world.run_state(index) == RunState::Running
+        {
+            hand_over(world, index, before, after).await;
+            paused.push(name);
+        }
+    }
+    paused
+}
+
+/// Waits until a condition holds at two polls in a row, because SUBSCRIBE and the retained messages
+/// come a moment after CONNACK. After the timeout, the windows show what is still missing.
+async fn wait_until<W: WorldBackend>(
+    world: &mut W,
+    timeout: Duration,
+    holds: impl Fn(&mut W) -> bool,
+) {
+    let mut has_held = false;
+    for _ in 0..timeout.as_millis() / POLL_INTERVAL.as_millis() {
+        world.wait(POLL_INTERVAL).await;
+        let holds_now = holds(world);
+        if has_held && holds_now {
+            return;
+        }
+        has_held = holds_now;
+    }
 }
 
 /// Ends the nodes that `new` does not have, or has in another way: first the programs, then the
@@ -121,10 +217,17 @@ async fn hand_over<W: WorldBackend>(world: &mut W, index: NodeIndex, old: &Setup
     let program = world.system().node(index).name.clone();
     let runs = *world.run_state(index) == RunState::Running;
     let is_current = runs && world.connection(index).is_online();
-    world.record(Event::Note(format!("{program} is edited, and keeps its states")));
+    world.record(Event::Note(format!("{program} restarts for an edit, and keeps its states")));
     world.record(Fact::ProgramEdited { program: program.clone() }.into());
     world.end(index, runs).await;
-    let handover = Handover::new(old, &world.last_state(index), is_current, new);
+    let last = world.last_state(index);
+    let mut handover = Handover::new(old, &last, is_current, new);
+    let removals = world.recorded().before_removals.entry(program.clone()).or_default();
+    if new.sensors.len() < old.sensors.len() {
+        removals.push((old.clone(), last));
+    } else if let Some((_, earlier)) = removals.pop_if(|(setup, _)| setup.sensors == new.sensors) {
+        handover.add_removed(&earlier, new);
+    }
     for event in handover.events(new) {
         world.record(Event::Program { program: program.clone(), event });
     }

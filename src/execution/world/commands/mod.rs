@@ -44,6 +44,8 @@ pub(super) async fn execute<W: WorldBackend>(world: &mut W, request: Request) {
         Request::Step(PrivateStep::KeepCounting(program)) => {
             send_input(world, &NodeName::new(&program), Input::KEEP_COUNTING)
         }
+        // A simulated run sends it as `Command::ChangeSystem`.
+        Request::Step(PrivateStep::Edit(_)) => Err("only a simulated run has this step".to_owned()),
         Request::Live(request) => world.handle_live(request).await,
     };
     announce_members(world).await;
@@ -483,6 +485,7 @@ async fn restart_everything<W: WorldBackend>(
     world: &mut W,
     moved: Result<String, String>,
 ) -> Result<(), String> {
+    world.recorded().before_removals.clear();
     console::remove_ended(world).await?;
     world.record(Event::Fresh);
     let started = start_everything(world).await;

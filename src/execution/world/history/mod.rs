@@ -34,6 +34,7 @@ use twinboard_messaging::text::shortened;
 use self::old_subscriptions::OldSubscriptions;
 use self::readings::Readings;
 use self::requests::Requests;
+use crate::trace::fact::Fact;
 use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::ledger::Ledger;
 
@@ -131,6 +132,8 @@ pub struct History {
     pub readings: Arc<Readings>,
     /// The subscriptions that bridges would still have if mosquitto ran them.
     pub old_subscriptions: Arc<OldSubscriptions>,
+    /// The number of the entry with which a program has last restarted for an edit.
+    pub last_edit: u64,
     /// Whether the brokers have retained the last states of the programs.
     pub retention: retention::Retention,
     /// When a primary last answered the alive check of its standby, by the cable between them.
@@ -258,6 +261,9 @@ impl History {
                     entry,
                     ChangeKind::Problem(Problem::Reported(Arc::clone(entry))),
                 );
+            }
+            Event::Note(_) if matches!(entry.event.fact(), Some(Fact::ProgramEdited { .. })) => {
+                self.last_edit = entry.number;
             }
             Event::Note(_) => {
                 if let Some((board, _)) = entry.event.broker_failure() {

@@ -17,7 +17,8 @@ const MAX_CHANGES: usize = 50;
 
 #[derive(Debug, Clone, Default)]
 pub struct Retention {
-    topics: Arc<BTreeMap<(HostName, Topic), StateTopic>>,
+    /// Several programs can publish on one topic.
+    topics: Arc<BTreeMap<Topic, Vec<StateTopic>>>,
     /// The boards whose brokers forget all when they end.
     without_disk: Arc<BTreeSet<HostName>>,
 }
@@ -26,6 +27,8 @@ pub struct Retention {
 #[derive(Debug, Clone)]
 struct StateTopic {
     program: NodeName,
+    /// Behind a balancer, the broker that has got its last message.
+    board: HostName,
     /// From each time on: why the broker lacks the last state, or `None` if it has it.
     changes: VecDeque<(Duration, Option<LossReason>)>,
 }
@@ -42,21 +45,24 @@ pub struct Deletion<'a> {
 
 impl Retention {
     /// Why the broker lacked the program's last state on this topic just before a time.
-    pub(crate) fn gap(
+    pub(crate) fn why_missing(
         &self,
-        board: &HostName,
+        program: &NodeName,
         topic: &Topic,
         before: Duration,
     ) -> Option<LossReason> {
-        let changes = &self.topics.get(&(board.clone(), topic.clone()))?.changes;
-        changes.iter().rfind(|(at, _)| *at < before)?.1.clone()
+        self.find(program, topic)?.changes.iter().rfind(|(at, _)| *at < before)?.1.clone()
+    }
+
+    fn find(&self, program: &NodeName, topic: &Topic) -> Option<&StateTopic> {
+        self.topics.get(topic)?.iter().find(|known| known.program == *program)
     }
 
     pub fn deletions(&self) -> Vec<Deletion<'_>> {
         let mut all = Vec::new();
-        for ((board, topic), StateTopic { program, changes }) in self.topics.iter() {
+        for StateTopic { program, board, changes } in self.topics.values().flatten() {
             for (index, (at, reason)) in changes.iter().enumerate() {
-                if matches!(reason, Some(LossReason::Deleted(_))) {
+                if let Some(LossReason::Deleted(topic)) = reason {
                     let next = changes.get(index + 1).filter(|(_, reason)| reason.is_none());
                     let republished_at = next.map(|(at, _)| *at);
                     all.push(Deletion { at: *at, board, topic, program, republished_at });
@@ -69,7 +75,7 @@ impl Retention {
     /// The same topics after a fresh start.
     pub(super) fn forgotten(&self) -> Self {
         let mut fresh = self.clone();
-        for topic in Arc::make_mut(&mut fresh.topics).values_mut() {
+        for topic in Arc::make_mut(&mut fresh.topics).values_mut().flatten() {
             topic.changes.clear();
         }
         fresh
@@ -83,7 +89,7 @@ impl Retention {
         for board in &without_disk - &self.without_disk {
             self.lose_all(&board, now, &LossReason::NoPersistence(board.clone()));
         }
-        let mut topics = BTreeMap::new();
+        let mut topics = BTreeMap::<_, Vec<_>>::new();
         for (_, name, program) in system.programs() {
             let Target::Node(broker) = &program.target else { continue };
             let board = HostName::new(broker.as_str());
@@ -94,12 +100,12 @@ impl Retention {
                 } else {
                     (!topic.retain).then_some(LossReason::NotRetained)
                 };
-                let key = (board.clone(), topic.topic.clone());
-                let changes = match self.topics.get(&key) {
-                    Some(known) => known.changes.clone(),
-                    None => VecDeque::from([(Duration::ZERO, first)]),
-                };
-                topics.insert(key, StateTopic { program: name.clone(), changes });
+                let known = self.find(name, &topic.topic).cloned().unwrap_or_else(|| StateTopic {
+                    program: name.clone(),
+                    board: board.clone(),
+                    changes: VecDeque::from([(Duration::ZERO, first)]),
+                });
+                topics.entry(topic.topic.clone()).or_default().push(known);
             }
         }
         *self = Self { topics: Arc::new(topics), without_disk: Arc::new(without_disk) };
@@ -134,36 +140,50 @@ impl Retention {
         else {
             return;
         };
-        let key = (board.clone(), topic.clone());
-        let Some(known) = self.topics.get(&key).filter(|_| packet.outcome.arrived()) else {
+        if !packet.outcome.arrived() {
             return;
-        };
-        let has_state = known.changes.back().is_none_or(|(_, reason)| reason.is_none());
-        if publish.payload.is_empty() {
-            if publish.retain && has_state {
-                self.change(&key, at, Some(LossReason::Deleted(topic.clone())));
+        }
+        for index in 0..self.topics.get(topic).map_or(0, Vec::len) {
+            let known = &self.topics[topic][index];
+            let is_its_broker = known.board == *board;
+            let reason = if publish.payload.is_empty() {
+                if !publish.retain || !is_its_broker || known.reason().is_some() {
+                    continue;
+                }
+                Some(LossReason::Deleted(topic.clone()))
+            } else if packet.sender().name() == known.program.as_str() {
+                (!publish.retain).then_some(LossReason::NotRetained)
+            } else {
+                continue;
+            };
+            // Snapshots share the map, which must not be copied for each message.
+            if (!is_its_broker || known.reason() != reason.as_ref())
+                && let Some(all) = Arc::make_mut(&mut self.topics).get_mut(topic)
+            {
+                all[index].board = board.clone();
+                all[index].change(at, reason);
             }
-        } else if packet.sender().name() == known.program.as_str() {
-            self.change(&key, at, (!publish.retain).then_some(LossReason::NotRetained));
         }
     }
 
     fn lose_all(&mut self, board: &HostName, at: Duration, reason: &LossReason) {
-        let keys: Vec<_> = self.topics.keys().filter(|(its, _)| its == board).cloned().collect();
-        for key in keys {
-            self.change(&key, at, Some(reason.clone()));
+        let all = Arc::make_mut(&mut self.topics).values_mut().flatten();
+        for known in all.filter(|known| known.board == *board) {
+            known.change(at, Some(reason.clone()));
         }
     }
+}
 
-    fn change(&mut self, key: &(HostName, Topic), at: Duration, reason: Option<LossReason>) {
-        // Snapshots share the map, which must not be copied for each message.
-        if self.topics[key].changes.back().is_some_and(|(_, last)| *last == reason) {
-            return;
+impl StateTopic {
+    /// Why the broker lacks the last state now.
+    fn reason(&self) -> Option<&LossReason> {
+        self.changes.back()?.1.as_ref()
+    }
+
+    fn change(&mut self, at: Duration, reason: Option<LossReason>) {
+        if self.changes.len() == MAX_CHANGES {
+            self.changes.pop_front();
         }
-        let Some(topic) = Arc::make_mut(&mut self.topics).get_mut(key) else { return };
-        if topic.changes.len() == MAX_CHANGES {
-            topic.changes.pop_front();
-        }
-        topic.changes.push_back((at, reason));
+        self.changes.push_back((at, reason));
     }
 }

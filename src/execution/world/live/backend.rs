@@ -338,6 +338,11 @@ impl WorldBackend for World {
         }
     }
 
+    async fn wait(&mut self, time: Duration) {
+        tokio::time::sleep(time).await;
+        self.record_waiting_reports(usize::MAX);
+    }
+
     fn archive_state(&mut self) -> Result<String, String> {
         let moved = self.data.archive_state(self.local_time());
         self.forget_old_state();

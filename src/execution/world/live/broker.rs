@@ -14,6 +14,7 @@ use twinboard_configuration::conf::{Engine, relay};
 use twinboard_configuration::system::HostName;
 use twinboard_configuration::system::{Broker, Host, System};
 use twinboard_messaging::broker::StateChange;
+use twinboard_messaging::broker::durable::Digest;
 use twinboard_messaging::broker::inventory::Inventory;
 use twinboard_messaging::broker::status::TopicTable;
 use twinboard_messaging::broker::transport::{Authorities, BridgeTls, TlsVersion};
@@ -396,6 +397,10 @@ impl BrokerNode {
         let clock = context.clock;
         let mut report_change = self.change_reporter(context);
         report_change(clock.now(), StateChange::Restored(inventory));
+        for (client, packet_id, Digest(digest)) in std::mem::take(&mut saved.unreleased) {
+            let fact = Fact::Unreleased { board: self.host.clone(), client, packet_id, digest };
+            context.reports.send(WorldReport::Fact { at: clock.now(), fact: Box::new(fact) });
+        }
         let reports = context.reports.clone();
         let on_event = move |event| match event {
             JournalEvent::StatusChanged => reports.signal_change(),

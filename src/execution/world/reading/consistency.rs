@@ -91,7 +91,7 @@ fn lost_sensor_states(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
             for sensor in &program.state.own_sensors {
                 let Some((Origin::Assumed, at)) = sensor.origin else { continue };
                 // A setting or a deletion explains the loss, so the program is not to blame.
-                if super::lost_states::retention_gap(snapshot, program, sensor, at).is_some() {
+                if super::lost_states::why_not_retained(snapshot, program, sensor, at).is_some() {
                     continue;
                 }
                 let key = program.setup.sensors.get(sensor.place).map(|sensor| sensor.key.clone());

@@ -87,17 +87,17 @@ pub fn reason(losses: &[&LostState], name: impl Fn(&str) -> String) -> String {
         ),
         LossReason::NotRetained => {
             format!(
-                "{program} publishes without the retain flag (\"Retain\" is off), so its broker did not keep the last state."
+                "{program} published without the retain flag (\"Retain\" was off), so its broker did not keep the last state."
             )
         }
         LossReason::NoPersistence(board) => {
             if losses.iter().any(|loss| loss.reason != losses[0].reason) {
-                let text = "The brokers have no persistence (\"Disk\" is off), so they forgot their retained \
+                let text = "The brokers had no persistence (\"Disk\" was off), so they forgot their retained \
                             messages when they ended.";
                 return text.to_owned();
             }
             format!(
-                "{} has no persistence (\"Disk\" is off), so it forgot its retained messages when it ended.",
+                "{} had no persistence (\"Disk\" was off), so it forgot its retained messages when it ended.",
                 name(board.as_str())
             )
         }

@@ -6,7 +6,8 @@
 //! MQTT, and the verdict does not count it.
 //!
 //! [`lost_states`] compares each sensor's present state with its [history](crate::world::history).
-//! The reason comes from the journey of the message that carried the change.
+//! The reason comes from the journey of the message that carried the change, or from what its broker
+//! has retained since.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -152,7 +153,7 @@ impl Sensor<'_> {
             Some(change) => {
                 let reason = self
                     .fate_of(change)
-                    .or_else(|| self.gap(restored_at))
+                    .or_else(|| self.why_not_retained(restored_at))
                     .or_else(|| self.replacement(Some(change.at), restored_at));
                 (words(change), Some(change.at), reason)
             }
@@ -165,7 +166,7 @@ impl Sensor<'_> {
                 let sensors = programs.get(self.program.name.as_str())?;
                 let last = sensors.get(self.state.name.as_str()).filter(|last| last.value != is)?;
                 let reason = self
-                    .gap(restored_at)
+                    .why_not_retained(restored_at)
                     .or_else(|| earlier_reason(last))
                     .or_else(|| self.replacement(None, restored_at));
                 (last.value.clone(), None, reason)
@@ -181,7 +182,7 @@ impl Sensor<'_> {
     /// The loss, if the program waits for a copy of its state although nothing is under way.
     fn loss_without_state(&self) -> Option<LostState> {
         let last = self.changes().next()?;
-        let reason = self.gap(self.snapshot.now)?;
+        let reason = self.why_not_retained(self.snapshot.now)?;
         is_at_rest(self.snapshot).then(|| self.lost(words(last), Some(last.at), None, reason))
     }
 
@@ -191,8 +192,8 @@ impl Sensor<'_> {
         lane.front().is_some_and(|first| matches!(first.what, ChangeKind::Value(None, _)))
     }
 
-    fn gap(&self, before: Duration) -> Option<LossReason> {
-        retention_gap(self.snapshot, self.program, self.state, before)
+    fn why_not_retained(&self, before: Duration) -> Option<LossReason> {
+        why_not_retained(self.snapshot, self.program, self.state, before)
     }
 
     fn lost(
@@ -309,7 +310,7 @@ impl Sensor<'_> {
 }
 
 /// Why a program's broker did not retain the last state of one of its sensors just before a time.
-pub(super) fn retention_gap(
+pub(super) fn why_not_retained(
     snapshot: &Snapshot,
     program: &ProgramView,
     sensor: &SensorState,
@@ -317,7 +318,7 @@ pub(super) fn retention_gap(
 ) -> Option<LossReason> {
     let mut topics = program.setup.sensor_topics.iter();
     let published = topics.find(|topic| topic.publish && topic.has(sensor.place))?;
-    snapshot.lab.history.retention.gap(snapshot.broker_of(program)?, &published.topic, before)
+    snapshot.lab.history.retention.why_missing(&program.name, &published.topic, before)
 }
 
 /// The program that publishes the state for a tile without the retain flag. Then a viewer that has

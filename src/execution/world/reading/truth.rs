@@ -7,11 +7,13 @@
 //! it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use twinboard_messaging::program::{SensorName, SensorState};
 
 use crate::verdict::Client;
+use crate::world::history::ChangeKind;
 use crate::world::history::Lane;
 use crate::world::history::readings::Reading;
 use crate::world::snapshot::{ProgramView, RunState, Snapshot};
@@ -103,10 +105,37 @@ impl Tile<'_> {
         let mut seen =
             seen.filter(|change| change.at >= first.at && change.at + TIME_TOLERANCE < arrived);
         let delay = arrived.saturating_sub(first.at);
-        if delay < LATE_AFTER || seen.any(|change| change.has_value_of(self.shown)) {
+        if delay < LATE_AFTER
+            || seen.any(|change| change.has_value_of(self.shown))
+            || self.has_kept_value(snapshot, self.shown, first.at..arrived)
+        {
             return None;
         }
         Some(delay)
+    }
+
+    /// Whether the viewer was connected and had this value when a period began, and has had no
+    /// other one in it. It has then missed a change and its reversal, and has waited for nothing.
+    pub(crate) fn has_kept_value(
+        &self,
+        snapshot: &Snapshot,
+        value: &SensorState,
+        period: Range<Duration>,
+    ) -> bool {
+        let history = &snapshot.lab.history;
+        let earlier =
+            history.part(self.viewer.name.as_str()).iter().rev().filter(|it| it.at < period.start);
+        let link = earlier
+            .map(|it| &it.what)
+            .find(|it| matches!(it, ChangeKind::Connected(_) | ChangeKind::Disconnected));
+        let lane = history.sensor(&self.viewer.name, &self.shown.name);
+        let before = lane.iter().rfind(|it| it.at + TIME_TOLERANCE < period.start);
+        let mut later =
+            lane.iter().filter(|it| it.at + TIME_TOLERANCE >= period.start && it.at < period.end);
+        matches!(link, Some(ChangeKind::Connected(_)))
+            && before.is_some_and(|it| it.has_value_of(value))
+            && later
+                .all(|it| it.has_value_of(value) || matches!(it.what, ChangeKind::Value(None, _)))
     }
 }
 

@@ -3,6 +3,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use twinboard_configuration::system::DiskFault;
 use twinboard_configuration::system::name::CableName;
@@ -229,6 +230,10 @@ impl WorldBackend for World {
         let snapshot = self.snapshot();
         let conclusion = self.recorded().conclusion(&inspection, &snapshot);
         self.record(conclusion);
+    }
+
+    async fn wait(&mut self, time: Duration) {
+        self.run_until(self.now() + time);
     }
 
     fn archive_state(&mut self) -> Result<String, String> {

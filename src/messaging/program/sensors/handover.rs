@@ -3,11 +3,8 @@
 
 use serde_json::Value;
 
-use super::payload::FAILED;
-use super::values::NO_VALUE;
 use super::{Sensor, Values};
 use crate::mqtt::Topic;
-use crate::program::sensor::plain_text;
 use crate::program::{Event, ProgramState, SensorState, Setup};
 
 /// What the new process gets from the old one.
@@ -15,7 +12,7 @@ use crate::program::{Event, ProgramState, SensorState, Setup};
 pub struct Handover {
     pub(super) states: Vec<KeptState>,
     /// Whether the old process was connected, so that no retained message is newer than its states.
-    pub(super) is_current: bool,
+    pub is_current: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -24,6 +21,8 @@ pub(super) struct KeptState {
     pub place: usize,
     pub value: Value,
     pub shown: SensorState,
+    /// Whether the old process had no sensor of this name.
+    is_new: bool,
 }
 
 impl Handover {
@@ -31,20 +30,37 @@ impl Handover {
     pub fn new(old: &Setup, last: &ProgramState, is_current: bool, new: &Setup) -> Self {
         let states = last.sensors().filter_map(|shown| {
             let place = new_place(old, shown.place, new)?;
-            let value = old.sensors[shown.place].value_of(shown.state?, shown.text.as_deref());
+            let value = value_of(&old.sensors[shown.place], shown)?;
             let sensor = &new.sensors[place];
             let fits = sensor.has(&value) || sensor.values == old.sensors[shown.place].values;
-            fits.then(|| KeptState { place, value, shown: shown.clone() })
+            fits.then(|| KeptState {
+                place,
+                value,
+                shown: shown.clone(),
+                is_new: sensor.name != shown.name,
+            })
         });
         Self { states: states.collect(), is_current }
     }
 
-    /// Tells the trace the states of the sensors that have another name in the `new` setup.
+    /// Adds the own sensors that an edit had removed. The program has shown `earlier` when it last had
+    /// the sensors of this setup.
+    pub fn add_removed(&mut self, earlier: &ProgramState, setup: &Setup) {
+        for state in Self::new(setup, earlier, false, setup).states {
+            if setup.sensors[state.place].is_own()
+                && self.states.iter().all(|kept| kept.place != state.place)
+            {
+                self.states.push(KeptState { is_new: true, ..state });
+            }
+        }
+    }
+
+    /// Tells the trace the states of the sensors whose names are new.
     pub fn events(&self, new: &Setup) -> Vec<Event> {
         let mut events = Vec::new();
-        for KeptState { place, shown, .. } in &self.states {
+        for KeptState { place, shown, is_new, .. } in &self.states {
             let sensor = new.sensors[*place].name.clone();
-            if sensor != shown.name {
+            if *is_new {
                 let value = shown.text.as_deref().map(Into::into);
                 events.push(Event::Sensor { sensor, state: shown.state, value });
             }
@@ -54,7 +70,7 @@ impl Handover {
 }
 
 /// Where a sensor is after an edit. Its key and its topic identify it, as they do at a broker.
-pub fn new_place(old: &Setup, place: usize, new: &Setup) -> Option<usize> {
+fn new_place(old: &Setup, place: usize, new: &Setup) -> Option<usize> {
     let wanted = identity(old, place)?;
     (0..new.sensors.len()).find(|place| identity(new, *place) == Some(wanted))
 }
@@ -65,20 +81,16 @@ fn identity(setup: &Setup, place: usize) -> Option<(&str, &Topic, bool)> {
     Some((&sensor.key, &first.topic, sensor.is_own()))
 }
 
-impl Sensor {
-    /// The value that [`Sensor::show`] has turned into this state and text.
-    #[doc(hidden)]
-    pub fn value_of(&self, is_ok: bool, text: Option<&str>) -> Value {
-        let Some(text) = text else { return is_ok.into() };
-        if text == NO_VALUE && !self.is_own() {
-            return FAILED.into();
+/// The value that a sensor shows. Unless a message has brought it, it is one of the sensor's own.
+fn value_of(sensor: &Sensor, shown: &SensorState) -> Option<Value> {
+    if let Some(message) = &shown.message {
+        return Some(message.value.clone());
+    }
+    match &sensor.values {
+        Values::Switch => shown.state.map(Value::Bool),
+        Values::Range { .. } => shown.text.as_ref()?.split(' ').next()?.parse().ok(),
+        Values::List(all) => {
+            all.iter().find(|value| shown.text.as_deref() == Some(&sensor.text_of(value))).cloned()
         }
-        let text = text.strip_suffix(self.unit.as_str()).unwrap_or(text).trim_end();
-        if let Values::List(all) = &self.values
-            && let Some(listed) = all.iter().find(|value| plain_text(value) == text)
-        {
-            return listed.clone();
-        }
-        text.parse().map_or_else(|_| text.into(), Value::Number)
     }
 }

@@ -30,7 +30,7 @@ use serde_json::Value;
 use super::handover::{Handover, KeptState};
 use super::heartbeat::Heartbeats;
 use super::payload::{self, Unread};
-use super::read::Reading;
+use super::read::ReadRules;
 use super::remote::Remote;
 use super::values::next_value;
 use super::{SensorSettings, SensorTopic, Values};
@@ -51,7 +51,7 @@ pub struct Sensors {
     settings: Arc<SensorSettings>,
     /// The topics on which others can set the sensors, and the board's online message.
     remote: Arc<Remote>,
-    reading: Reading,
+    read_rules: ReadRules,
     /// After a [`Handover`], until the first fence: its states are newer than any retained message.
     has_current_states: bool,
     state: ProgramState,
@@ -86,8 +86,8 @@ enum Backlog {
 /// What is known of one topic.
 #[derive(Debug, Clone, Default)]
 struct TopicState {
-    /// The last value of each sensor, and the first message with it. Null never overwrites a value.
-    known: BTreeMap<usize, (Value, StateMessage)>,
+    /// The first message with the last value of each sensor. Null never overwrites a value.
+    known: BTreeMap<usize, StateMessage>,
     was_heard: bool,
     /// Whether it must be published as soon as possible.
     must_publish: bool,
@@ -107,8 +107,8 @@ struct SourcedValue {
 impl SourcedValue {
     /// What a topic said last about the sensor at `place`.
     fn on(state: &TopicState, place: usize, origin: Origin) -> Option<Self> {
-        let (value, message) = state.known.get(&place)?.clone();
-        Some(Self { value, origin, message: Some(message) })
+        let message = state.known.get(&place)?.clone();
+        Some(Self { value: message.value.clone(), origin, message: Some(message) })
     }
 }
 
@@ -145,7 +145,7 @@ impl Sensors {
             random: seed,
             settings: Arc::new(settings),
             remote: Arc::default(),
-            reading: Reading::default(),
+            read_rules: ReadRules::default(),
             has_current_states: false,
         }
     }
@@ -155,9 +155,9 @@ impl Sensors {
         self,
         remote: Arc<Remote>,
         heartbeats: Heartbeats,
-        reading: Reading,
+        read_rules: ReadRules,
     ) -> Self {
-        Self { remote, reading, heartbeats, ..self }
+        Self { remote, read_rules, heartbeats, ..self }
     }
 
     fn has_own(&self) -> bool {
@@ -290,7 +290,7 @@ impl Sensors {
         let mut was_used = false;
         let mut unread = Vec::new();
         for (at, rules) in settings.topics.iter().enumerate() {
-            if rules.topic != *topic || !self.reading.includes(rules) {
+            if rules.topic != *topic || !self.read_rules.includes(rules) {
                 continue;
             }
             self.republish_if_foreign(at, payload);
@@ -299,13 +299,18 @@ impl Sensors {
                 was_used = true;
                 continue;
             }
-            let parse =
-                if self.reading.is_preset { payload::parse } else { payload::parse_with_failures };
+            let parse = if self.read_rules.is_preset {
+                payload::parse
+            } else {
+                payload::parse_with_failures
+            };
             match parse(payload, rules, &settings.sensors, settings.is_strict) {
                 Ok(found) => self.record_values(now, at, &found, kept),
                 // A device may send only the values that have changed.
                 Err(why)
-                    if why.lacks_keys && self.topics[at].was_heard && !self.reading.is_preset => {}
+                    if why.lacks_keys
+                        && self.topics[at].was_heard
+                        && !self.read_rules.is_preset => {}
                 Err(why) => {
                     unread.push(why);
                     continue;
@@ -315,7 +320,7 @@ impl Sensors {
         }
         // Missing keys are not worth a report if another sensor has used the message.
         let reason = match unread.into_iter().find(|why| !(why.lacks_keys && was_used)) {
-            Some(Unread { reason, .. }) if self.reading.is_preset => reason,
+            Some(Unread { reason, .. }) if self.read_rules.is_preset => reason,
             Some(why) => why.to_string(),
             None if was_used => return,
             None => "the program has no subscription for this topic".to_owned(),
@@ -339,12 +344,13 @@ impl Sensors {
                 continue;
             }
             match known.get_mut(place) {
-                Some((old, message)) if old == value => message.is_retained |= is_retained,
+                Some(message) if message.value == *value => message.is_retained |= is_retained,
                 _ => {
                     let topic = self.settings.topics[at].topic.clone();
                     let liveness = Liveness::NotWatched;
-                    let message = StateMessage { topic, kept, is_retained, liveness };
-                    known.insert(*place, (value.clone(), message));
+                    let message =
+                        StateMessage { topic, kept, is_retained, liveness, value: value.clone() };
+                    known.insert(*place, message);
                 }
             }
         }
@@ -450,7 +456,7 @@ impl Sensors {
             state.must_publish = false;
             let payload = payload::encode(topic, &self.values, |place| {
                 // Others would take null from a sensor's own board for its failure.
-                self.reading.is_preset || !settings.sensors[place].is_own()
+                self.read_rules.is_preset || !settings.sensors[place].is_own()
             });
             if defect::is_planted(Defect::SkipsUnchangedState)
                 && state.last_payload.as_ref() == Some(&payload)
@@ -488,7 +494,7 @@ impl Sensors {
         // the retained messages [MQTT-3.8.4-3].
         let of_sensors = self
             .settings
-            .subscriptions(self.reading)
+            .subscriptions(self.read_rules)
             .into_iter()
             .chain(self.remote.subscriptions());
         let others = self.bridge_topic.iter().chain([&self.fence.topic]);
@@ -615,7 +621,7 @@ impl Program for Sensors {
 
     fn take_over(&mut self, handover: Handover) {
         self.has_current_states = handover.is_current;
-        for KeptState { place, value, shown: old } in handover.states {
+        for KeptState { place, value, shown: old, .. } in handover.states {
             let Some((origin, at)) = old.origin else { continue };
             self.set(place, value, origin, at);
             self.state.updated = self.state.updated.max(Some(at));

@@ -118,6 +118,7 @@ pub fn parse_with_failures(
     let is_first_hand = |sensor: &Sensor| {
         topic.is_plain
             || !topic.publish
+                && topic.topic.as_str() != super::preset::CARD1_TOPIC
                 && (topic.from.as_deref() == sensor.of.as_deref() || sensor.values.is_any())
     };
     let mut found = Found::new();

@@ -5,6 +5,9 @@ use toml::{Table, Value};
 
 use super::{CARD1, CARD2, DISPLAY};
 
+/// On this topic, card 1 writes null for an own sensor whose state it does not know yet.
+pub(super) const CARD1_TOPIC: &str = "sensors/card1";
+
 /// The default keys of a preset, as TOML. `None` for any other kind.
 pub fn text_of(kind: &str) -> Option<&'static str> {
     let all = [

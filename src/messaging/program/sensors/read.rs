@@ -155,7 +155,7 @@ pub(super) fn preset(keys: &mut Keys, kind: &str, about: &str) -> Option<(Facts,
 
 /// What is known of the program before it runs, and the function that starts it.
 fn program(keys: &mut Keys, is_preset: bool) -> Option<(Facts, Start)> {
-    let reading = Reading { is_preset, reads_unretained: is_preset || keys.has("retain") };
+    let read_rules = ReadRules { is_preset, reads_unretained: is_preset || keys.has("retain") };
     keys.default_qos = keys.qos()?;
     keys.default_retain = keys.take("retain").unwrap_or(true);
     let (settings, remote) = settings(keys, is_preset)?;
@@ -176,7 +176,7 @@ fn program(keys: &mut Keys, is_preset: bool) -> Option<(Facts, Start)> {
     let mut facts = Facts::new(session, &about);
     let published = settings.topics.iter().filter(|topic| topic.publish);
     facts.publishes = published.map(|topic| (topic.topic.clone(), topic.qos)).collect();
-    facts.subscribes = settings.subscriptions(reading);
+    facts.subscribes = settings.subscriptions(read_rules);
     if let Some(will) = &remote.will {
         facts.publishes.push((will.topic.clone(), will.qos));
     }
@@ -189,7 +189,7 @@ fn program(keys: &mut Keys, is_preset: bool) -> Option<(Facts, Start)> {
         Sensors::new(settings.clone(), seed, bridge_topic).described(
             Arc::clone(&remote),
             heartbeats.clone(),
-            reading,
+            read_rules,
         )
     });
     Some((facts, start))
@@ -483,9 +483,9 @@ fn topics(
 
 impl SensorSettings {
     /// Each filter once, because a broker sends the retained message again for each repetition.
-    pub(super) fn subscriptions(&self, reading: Reading) -> Vec<(Filter, QoS)> {
+    pub(super) fn subscriptions(&self, read_rules: ReadRules) -> Vec<(Filter, QoS)> {
         let mut all: Vec<(Filter, QoS)> = Vec::new();
-        let read = self.topics.iter().filter(|topic| reading.includes(topic));
+        let read = self.topics.iter().filter(|topic| read_rules.includes(topic));
         for (filter, qos) in read.map(SensorTopic::subscription) {
             match all.iter_mut().find(|(known, _)| *known == filter) {
                 Some((_, known)) => *known = qos.max(*known),
@@ -504,7 +504,7 @@ impl SensorTopic {
 
 /// Which topics a program reads, and how.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Reading {
+pub(super) struct ReadRules {
     /// A preset takes null for an unknown state, and blames a wrong message on its publisher.
     pub is_preset: bool,
     /// Whether it reads its own topics even if it does not retain them. The program's key `retain`
@@ -512,7 +512,7 @@ pub(super) struct Reading {
     reads_unretained: bool,
 }
 
-impl Reading {
+impl ReadRules {
     /// A board reads its own retained messages when it starts, and notices when somebody replaces them.
     pub(super) fn includes(self, topic: &SensorTopic) -> bool {
         !topic.publish || topic.retain || self.reads_unretained

@@ -17,7 +17,7 @@ use crate::text::{shortened, visible};
 const MAX_SHOWN: usize = 100;
 
 /// What a tile shows of a sensor that has failed.
-pub(super) const NO_VALUE: &str = "no value";
+const NO_VALUE: &str = "no value";
 
 impl Sensor {
     /// What a window shows before anything is known of it.
@@ -60,12 +60,17 @@ impl Sensor {
         } else if self.values == Values::Switch {
             shown.text = None;
         } else {
-            let space = if self.unit.is_empty() { "" } else { " " };
-            let text = visible(shortened(&plain_text(value), MAX_SHOWN));
-            shown.text = Some(Arc::from(format!("{text}{space}{}", self.unit)));
+            shown.text = Some(Arc::from(self.text_of(value)));
         }
         shown.origin = Some((origin, at));
         shown.message = None;
+    }
+
+    /// "21.5 °C". A long value is shortened.
+    pub(super) fn text_of(&self, value: &Value) -> String {
+        let space = if self.unit.is_empty() { "" } else { " " };
+        let text = visible(shortened(&plain_text(value), MAX_SHOWN));
+        format!("{text}{space}{}", self.unit)
     }
 
     /// The values that it can have, in words, if `wanted` is none of them.

@@ -386,7 +386,8 @@ impl App {
                 .with_app_id("twinboard")
                 .with_icon(super::icon())
                 .with_inner_size(geometry.size)
-                .with_min_inner_size(arrangement::min_size(program));
+                // An added sensor must not make it grow over its neighbours.
+                .with_min_inner_size(arrangement::min_size(program).min(geometry.size));
             builder.position = geometry.pos;
             let name = program.name.clone();
             let feed = Arc::clone(&self.feed);

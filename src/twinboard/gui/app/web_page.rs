@@ -163,7 +163,7 @@ impl Page {
         browser: Browser,
         address: &str,
     ) -> Result<Self, String> {
-        let folder = spec.scenario.folder().map_err(|why| why.to_string())?;
+        let folder = spec.last_folder().map_err(|why| why.to_string())?;
         let project = folder.project.clone();
         // The editor gets the draft, which may have edits that the run does not have yet.
         let (mut folder, running) = match drafts.shown() {

@@ -117,3 +117,26 @@ pub(crate) fn show_losses(ui: &mut Ui, system: &System, losses: &[&Loss]) {
         });
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use egui_kittest::kittest::Queryable;
+    use twinboard_configuration::files::folder::Folder;
+
+    use super::*;
+    use crate::gui::fixtures;
+
+    #[test]
+    fn a_missing_table_of_losses_has_its_reason() {
+        for (engine, reason) in [("native", "no errors"), ("rumqttd", "simulated only for")] {
+            let folder = Folder::builtin("dual-board").expect("it is built in");
+            let opened = folder.open_with("lab", &[engine.parse().expect("an engine")]);
+            let system = System::build("lab", opened.expect("valid")).expect("a system");
+            let mut harness = fixtures::harness(egui::vec2(600.0, 200.0)).build_ui(|ui| {
+                show_losses(ui, &system, &[]);
+            });
+            harness.run();
+            assert!(harness.query_by_label_contains(reason).is_some(), "{engine}");
+        }
+    }
+}

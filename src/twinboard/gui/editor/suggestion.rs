@@ -65,18 +65,12 @@ impl Suggestion {
         Some(Self::Tile(tile, names::part(&system, display)))
     }
 
-    /// The suggestion after a program has stopped retaining. A simulated run is played again after
-    /// an edit, and so has no old retained message.
+    /// The suggestion after a program has stopped retaining.
     pub(super) fn of_old_retained(snapshot: &Snapshot, program: &NodeName) -> Option<Self> {
-        let (_, owner) = snapshot.program(program).filter(|_| snapshot.run_status.is_none())?;
-        let others = snapshot.programs().map(|(_, other)| other);
-        let sender = [owner].into_iter().chain(others).find(|sender| {
-            sender.is_online()
-                && sender.setup.is_built_in()
-                && snapshot.broker_of(sender) == snapshot.broker_of(owner)
-        });
+        let (_, owner) = snapshot.program(program)?;
         let retained = owner.setup.sensor_topics.iter().filter(|topic| topic.publish);
         let topics = retained.map(|topic| topic.topic.clone()).collect();
+        let sender = snapshot.broker_of(owner).and_then(|board| snapshot.publisher_at(board));
         Some(Self::DeleteRetained(sender.unwrap_or(owner).name.clone(), topics))
     }
 

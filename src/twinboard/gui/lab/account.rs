@@ -21,6 +21,8 @@ pub(super) struct Dismissed {
     entry: u64,
     /// Bridges send retained messages at each connection, so that is told only until it is closed.
     pub knows_retained: bool,
+    /// How many such copies have come, and the last entry of the trace when that count changed.
+    retained_copies: (u64, u64),
 }
 
 impl Dismissed {
@@ -47,15 +49,33 @@ impl Dismissed {
         snapshot.lab.account.since(&self.account)
     }
 
+    /// Whether a built-in program with sensors has a miss that is not dismissed.
+    pub(super) fn has_miss_of_display(&mut self, snapshot: &Snapshot) -> bool {
+        self.rest(snapshot).exceptions(&[Outcome::Missed]).iter().any(|(subscriber, _)| {
+            snapshot.programs().any(|(_, program)| {
+                subscriber.is_program(&program.name)
+                    && program.setup.is_built_in()
+                    && !program.setup.sensors.is_empty()
+            })
+        })
+    }
+
     /// The notice about misses and duplicates.
     pub(super) fn warning(&mut self, snapshot: &Snapshot) -> Option<Notice> {
         let text = sentences(&snapshot.system, &self.rest(snapshot), &Outcome::WARNINGS, FEW)?;
         Some(Notice::new(Level::Warn, text).closable("Dismiss the count", Action::DismissAccount))
     }
 
-    /// The notice about retained messages that a bridge has sent again.
-    pub(super) fn retained_notice(&self, snapshot: &Snapshot) -> Option<Notice> {
-        if self.knows_retained {
+    /// The notice about retained messages that a bridge has sent again since the last command. Call
+    /// it in each frame.
+    pub(super) fn retained_notice(&mut self, snapshot: &Snapshot) -> Option<Notice> {
+        let again = snapshot.lab.account.exceptions(&[Outcome::RetainedAgain]);
+        let copies = again.iter().map(|(_, it)| it.retained_copies).sum();
+        if copies != self.retained_copies.0 {
+            self.retained_copies = (copies, snapshot.entries.last_number());
+        }
+        let command = snapshot.lab.history.last_command.as_ref();
+        if self.knows_retained || command.is_some_and(|it| it.number > self.retained_copies.1) {
             return None;
         }
         let text =

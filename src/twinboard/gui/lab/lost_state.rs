@@ -1,5 +1,5 @@
-//! Finds the words that tell which sensors have lost their state in a restart, and why: a notice,
-//! and a title for the header. A program has no disk, so it must get its states back from a broker.
+//! The notices about states that sensors have lost in a restart, and about a deleted state that is
+//! back. It remembers which losses the user has closed.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -316,8 +316,13 @@ impl Lab {
         // These follow the system in each frame, even if another notice is shown.
         let restored = self.restored(snapshot);
         let command = self.line.command(ui, snapshot);
+        let retained_again = self.line.dismissed_account.retained_notice(snapshot);
         self.make_way_for_callout(ui);
-        let urgent = self.urgent_notice(ui, frame, &errors);
+        // What a display has missed until its start matters more than the mistake of a client that watches.
+        let tells_miss =
+            restored.is_some() && self.line.dismissed_account.has_miss_of_display(snapshot);
+        let tells_mistakes = !tells_miss && !self.demos.has_problem();
+        let urgent = self.urgent_notice(ui, frame, &errors, tells_mistakes);
         if self.line.confirmation.is_some() || snapshot.commands_done > 0 || self.editor.edits() > 0
         {
             self.begin_work();
@@ -344,7 +349,7 @@ impl Lab {
             .or_else(|| self.line.dismissed_account.warning(snapshot))
             .or_else(|| self.line.first_error(&ports))
             .or_else(|| self.line.earlier_suggestion.as_ref().map(Confirmation::notice))
-            .or_else(|| self.line.dismissed_account.retained_notice(snapshot))
+            .or(retained_again)
             .or(hint)
             .or_else(|| self.unplaced_callout(Callouts::All))
             .unwrap_or_default();
@@ -378,6 +383,7 @@ impl Lab {
         ui: &Ui,
         frame: FrameContext<'_>,
         errors: &[(Kind, String)],
+        tells_mistakes: bool,
     ) -> Option<Notice> {
         let snapshot = frame.cx;
         if let Some(error) = self.line.first_error(errors) {
@@ -402,7 +408,7 @@ impl Lab {
             .confirmation(ui, frame.outbox.sent())
             .or_else(|| self.lost_state_notice(snapshot))
             .or_else(|| self.step_notice(snapshot).filter(|_| !self.demos.is_open()))
-            .or_else(|| self.line.mistake(snapshot).filter(|_| !self.demos.has_problem()))
+            .or_else(|| self.line.mistake(snapshot).filter(|_| tells_mistakes))
             .or_else(|| self.unplaced_callout(Callouts::OnlyUrgent))
             .or_else(|| self.line.stopped(snapshot))
             .or_else(|| self.demos.notice(snapshot, &self.verdict.text))

@@ -89,6 +89,7 @@ impl Lab {
         let size = bars.body.size() + egui::vec2(0.0, bars.borrowed);
         self.map.edited = self.editor.files().and_then(|files| files.running_system.clone());
         self.map.can_build = self.editor.can_build() && !self.is_teaching();
+        self.map.has_windows = frame.cx.system.windows && !frame.is_one_window;
         let is_beside = size.x >= BESIDE_MIN_WIDTH && size.x > BESIDE_MIN_RATIO * size.y;
         let is_too_low = size.y < USEFUL_MAP + MIN_TABS.y && !is_beside;
         let is_small = self.is_teaching() || size.x < NARROW || is_too_low;

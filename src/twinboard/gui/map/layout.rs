@@ -11,7 +11,7 @@ use super::board::BoardCard;
 use super::cards::{Cards, Style};
 use super::cluster::network;
 use super::grid::{Cell, Grid, Structure};
-use super::look::{Detail, Look};
+use super::look::{Detail, Look, Switches};
 use super::{LABEL_ROOM, wires};
 use crate::gui::style::text::{how_many, times};
 use crate::gui::style::tokens::{NARROW, Sizes, space};
@@ -42,6 +42,8 @@ pub(super) struct Conditions {
     pub sizes: Sizes,
     /// Whether boards may be added.
     pub can_grow: bool,
+    /// Whether programs have windows of their own.
+    pub has_windows: bool,
     /// Whether the map is that of a lesson, which keeps the lines of its programs if it can.
     pub needs_programs: bool,
 }
@@ -289,30 +291,33 @@ struct Draft<'a> {
 impl Draft<'_> {
     /// The places with the largest look that fits, and is not larger than `old`.
     fn best(&self, old: Option<Look>) -> Places {
-        let Conditions { room, sizes, needs_programs, .. } = self.conditions;
+        let Conditions { room, sizes, needs_programs, can_grow, has_windows } = self.conditions;
         if self.cards.style == Style::Tiles {
             return self.places(Look::new(Detail::Tile, 1.0, sizes));
         }
         let width = self.columns().width;
-        let rank = |look: &Look| (look.detail, look.scale);
         // A row of sensors needs more width than a line of text.
         let has_sensors = self.cards.boards.iter().any(BoardCard::has_sensors);
         let least = WIDTHS.min * if has_sensors { 1.5 } else { 1.0 };
-        let looks = Look::all(sizes).into_iter().filter(|look| {
+        let keeps_switches = self.cards.style == Style::Open && has_sensors && can_grow;
+        let mut looks = Look::all(sizes, keeps_switches).into_iter().filter(|look| {
             let has_room = width >= look.scale * least
                 && (self.cards.style != Style::Open
                     || self.cards.cables.iter().all(|cable| cable.width(*look) <= width));
             let hides_needed_lines = needs_programs && look.detail == Detail::Least;
             (look.scale <= 1.0 || has_room)
                 && !hides_needed_lines
-                && old.is_none_or(|old| rank(look) <= rank(&old))
+                && (has_windows || look.switches != Switches::InPlaceOfReceived)
+                && old.is_none_or(|old| look.rank() <= old.rank())
         });
         let fits = |places: &Places| {
             let is_enlarged = places.look.scale > 1.0;
             places.height <= if is_enlarged { room.heights.min } else { room.heights.max }
         };
-        let found = looks.map(|look| self.places(look)).find(fits);
-        found.unwrap_or_else(|| self.crowded(old))
+        let found = looks.clone().map(|look| self.places(look)).find(fits);
+        // If the map has to scroll anyway, this look needs the least of it.
+        let lowest = looks.find(|look| look.switches == Switches::InPlaceOfReceived);
+        found.or_else(|| Some(self.places(lowest?))).unwrap_or_else(|| self.crowded(old))
     }
 
     /// The places if no look fits. A map that has to scroll anyway shows all lines.

@@ -54,6 +54,7 @@ impl Line {
             | Self::Badges(..)
             | Self::Strip(_) => look.sizes.line(),
             Self::Session(_) | Self::Command(_) if look.detail == Detail::Full => look.sizes.line(),
+            Self::Session(_) if look.has_switches() => look.sizes.line(),
             Self::Session(_) | Self::Command(_) => 0.0,
         }
     }

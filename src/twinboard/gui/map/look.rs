@@ -17,10 +17,20 @@ pub(super) enum Detail {
     Full,
 }
 
+/// Whether the cards of nodes have their switches.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Switches {
+    Hidden,
+    /// They take the place of the received sensors, which the programs' own windows show.
+    InPlaceOfReceived,
+    Shown,
+}
+
 /// The amount of detail and the scale that all cards share in one frame.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Look {
     pub detail: Detail,
+    pub switches: Switches,
     /// More than 1 on a map that has room to spare.
     pub scale: f32,
     pub sizes: Sizes,
@@ -28,14 +38,30 @@ pub(super) struct Look {
 
 impl Look {
     pub(super) fn new(detail: Detail, scale: f32, sizes: Sizes) -> Self {
-        Self { detail, scale, sizes: sizes.scaled(scale) }
+        // A finger needs more than a line.
+        let has_room = detail == Detail::Full && !sizes.is_touch();
+        let switches = if has_room { Switches::Shown } else { Switches::Hidden };
+        Self { detail, switches, scale, sizes: sizes.scaled(scale) }
     }
 
-    /// All looks for a system of few boards, the largest first.
-    pub(super) fn all(sizes: Sizes) -> [Self; 6] {
+    /// Looks with a higher rank are tried first.
+    pub(super) fn rank(self) -> (Switches, Detail, f32) {
+        (self.switches, self.detail, self.scale)
+    }
+
+    /// All looks for a system of few boards, by their ranks. If it `keeps_switches`, other details
+    /// go first.
+    pub(super) fn all(sizes: Sizes, keeps_switches: bool) -> Vec<Self> {
         use Detail::{Brief, Compact, Full, Least};
-        [(Full, 1.4), (Full, 1.2), (Full, 1.0), (Brief, 1.0), (Compact, 1.0), (Least, 1.0)]
-            .map(|(detail, scale)| Self::new(detail, scale, sizes))
+        use Switches::{InPlaceOfReceived, Shown};
+        let plain = |detail| Self::new(detail, 1.0, sizes);
+        let mut all = Vec::from([1.4, 1.2, 1.0].map(|scale| Self::new(Full, scale, sizes)));
+        if keeps_switches && !sizes.is_touch() {
+            let smaller = [(Brief, Shown), (Compact, Shown), (Compact, InPlaceOfReceived)];
+            all.extend(smaller.map(|(detail, switches)| Self { switches, ..plain(detail) }));
+        }
+        all.extend([Brief, Compact, Least].map(plain));
+        all
     }
 
     /// The distance of a card's content from its left and right edge.
@@ -53,9 +79,8 @@ impl Look {
         self.sizes.target + if self.sizes.is_touch() { 0.0 } else { self.gap() }
     }
 
-    /// Whether the cards of nodes have room for switches. A finger needs more than a line.
     pub(super) fn has_switches(self) -> bool {
-        self.detail == Detail::Full && !self.sizes.is_touch()
+        self.switches != Switches::Hidden
     }
 
     /// The sizes of the buttons on a card.

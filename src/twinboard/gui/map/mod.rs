@@ -141,8 +141,10 @@ pub(crate) struct Map {
     shown_boards: usize,
     /// Whether the user can add bridges.
     pub can_build: bool,
-    /// The system after the last edit, until the world has followed it.
+    /// The system after the last edit, so that a switch need not wait for the world.
     pub edited: Option<Arc<System>>,
+    /// Whether the programs have windows of their own.
+    pub has_windows: bool,
     /// The nodes whose switches had room in the last frame.
     pub with_switches: BTreeSet<NodeName>,
     pub new_bridge: NewBridge,
@@ -183,6 +185,7 @@ impl Map {
             room,
             sizes: theme::sizes(ui),
             can_grow: self.can_build,
+            has_windows: self.has_windows,
             needs_programs: self.is_of_lesson(),
         };
         let places = self.layout.update(&cards, conditions);

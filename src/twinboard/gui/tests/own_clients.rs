@@ -16,6 +16,7 @@ use twinboard_execution::world::snapshot::RunState;
 use twinboard_messaging::cable::CableState;
 
 use super::*;
+use crate::gui::texts::clients::OutsideClient;
 
 /// It stands for this machine's address in a network, and is on the loopback.
 const NETWORK: [u8; 4] = [127, 0, 0, 2];
@@ -117,6 +118,25 @@ fn connect(address: SocketAddr, id: [u8; 3]) -> Option<TcpStream> {
 /// Whether the connection is alive: a PINGREQ gets an answer.
 fn answers_ping(mut stream: &TcpStream) -> bool {
     stream.write_all(b"\xc0\0").and_then(|()| stream.read_exact(&mut [0; 2])).is_ok()
+}
+
+#[test]
+fn a_resumed_session_shows_the_subscriptions_that_only_its_broker_knows() {
+    let mut lab = LiveLab::start(&dual_board());
+    let mut stream = TcpStream::connect(lab.address([127, 0, 0, 1])).expect("it listens");
+    // CONNECT of `old` with a persistent session, and SUBSCRIBE to `door`.
+    let packets = b"\x10\x0f\0\x04MQTT\x04\0\0\0\0\x03old\x82\x09\0\x01\0\x04door\x01";
+    stream.write_all(packets).expect("sent");
+    lab.wait_for_clients(1);
+    lab.wait_until(|lab| {
+        let sessions = &lab.snapshot.hosts[0].broker().expect("a broker").sessions;
+        sessions.iter().any(|session| session.client == "old" && !session.subscriptions.is_empty())
+    });
+    // The trace of a later start has no SUBSCRIBE.
+    let mut later = Snapshot::clone(&lab.snapshot);
+    later.lab.clients[0].subscriptions = Arc::default();
+    let texts = OutsideClient::all(&later, &later.hosts[0])[0].session_texts();
+    assert!(texts[0].contains("door"), "{texts:?}");
 }
 
 #[test]

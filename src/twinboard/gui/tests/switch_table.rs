@@ -11,7 +11,9 @@ use std::collections::BTreeSet;
 use twinboard_configuration::conf::node_switch::NodeSwitch::{
     self, Disk, PersistentSession, Qos, Retain,
 };
+use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::system::System;
+use twinboard_configuration::system::command::to_command;
 use twinboard_execution::trace::Event;
 use twinboard_execution::verdict::account::Outcome;
 use twinboard_execution::world::reading::lost_states::lost_states;
@@ -48,6 +50,8 @@ fn edit(lab: &mut SimLab, files: &Folder) {
     assert_eq!(all_tiles(lab), before);
     let after = lab.snapshot();
     assert!(after.verdict.is_kept(), "{:?}", after.verdict);
+    assert!(after.lab.breaches.is_empty(), "{:?}", after.lab.breaches);
+    assert!(after.lab.mistakes.is_empty(), "{:?}", after.lab.mistakes);
     assert_eq!(lost_states(&after), []);
 }
 
@@ -65,8 +69,8 @@ fn lab_with(switches: &[(&str, NodeSwitch)], is_used: bool) -> SimLab {
 }
 
 /// Sets sensors 1 to 3 to KO while a program of board 2 is down. Returns how many of these three
-/// changes it then receives on `topic`.
-fn click_while_down(lab: &mut SimLab, name: &str, is_power: bool, topic: &str) -> usize {
+/// changes it then receives on `topic`, and whether its last message there has them all.
+fn click_while_down(lab: &mut SimLab, name: &str, is_power: bool, topic: &str) -> (usize, bool) {
     let since = lab.snapshot().entries.last_number();
     if is_power {
         lab.power("board2", false)
@@ -91,7 +95,9 @@ fn click_while_down(lab: &mut SimLab, name: &str, is_power: bool, topic: &str) -
         let publish = packet.publish().filter(|it| it.topic.as_str() == topic)?;
         (packet.receiver().name() == name).then(|| publish.payload.clone())
     });
-    payloads.filter(|it| it.starts_with(b"{\"sensor_1\": false")).collect::<BTreeSet<_>>().len()
+    let payloads: Vec<_> = payloads.map(|it| String::from_utf8_lossy(&it).into_owned()).collect();
+    let changes: BTreeSet<_> = payloads.iter().filter(|it| it.contains("1\": false")).collect();
+    (changes.len(), payloads.last().is_some_and(|it| it.contains("3\": false")))
 }
 
 /// Checks that the window, *Why?* and the report have each text exactly if its flag is set, and
@@ -118,6 +124,8 @@ fn check_texts(lab: &mut SimLab, case: &str, texts: &[(&str, bool)]) {
     }
 }
 
+/// The cause of a lost state, and that of a wrong tile.
+const RETAIN_WAS_OFF: &str = "\"Retain\" was off";
 const RETAIN_IS_OFF: &str = "\"Retain\" is off";
 
 fn check_card2(is_power: bool, is_used: bool) {
@@ -128,7 +136,7 @@ fn check_card2(is_power: bool, is_used: bool) {
         let case = format!("{switches:?}");
         let mut lab = lab_with(&switches, is_used);
         lab.click(CARD2, 5);
-        let received = click_while_down(&mut lab, CARD2, is_power, "sensors/card1");
+        let (received, _) = click_while_down(&mut lab, CARD2, is_power, "sensors/card1");
         let is_queued = session && qos != QoS::AtMostOnce;
         // After a power failure, it depends on whether the bridge or the monitor connects first.
         if is_queued || !is_power {
@@ -142,7 +150,7 @@ fn check_card2(is_power: bool, is_used: bool) {
         let why_missed = if session { "QoS 0 messages are neither" } else { "has a clean session" };
         let texts = [
             ("Sensor 5 has lost its KO", !retain),
-            (RETAIN_IS_OFF, !retain),
+            (RETAIN_WAS_OFF, !retain),
             (why_missed, received < 3),
         ];
         check_texts(&mut lab, &case, &texts);
@@ -155,20 +163,21 @@ fn check_card2(is_power: bool, is_used: bool) {
                 value: true.into(),
             });
         }
-        click_while_down(&mut lab, CARD2, false, "sensors/card1");
+        let (received, is_up_to_date) =
+            click_while_down(&mut lab, CARD2, is_power, "sensors/card1");
         let last = match (is_used, is_queued, retain) {
+            // After a power failure, the bridge may bring the clicks after the monitor has subscribed.
+            _ if is_power && is_up_to_date => "KKK",
             (false, true, _) => "KKK",
             (false, false, false) => "???",
             _ => "OOO",
         };
         assert_eq!(&tiles(&lab.snapshot(), CARD2)[..3], last, "{case}, without card 1's retain");
-        if !is_power {
-            check_texts(
-                &mut lab,
-                &format!("{case}, without card 1's retain"),
-                &[(RETAIN_IS_OFF, last != "KKK")],
-            );
-        }
+        check_texts(
+            &mut lab,
+            &format!("{case}, without card 1's retain"),
+            &[if last == "KKK" { (why_missed, received < 3) } else { (RETAIN_IS_OFF, true) }],
+        );
     }
 }
 
@@ -201,7 +210,7 @@ fn the_display_gets_all_changes_only_with_a_session_and_qos_on_both_sides() {
         (DISPLAY, PersistentSession(false), Some("has a clean session")),
     ] {
         let mut lab = lab_with(&[(node, switch)], true);
-        let received = click_while_down(&mut lab, DISPLAY, false, "sensors/all");
+        let (received, _) = click_while_down(&mut lab, DISPLAY, false, "sensors/all");
         assert_eq!(
             (received, &*tiles(&lab.snapshot(), DISPLAY)),
             (cause.map_or(3, |_| 1), "KKKOOO")
@@ -238,7 +247,7 @@ fn card_1_restores_from_the_copy_unless_it_has_an_old_retained_message() {
                 !is_used,
                 "{case}"
             );
-            check_texts(&mut lab, &case, &[(RETAIN_IS_OFF, !is_restored)]);
+            check_texts(&mut lab, &case, &[(RETAIN_WAS_OFF, !is_restored)]);
         }
     }
 }
@@ -255,7 +264,7 @@ fn a_disk_matters_only_when_its_broker_ends() {
         check_texts(
             &mut lab,
             "power",
-            &[("Sensor 5 has lost its KO", true), ("\"Disk\" is off", true)],
+            &[("Sensor 5 has lost its KO", true), ("\"Disk\" was off", true)],
         );
         assert!(!lab.snapshot().verdict.is_kept(), "a lost session is a violation");
 
@@ -282,7 +291,7 @@ fn a_deletion_is_named_and_blames_no_program() {
 
 #[test]
 fn random_switches_and_clicks_change_no_sensor_and_raise_no_alarm() {
-    for seed in 0..6 {
+    for seed in 0..12 {
         let mut random = Random(seed);
         let mut pick =
             |count: u8| u8::try_from(random.next_u64() % u64::from(count)).expect("small");
@@ -299,10 +308,6 @@ fn random_switches_and_clicks_change_no_sensor_and_raise_no_alarm() {
                 _ => (&["board1", "board2"], Disk(is_on)),
             };
             let node = nodes[usize::from(pick(6)) % nodes.len()];
-            // The broker starts empty, and only retained messages bring its bridge up to date.
-            if matches!(switch, Disk(_)) && files.scenario().contains("retain = false") {
-                continue;
-            }
             println!("seed {seed}: {node} {switch:?}");
             files.set_switch(node, switch).expect("it has this switch");
             edit(&mut lab, &files);
@@ -310,6 +315,8 @@ fn random_switches_and_clicks_change_no_sensor_and_raise_no_alarm() {
             let missed = account.exceptions(&[Outcome::Missed]);
             assert!(missed.is_empty(), "{missed:?}");
         }
+        let verdict = lab.execute(Command::Judge).snapshot().verdict;
+        assert!(verdict.is_kept(), "{verdict:?}");
     }
 }
 
@@ -321,8 +328,122 @@ fn a_removed_sensor_comes_back_without_an_alarm_and_a_stopped_program_keeps_its_
     files.remove_preset_sensor(CARD1, 1).expect("removed");
     run_files(lab.click(CARD1, 2).click(CARD2, 5), &files);
     run_files(&mut lab, &original);
+    assert_eq!(tiles(&lab.snapshot(), DISPLAY), "OKOOKO");
     assert!(lab.execute(Command::Judge).snapshot().verdict.is_kept());
     let mut files = original;
     files.set_switch(CARD2, Retain(false)).expect("it has this switch");
     edit(lab.act(CARD2, Action::Stop), &files);
+}
+
+/// The dual board with a further program on board 1.
+fn with_program(keys: &str) -> Folder {
+    let mut files = Folder::builtin("dual-board").expect("it is built in");
+    let new =
+        format!("kind = 'card1'\n[[board.program]]\nname = 'panel'\nkind = 'sensors'\n{keys}");
+    let scenario = files.scenario().replace("kind = \"card1\"", &new);
+    files.files.insert("scenario.toml".to_owned(), scenario);
+    files
+}
+
+#[test]
+fn a_switch_keeps_values_that_are_too_long_for_a_tile() {
+    let [own, received] = ["own ", "received "].map(|word| word.repeat(40) + "end");
+    let mut files = with_program(&format!(
+        "sensors = [{{ name = 'a', values = ['x', '{own}'] }}, {{ name = 'b', of = 'far', values = 'any' }}]
+         topics = [{{ topic = 'in', from = 'far' }}, {{ topic = 'out', publish = true, sensors = ['a', 'b'] }}]
+         retain = false"
+    ));
+    let mut lab = SimLab::of(&files);
+    lab.toggle("panel", "a")
+        .console(&format!("mosquitto_pub -h board1 -t in -m '{{\"b\": \"{received}\"}}'"));
+    files.set_switch("panel", Retain(true)).expect("it has this switch");
+    edit(&mut lab, &files);
+    let snapshot = lab.snapshot();
+    let retained = &snapshot.hosts[0].broker().expect("a broker").retained;
+    let payload = format!(r#"{{"a": "{own}", "b": "{received}"}}"#);
+    assert!(retained.iter().any(|message| message.payload == payload), "{retained:?}");
+}
+
+#[test]
+fn a_panel_does_not_show_an_unknown_sensor_of_card_1_as_failed() {
+    let mut files = with_program(
+        "sensors = [{ name = 1, key = 'sensor_1', of = 'board 1' }, { name = 2, key = 'sensor_2', of = 'board 1' }]
+         topics = [{ topic = 'sensors/card1', from = 'board 1' }]",
+    );
+    files.set_switch("board1", Disk(false)).expect("it has this switch");
+    let mut lab = SimLab::of(&files);
+    lab.power("board2", false).power("board1", false).power("board1", true).click(CARD1, 1);
+    assert_eq!([CARD1, "panel"].map(|it| tiles(&lab.snapshot(), it)), ["O??", "O?"]);
+}
+
+#[test]
+fn a_disk_that_was_off_does_not_excuse_a_later_loss() {
+    let mut lab = lab_with(&[("board2", Disk(false))], true);
+    lab.power("board2", false).power("board2", true);
+    run_files(&mut lab, &Folder::builtin("dual-board").expect("it is built in"));
+    assert_eq!(TestApp::new(&lab.snapshot()).verdict_level(), Level::Good);
+    let erase = to_command(&PrivateStep::EraseDisk("board2".to_owned()).into());
+    lab.power("board2", false).execute(erase).power("board2", true);
+    assert_eq!(TestApp::new(&lab.snapshot()).verdict_level(), Level::Bad);
+}
+
+#[test]
+fn a_state_that_is_lost_behind_a_balancer_has_its_cause() {
+    for (node, switch, cause) in
+        [("panel", Retain(false), RETAIN_WAS_OFF), ("board1", Disk(false), "\"Disk\" was off")]
+    {
+        let mut files = with_program(
+            "address = 'localhost:8883'
+             sensors = [{ name = 'door' }]
+             topics = [{ topic = 'door', publish = true }]
+             [[board]]
+             name = 'entrance'
+             balancer = { name = 'balancer', port = 8883, targets = ['board1'] }",
+        );
+        files.set_switch(node, switch).expect("it has this switch");
+        let mut lab = SimLab::of(&files);
+        lab.toggle("panel", "door")
+            .power("board1", false)
+            .power("board1", true)
+            .wait(Duration::from_secs(30));
+        let notes = lab.execute(Command::Judge).snapshot().verdict.notes.concat();
+        assert!(notes.contains(cause), "{notes}");
+    }
+}
+
+#[test]
+fn switches_miss_no_change_of_a_busy_sensor_and_blame_no_watcher() {
+    let mut files = Folder::builtin("dual-board").expect("it is built in");
+    files.write_preset_sensors().expect("written");
+    let scenario = files.scenario().replacen("\"sensor_3\"", "\"sensor_3\", every = 0.13", 1);
+    files.files.insert("scenario.toml".to_owned(), scenario);
+    let mut lab = SimLab::of(&files);
+    lab.console("mosquitto_sub -h board2 -q 2 -t 'sensors/#'");
+    for is_on in [false, true] {
+        for (node, switch) in [
+            ("board1", Disk(is_on)),
+            (CARD2, Retain(is_on)),
+            ("board2", Disk(is_on)),
+            (CARD2, PersistentSession(is_on)),
+            (CARD1, Retain(is_on)),
+        ] {
+            files.set_switch(node, switch).expect("it has this switch");
+            run_files(&mut lab, &files);
+        }
+    }
+    let snapshot = lab.snapshot();
+    let of_board = snapshot
+        .lab
+        .account
+        .of(|it| [CARD1, CARD2, DISPLAY].iter().any(|name| it.is_program(&program(name))));
+    assert_eq!(of_board.count(Outcome::Missed), 0, "{of_board:?}");
+    assert!(snapshot.lab.mistakes.is_empty(), "{:?}", snapshot.lab.mistakes);
+}
+
+#[test]
+fn a_retained_message_that_is_lost_without_a_disk_is_yellow() {
+    let mut lab = lab_with(&[("board1", Disk(false)), (CARD1, Retain(false))], true);
+    let mut app = TestApp::new(&lab.power("board1", false).power("board1", true).snapshot());
+    app.frames(30);
+    assert_eq!(app.verdict_level(), Level::Warn);
 }

@@ -37,8 +37,11 @@ fn a_switch_acts_at_the_next_failure_and_not_on_an_earlier_one() {
     click_slowly(&mut app, &["Click sensor 5 of *", restart, "Retain of Card 2 monitor"]);
     assert_eq!((&*tiles(&app.snapshot(), DISPLAY), app.verdict_level()), ("OOOOKO", Level::Good));
     click_slowly(&mut app, &[restart]);
+    assert_eq!(tiles(&app.snapshot(), DISPLAY), "OOOOKO", "the old retained message stays");
+    let retain = "Retain of Card 2 monitor";
+    click_slowly(&mut app, &[retain, retain, "Delete that message", restart]);
     assert_eq!((&*tiles(&app.snapshot(), DISPLAY), app.verdict_level()), ("OOOOOO", Level::Warn));
-    assert!(app.shows_part("\"Retain\" is off"));
+    assert!(app.shows_part("\"Retain\" was off"));
     click_slowly(&mut app, &["Undo*"]);
     assert_eq!(tiles(&app.snapshot(), DISPLAY), "OOOOOO");
     click_slowly(&mut app, &["Click sensor 4 of *", restart]);
@@ -150,18 +153,81 @@ fn a_miss_names_its_switch_until_the_line_is_closed() {
         ],
     );
     assert!(app.shows_part("\"Persistent session\" is off on Card 2 monitor."));
+    assert!(app.shows_part("That message said \"sensor 2 KO\"."));
     click_slowly(&mut app, &["Close what came back"]);
     assert_eq!(app.verdict_level(), Level::Good);
+    click_slowly(&mut app, &["Restart Card 1 monitor on the map", "Why?"]);
+    assert!(!app.shows_part("That message said"), "it belongs to an earlier start");
 }
 
 #[test]
-fn a_name_that_crowds_the_map_leaves_the_focus_and_its_undo_brings_the_switches_back() {
+fn a_name_that_crowds_the_map_leaves_the_focus_and_the_switches() {
     let mut app = on_laptop();
     app.select("Card 1 monitor");
     app.write("Name of sensor 2", "Door");
     app.press(Key::Tab);
     app.frames(8);
     assert!(app.target("Interval of sensor Door").is_focused());
-    click_slowly(&mut app, &["Undo*"]);
     assert!(app.shows("Disk of Board 2's broker"));
+}
+
+/// The Lab's sizes are those at 1366x768, and with *A+* at 1920x1080, also above a taskbar.
+#[test]
+fn all_switches_are_on_the_map_beside_the_programs_windows() {
+    for size in [vec2(1028.0, 724.0), vec2(1278.0, 364.0), vec2(1278.0, 346.0)] {
+        // A lab in real time has no bar for the time.
+        let size = size + vec2(0.0, 44.0);
+        let mut app = dual_board(size);
+        app.press(Key::F9);
+        app.harness.set_size(size);
+        app.frames(8);
+        for name in [
+            "Disk of Board 1's broker",
+            "Disk of Board 2's broker",
+            "Retain of Card 1 monitor",
+            "Persistent session of Card 2 monitor",
+            "QoS 2 of Global display",
+        ] {
+            assert!(app.place(name).bottom() <= app.place("Pause the run").top(), "{size}: {name}");
+        }
+    }
+}
+
+/// The guide's second and third experiment, and what a user does next.
+#[test]
+fn an_earlier_experiment_does_not_return() {
+    let mut app = on_laptop();
+    let session = "Persistent session of Card 2 monitor";
+    let disk = "Disk of Board 2's broker";
+    let click = "Click sensor 1 of *";
+    click_slowly(
+        &mut app,
+        &[
+            session,
+            "Stop Card 2 monitor on the map",
+            click,
+            click,
+            "Start Card 2 monitor on the map",
+            "Close what came back",
+            session,
+        ],
+    );
+    click_slowly(&mut app, &[disk, "Click sensor 5 of *", "Power off Board 2", "Power on Board 2"]);
+    app.frames(20);
+    assert!(!app.shows_part("Sensor 1 = OK") && !app.shows_part(" late"), "{:?}", app.names());
+    click_slowly(&mut app, &["Close the note about lost states", disk, "Disk of Board 1's broker"]);
+    app.frames(20);
+    assert_eq!(app.verdict_level(), Level::Good, "{:?}", app.names());
+    click_slowly(&mut app, &["Cut cable *", "Mend cable *"]);
+    app.frames(60);
+    assert!(!app.shows_part("retained messages again"), "{:?}", app.names());
+}
+
+#[test]
+fn an_added_sensor_is_no_result_of_the_last_start() {
+    let mut app = on_laptop();
+    click_slowly(&mut app, &["Restart Card 1 monitor on the map"]);
+    app.select("Card 1 monitor");
+    click_slowly(&mut app, &["Add sensor to *", "Close the confirmation"]);
+    assert!(!app.shows_part("from defaults"), "{:?}", app.names());
 }

@@ -58,7 +58,7 @@ fn without_persistence_no_disk_is_named() {
     let app = why(fail_board2(&mut changed("persistence true", "persistence false")));
     app.expect(&[
         "Card 2 monitor has sensor 4 OK, sensor 5 OK, sensor 6 OK. Source: Default",
-        "has no persistence",
+        "had no persistence",
         "The simulated restart loses sensors 4, 5, 6 even without a change.",
         "Without the brokers' disks: nothing more lost.",
     ]);

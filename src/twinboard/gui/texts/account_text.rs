@@ -4,11 +4,12 @@ use std::cmp::Reverse;
 
 use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::{NodeName, System};
+use twinboard_execution::run::story::states_text;
 use twinboard_execution::verdict::account::{Account, Miss, Outcome, Reason, Via};
 use twinboard_execution::verdict::journey::Origin;
 use twinboard_execution::world::Snapshot;
 use twinboard_messaging::mqtt::QoS;
-use twinboard_messaging::text::{capitalized, listed};
+use twinboard_messaging::text::{brief, capitalized, listed};
 
 use super::names;
 
@@ -45,12 +46,24 @@ pub(crate) fn sentences(
     if texts.is_empty() { None } else { Some(texts.join(" ")) }
 }
 
-/// The sentence about the newest miss. If a switch that is still off has caused it, a second one
-/// names that switch.
+/// The sentence about the newest miss. Further ones name the states in that message, and a switch
+/// that has caused the miss and is still off.
 pub(crate) fn missed_changes(snapshot: &Snapshot, account: &Account) -> Option<String> {
-    let text = sentences(&snapshot.system, account, &[Outcome::Missed], 1)?;
+    let mut text = sentences(&snapshot.system, account, &[Outcome::Missed], 1)?;
     let misses = account.exceptions(&[Outcome::Missed]);
     let (subscriber, miss) = misses.iter().max_by_key(|(_, miss)| miss.example)?;
+    // The example of a cause stays, even if its retained copy arrives after all.
+    let journeys = &snapshot.lab.journeys;
+    let has_arrived = journeys
+        .receipts(miss.example)
+        .iter()
+        .any(|it| it.subscriber == subscriber.id && it.live + it.retained > 0);
+    if !has_arrived
+        && let Some(states) = journeys.get(miss.example).and_then(|it| states_text(&it.payload))
+    {
+        let which = if miss.messages == 1 { "That message" } else { "The last of them" };
+        text += &format!(" {which} said \"{}\".", brief(states));
+    }
     let (switch, words) = match miss.cause.reason {
         Reason::Miss(Miss::CleanSession) if miss.cause.via == Via::Subscriber => {
             (NodeSwitch::PersistentSession(false), "\"Persistent session\" is off")

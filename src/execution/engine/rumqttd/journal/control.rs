@@ -125,8 +125,8 @@ pub(super) fn write_line(mut pipe: impl Write, value: &impl Serialize) -> io::Re
     pipe.write_all(&line)
 }
 
-pub(super) fn report_change() {
-    if let Err(error) = write_line(io::stdout(), &Report::Changed) {
+pub(super) fn report_change(journal: &Journal) {
+    if let Err(error) = write_line(&journal.reports, &Report::Changed) {
         tracing::debug!(%error, "the lab is gone");
     }
 }
@@ -146,14 +146,14 @@ pub(super) fn answer_the_lab(journal: Arc<Journal>, connections: Handle) -> io::
 fn answer_requests(journal: &Arc<Journal>, connections: &Handle) -> io::Result<()> {
     for line in io::stdin().lines() {
         match serde_json::from_str(&line?)? {
-            Request::Status => write_line(io::stdout(), &Report::Status(status(journal)))?,
+            Request::Status => write_line(&journal.reports, &Report::Status(status(journal)))?,
             Request::EndSession(client) => {
                 let mut state = journal.state.lock();
                 if state.end_session(&client) {
                     journal.link.lock().end_session(&client)?;
-                    let journal = Arc::clone(journal);
-                    connections.spawn(async move { journal.save_and_route() });
-                    write_line(io::stdout(), &Report::SessionEnded(client))?;
+                    let for_task = Arc::clone(journal);
+                    connections.spawn(async move { for_task.save_and_route() });
+                    write_line(&journal.reports, &Report::SessionEnded(client))?;
                 }
             }
         }

@@ -10,11 +10,12 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::timeout;
+use twinboard_messaging::broker::durable::Digest;
 use twinboard_messaging::broker::inventory::Inventory;
 use twinboard_messaging::broker::status::MAX_RETAINED;
 use twinboard_messaging::broker::topics::TopicMessage;
 use twinboard_messaging::broker::{Broker, Settings, Status};
-use twinboard_messaging::mqtt::{ClientId, Message, Topic};
+use twinboard_messaging::mqtt::{ClientId, Message, PacketId, Topic};
 use twinboard_messaging::net::Clock;
 use twinboard_messaging::store::{Store, StoreError};
 
@@ -28,6 +29,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// What a journal has before its broker starts.
 pub(crate) struct SavedState {
     pub inventory: Inventory,
+    /// The QoS 2 messages whose PUBREL has not come.
+    pub unreleased: Vec<(ClientId, PacketId, Digest)>,
     mirror: Mirror,
 }
 
@@ -44,7 +47,10 @@ impl SavedState {
             .map(|(topic, retained)| (topic.clone(), Arc::clone(&stored.messages[&retained.id])));
         let mirror =
             Mirror { status: lister.status(), retained: retained.collect(), answer: Answer::Here };
-        Ok(Self { inventory: lister.inventory(), mirror })
+        let unreleased = stored.sessions.iter().flat_map(|(client, session)| {
+            session.received.iter().map(|(id, digest)| (client.clone(), *id, *digest))
+        });
+        Ok(Self { inventory: lister.inventory(), unreleased: unreleased.collect(), mirror })
     }
 }
 

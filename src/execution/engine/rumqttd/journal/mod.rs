@@ -57,6 +57,8 @@ struct Journal {
     /// Why the broker cannot go on. From then on, no packet leaves it.
     failure: OnceLock<String>,
     must_end: Notify,
+    /// The pipe to the lab.
+    reports: io::Stdout,
 }
 
 impl Journal {
@@ -79,7 +81,7 @@ impl Journal {
             self.fail(format!("its router takes no messages: {error}"));
         }
         if changes.is_status_outdated {
-            control::report_change();
+            control::report_change(self);
         }
     }
 
@@ -111,6 +113,7 @@ pub(super) fn run(
     router: Router,
     mut settings: ServerSettings,
     file: &Path,
+    reports: io::Stdout,
 ) -> io::Result<()> {
     let (store, stored) = Store::open(file).map_err(io::Error::other)?;
     let router = router.spawn();
@@ -133,6 +136,7 @@ pub(super) fn run(
         link: Mutex::new(link),
         failure: OnceLock::new(),
         must_end: Notify::new(),
+        reports,
     });
     control::answer_the_lab(Arc::clone(&journal), runtime.handle().clone())?;
     // rumqttd uses this only to end a batch of packets, which the codec must decide.

@@ -84,7 +84,8 @@ impl<'a> Hop<'a> {
 
     fn has_ended_without_disk(&self) -> bool {
         let broker = &self.message.broker;
-        self.ledger.saves_nothing(broker) && self.ledger.has_ended_since(broker, 0)
+        (self.ledger.saves_nothing(broker) && self.ledger.has_ended_since(broker, 0))
+            || self.ledger.restarts.without_disk_at.get(broker) > Some(&self.message.first_entry())
     }
 
     fn may_come_as_retained(&self) -> bool {

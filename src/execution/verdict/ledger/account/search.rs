@@ -220,7 +220,7 @@ impl Walk<'_> {
         let hop = Hop::new(self.search, self.record, message, to);
         if !hop.was_sent() {
             // The broker has passed on its first PUBLISH, before the trace. [MQTT-4.3.3-2]
-            if ledger.resends.has_inherited_id(message.key)
+            if ledger.resends.is_inherited(message.key)
                 && message.promised
                 && message.number.is_none()
             {
@@ -247,7 +247,8 @@ impl Walk<'_> {
                 }
                 // Only the acknowledgement may have been lost.
                 let may_have_it = message.number.is_some()
-                    || ledger.has_quirk(&message.broker, Quirk::SavesWithoutEvents)
+                    || (ledger.has_quirk(&message.broker, Quirk::SavesWithoutEvents)
+                        && !ledger.is_released_unsaved(message))
                     || (!ledger.brokers.reports(&message.broker)
                         && message.qos_on_arrival() == QoS::AtLeastOnce);
                 let here = if may_have_it { hop.finding() } else { None };
@@ -298,7 +299,10 @@ impl Walk<'_> {
             return self.arriving(stop);
         }
         Some(self.on_first_hop(
-            if message.refused.is_none() && self.may_resend(message.last_publish()?) {
+            if message.refused.is_none()
+                && !ledger.is_released_unsaved(message)
+                && self.may_resend(message.last_publish()?)
+            {
                 Reason::Wait(Wait::Unacknowledged)
             } else if message.promised {
                 Reason::Miss(Miss::BrokenHandshake)

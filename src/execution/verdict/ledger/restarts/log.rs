@@ -29,6 +29,10 @@ pub(in crate::verdict::ledger) struct RestartLog {
     ended_at: BTreeMap<Endpoint, u64>,
     /// Why a machine has lost its whole state, by broker and machine.
     wipes: BTreeMap<(Endpoint, HostName), Wipe>,
+    /// The number of the entry with which each broker has last lost its state for lack of a disk.
+    pub without_disk_at: BTreeMap<Endpoint, u64>,
+    /// The sessions that were lost in this way, until their clients come back.
+    pub sessions_without_disk: BTreeSet<SessionKey>,
 }
 
 /// Why a machine has lost its whole state.

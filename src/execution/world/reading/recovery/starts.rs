@@ -66,6 +66,7 @@ impl Starts {
     pub fn is_last_action(&self, snapshot: &Snapshot) -> bool {
         let command = snapshot.lab.history.last_command.as_ref();
         if command.is_some_and(|command| command.number > self.last.number)
+            || snapshot.lab.history.last_edit > self.last.number
             || last_start(snapshot) != Some(&self.last)
         {
             return false;

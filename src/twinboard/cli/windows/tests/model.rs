@@ -54,6 +54,14 @@ pub(super) enum Step {
         switch: &'static str,
         part: &'static str,
     },
+    /// Writes a text into a field of a part's inspector, and undoes that.
+    FillInAndUndo {
+        part: &'static str,
+        field: &'static str,
+        text: &'static str,
+    },
+    /// Gives card 1's monitor a further sensor, and undoes that.
+    AddToCard1AndUndo,
     TypeMistake,
     AddBoard,
     /// Gives the third board a second sensor.
@@ -356,7 +364,9 @@ impl Model {
             Step::EditRule | Step::TypeRule => lab.design.rule.has_qos_1 ^= true,
             Step::TurnRule => lab.design.rule.is_out ^= true,
             Step::SwitchSession => lab.design.has_clean_session ^= true,
-            Step::SwitchOffAndOn { .. } => lab.undo = None,
+            Step::SwitchOffAndOn { .. } | Step::FillInAndUndo { .. } | Step::AddToCard1AndUndo => {
+                lab.undo = None;
+            }
             Step::TypeMistake => lab.has_typed_mistake = true,
             Step::AddBoard => lab.design.added = vec![switch("sensor7")],
             Step::AddSensor => lab.design.added.push(switch("sensor8")),
@@ -439,6 +449,19 @@ impl Model {
             add(1, Step::TypeRule);
             add(2, Step::SwitchSession);
             add(1, Step::SwitchOffAndOn { switch: "Retain", part: "Card 1 monitor" });
+            add(
+                1,
+                Step::FillInAndUndo {
+                    part: "Card 2 monitor",
+                    field: "Name of sensor 5",
+                    text: "pump",
+                },
+            );
+            add(
+                1,
+                Step::FillInAndUndo { part: "Board 1's broker", field: "Port of *", text: "2883" },
+            );
+            add(1, Step::AddToCard1AndUndo);
             // With `out`, nobody would publish board 2's copy of `sensors/card1` again.
             if !lab.design.rule.is_out {
                 add(1, Step::SwitchOffAndOn { switch: "Disk", part: "Board 2's broker" });

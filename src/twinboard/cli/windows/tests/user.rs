@@ -314,6 +314,16 @@ impl OpenLab {
                 self.switch_node(switch, part);
                 self.switch_node(switch, part);
             }
+            Step::FillInAndUndo { part, field, text } => {
+                self.app.select(part);
+                self.enter(field, text);
+                self.settle();
+                self.app.click("Undo: *");
+            }
+            Step::AddToCard1AndUndo => {
+                self.app.select("Card 1 monitor");
+                self.app.click_all(&["Add sensor to *", "Undo: *"]);
+            }
             Step::TypeMistake => self.type_text(|text| format!("{text}{MISTAKE}")),
             Step::AddBoard => self.app.click_all(&["Add board", "Sensor board"]),
             Step::AddSensor => {
@@ -371,6 +381,10 @@ impl OpenLab {
     /// Fills in a field of the third board.
     fn fill_in(&mut self, field: &str, text: &str) {
         self.show_added_board();
+        self.enter(field, text);
+    }
+
+    fn enter(&mut self, field: &str, text: &str) {
         self.app.target(field).focus();
         self.replace_text(text.to_owned());
         self.app.press(Key::Enter);

@@ -9,6 +9,8 @@ mod table;
 use egui::{Key, Label, RichText, Ui, vec2};
 use twinboard_configuration::conf::Engine;
 use twinboard_configuration::system::System;
+use twinboard_execution::run::restore_causes::commands_of_restart;
+use twinboard_execution::verdict::account::Account;
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::reading::loss_text;
 use twinboard_execution::world::reading::recovery::Recovery;
@@ -80,7 +82,17 @@ impl WhyRestore {
         self.remark = restore_text::remark(snapshot, recovery);
         let system = &snapshot.system;
         self.losses = loss_text::sentences(snapshot, |part| names::part(system, part));
-        self.losses.extend(account_text::missed_changes(snapshot, &snapshot.lab.account));
+        // An earlier miss has nothing to do with this start.
+        let failure = commands_of_restart(snapshot, system, recovery.starts.last.number);
+        let mut account = Account::clone(&snapshot.lab.account);
+        let first =
+            failure.first().and_then(|entry| snapshot.lab.journeys.since(entry.number).next());
+        for subscriber in &mut account.subscribers {
+            subscriber
+                .exceptions
+                .retain(|it| first.as_ref().is_some_and(|first| it.example >= first.key));
+        }
+        self.losses.extend(account_text::missed_changes(snapshot, &account));
     }
 
     /// Returns whether it stays open.

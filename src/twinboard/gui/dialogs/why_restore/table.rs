@@ -61,7 +61,8 @@ impl Table {
             if command.is_some() { "The same restart" } else { "A power failure of all boards" };
         let restart = Restart::of(snapshot, command.map_or(0, |command| command.number));
         let has_losses = !lost_states(snapshot).is_empty()
-            || (restart.has_passing_state() && snapshot.lab.account.count(Outcome::Missed) > 0);
+            || (restart.changes_a_sensor_twice()
+                && snapshot.lab.account.count(Outcome::Missed) > 0);
         let has_journal = snapshot.system.brokers().any(|(.., broker)| broker.has_journal());
         let stand_in = if has_journal { " on Twinboard's own broker" } else { "" };
         Self {

@@ -109,9 +109,12 @@ impl Verdict {
         let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(cx) && !is_held);
         let has_lasting_breach = lasts("found", !cx.lab.breaches.is_empty());
         let mut breach = cx.verdict.breaches.first();
-        let of_disk = breach.take_if(|_| settings::are_breaches_of_disk(cx));
+        let mut of_disk = breach.take_if(|_| settings::are_breaches_of_disk(cx));
+        of_disk.take_if(|_| settings::are_losses_outdated(cx));
         if breach.is_none() && has_lasting_breach {
-            breach = cx.lab.breaches.first();
+            let is_of_disk = |found: &&Breach| settings::is_retained_lost_without_disk(cx, found);
+            breach = cx.lab.breaches.iter().find(|found| !is_of_disk(found));
+            of_disk = of_disk.or(cx.lab.breaches.iter().find(is_of_disk));
         }
         if let Some(crash) = Self::of_crash(cx) {
             return crash;
@@ -161,9 +164,8 @@ impl Verdict {
         }
         if losses.is_empty()
             && let Some(breach) = of_disk
-            && let Some(verdict) = Self::of_missing_disk(cx, breach)
         {
-            return verdict.with_effect(breach.kind, cx, account);
+            return Self::of_missing_disk(cx, breach).with_effect(breach.kind, cx, account);
         }
         Self::of_lost_states(losses)
             .or_else(|| Self::of_dropped_lines(cx))

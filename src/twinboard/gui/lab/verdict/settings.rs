@@ -15,21 +15,36 @@ pub(super) fn are_breaches_of_disk(snapshot: &Snapshot) -> bool {
     !causes.is_empty()
         && causes.iter().all(|cause| matches!(cause, Cause::InMemory | Cause::NoDisk))
         && snapshot.verdict.breaches.iter().all(is_loss)
-        && !snapshot.lab.account.has_reason(Reason::Miss(Miss::NotSent))
+        && snapshot.verdict.counts.forgot == snapshot.lab.totals.sessions_without_disk
+        && ![Miss::NotSent, Miss::StateLost]
+            .into_iter()
+            .any(|miss| snapshot.lab.account.has_reason(Reason::Miss(miss)))
+}
+
+/// Whether only empty sessions were lost, and the user has switched a disk since.
+pub(super) fn are_losses_outdated(snapshot: &Snapshot) -> bool {
+    snapshot.verdict.counts.lost == 0 && !snapshot.lab.totals.has_lost_session_since_switch
+}
+
+/// Whether a finding about retained messages is a loss that a missing disk explains. From a broker
+/// that saves each change, such a finding has another kind.
+pub(super) fn is_retained_lost_without_disk(snapshot: &Snapshot, found: &Breach) -> bool {
+    found.kind == BreachKind::Lost && is_any_disk_off(snapshot)
+}
+
+fn is_any_disk_off(snapshot: &Snapshot) -> bool {
+    snapshot.brokers().any(|(_, broker)| !broker.persistent)
 }
 
 impl Verdict {
-    /// The verdict about such a breach. An empty session is no news once all disks are on again.
-    pub(super) fn of_missing_disk(snapshot: &Snapshot, breach: &Breach) -> Option<Self> {
-        let is_off = snapshot.brokers().any(|(_, broker)| !broker.persistent);
-        if !is_off && snapshot.verdict.counts.lost == 0 {
-            return None;
-        }
+    /// The verdict about a loss that a missing disk explains.
+    pub(super) fn of_missing_disk(snapshot: &Snapshot, breach: &Breach) -> Self {
+        let is_off = is_any_disk_off(snapshot);
         let mut verdict = Self { level: Level::Warn, ..Self::of_breach(snapshot, breach) };
         if verdict.without_reason.as_ref() == Some(&verdict.text) {
             verdict.text += if is_off { ": \"Disk\" is off" } else { ": \"Disk\" was off" };
         }
-        Some(verdict)
+        verdict
     }
 
     /// The verdict if each wrong tile lacks only a retained message, because the bridges would bring

@@ -18,7 +18,7 @@ use crate::gui::context::outbox::AppRequest;
 use crate::gui::context::truth::Accuracy;
 use crate::gui::map::canvas::{Canvas, take_top};
 use crate::gui::map::line::Line;
-use crate::gui::map::look::{Detail, Look};
+use crate::gui::map::look::{Detail, Look, Switches};
 use crate::gui::style::text;
 use crate::gui::style::text::{how_many, times};
 use crate::gui::style::tokens::space;
@@ -33,8 +33,12 @@ impl NodeCard {
     /// The lines that this look shows. With the least detail, a count stands for the messages.
     fn shown_lines(&self, look: Look) -> impl Iterator<Item = &Line> {
         let has_count = look.detail == Detail::Least && self.numbers().is_some();
-        let is_replaced = move |line: &Line| has_count && matches!(line, Line::Received(_));
-        self.lines.iter().filter(move |line| line.height(look) > 0.0 && !is_replaced(line))
+        let is_left_out = move |line: &Line| match line {
+            Line::Received(_) => has_count,
+            Line::Session(_) => look.detail < Detail::Full && !self.has_switches,
+            _ => false,
+        };
+        self.lines.iter().filter(move |line| line.height(look) > 0.0 && !is_left_out(line))
     }
 
     fn numbers(&self) -> Option<(&[String], Level)> {
@@ -139,6 +143,7 @@ impl NodeCard {
         }
         let (own, others) =
             self.sensors.split_at(self.sensors.partition_point(|sensor| sensor.state.of.is_none()));
+        let others = if look.switches == Switches::InPlaceOfReceived { &[] } else { others };
         // The lines of text in each sensor: name and state share one, or have two, and the origin
         // is a third.
         let (own_lines, other_lines) = match look.detail {
@@ -196,6 +201,12 @@ impl NodeCard {
             let place = self.show_disk_switch(canvas, take_top(&mut room, look.sizes.line()));
             if let Some(holdings) = &self.holdings {
                 holdings.show(canvas, place, self.runs);
+            } else {
+                canvas.remark(
+                    place,
+                    &["It does not report what it retains", "Retained: unknown"],
+                    canvas.palette.weak,
+                );
             }
         }
         let places = self.sensor_places(room, look);

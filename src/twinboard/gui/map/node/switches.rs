@@ -18,7 +18,8 @@ impl NodeCard {
         line: Rect,
         session: &str,
     ) -> bool {
-        let room = line.expand2(vec2(space::XS, 0.0));
+        // The faces have a padding of their own.
+        let room = line.with_min_x(line.left() - space::XS).with_max_x(line.right() + space::S);
         for is_short in [false, true] {
             let faces = self.faces(canvas, is_short, session);
             let width: f32 = faces.iter().map(|face| face.width(canvas.ui) + 2.0).sum();

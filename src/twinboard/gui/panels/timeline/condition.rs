@@ -201,7 +201,8 @@ mod tests {
         let mut files = dual_board();
         let scenario = files.scenario().replacen("conf =", "engine = 'rumqttd'\nconf =", 1);
         files.files.insert("scenario.toml".to_owned(), scenario);
-        let snapshot = &LiveLab::start(&files).snapshot;
+        let LiveLab { snapshot, app, .. } = &LiveLab::start(&files);
+        assert!(app.shows_part("Board 1's broker has failed"));
         let spans = conditions(snapshot, "board1", Some(&snapshot.hosts[0].name), snapshot.now);
         assert_eq!(spans.last().expect("a span").text, "failed");
     }

@@ -31,7 +31,7 @@ use twinboard_configuration::system::{Command, HostName};
 use twinboard_execution::trace::{Endpoint, PacketEvent};
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::reading::pending::{self, BusySession};
-use twinboard_execution::world::snapshot::{BrokerView, HostView, RunState};
+use twinboard_execution::world::snapshot::{BrokerView, HostView};
 use twinboard_messaging::broker::topics::{MAX_PAYLOAD, MAX_TOPICS, TopicTable};
 use twinboard_messaging::mqtt::{Message, QoS, Topic};
 use twinboard_messaging::text::{counted, visible};
@@ -507,12 +507,7 @@ fn show_queues(ui: &mut Ui, snapshot: &Snapshot, columns: &Columns<'_>) {
 
 /// Shows the button that deletes a retained message, by letting a client publish an empty one.
 fn delete_button(ui: &mut Ui, snapshot: &Snapshot, (host, topic): &Place, outbox: &Outbox) {
-    let mut programs = snapshot.programs().map(|(_, program)| program);
-    let publisher = programs.find(|program| {
-        program.run == RunState::Running
-            && program.is_online()
-            && snapshot.broker_of(program) == Some(host)
-    });
+    let publisher = snapshot.publisher_at(host);
     let hint = match publisher {
         Some(_) => "Publish an empty retained message on this topic",
         None => "No program is connected to this broker, so none can publish the deletion",

@@ -251,7 +251,7 @@ fn a_node_without_a_disk_breaks_a_promise_only_if_it_loses_a_message() {
     let cx = view_after("cluster", &[&hold[..], &publish, &crash, &mend].concat());
     assert_eq!(cx.verdict.counts.lost, 1);
     let expected =
-        "`node4` has no persistence, and lost its sessions and their queues when it ended";
+        "`node4` had no persistence, and lost its sessions and their queues when it ended";
     assert_eq!(causes(&cx), [expected]);
 }
 

@@ -326,15 +326,20 @@ fn judge_lab(lab: &Lab) {
 /// Plays each schedule with the settings of a cell of the teacher's table, which its seed chooses.
 fn judge_settings(example: Example) {
     let cells = Cell::all(example);
-    let lab = |seed| {
+    let folder = |seed| {
         let index = Random(seed).next_u64() % cells.len() as u64;
         let cell = cells[usize::try_from(index).expect("an index")];
         println!("seed {seed} has the settings of {cell:?}");
-        (Lab::of(&cell.folder()), seed)
+        cell.folder()
     };
-    let labs: Vec<_> = seeds().map(lab).collect();
+    judge_variants(&format!("{example:?}"), folder);
+}
+
+/// Judges one schedule for each seed, on the files that `folder` makes for it.
+fn judge_variants(name: &str, folder: impl Fn(u64) -> Folder) {
+    let labs: Vec<_> = seeds().map(|seed| (Lab::of(&folder(seed)), seed)).collect();
     let schedules = labs.iter().map(|(lab, seed)| (lab, generator::schedule(lab, *seed)));
-    judge_schedules(&format!("{example:?}"), schedules.collect());
+    judge_schedules(name, schedules.collect());
 }
 
 fn judge_schedules(system: &str, schedules: Vec<(&Lab, Schedule)>) {
@@ -427,7 +432,7 @@ fn the_lab_tells_the_truth_about_a_system_that_was_built_with_the_mouse() {
 /// Each schedule has a seventh sensor, a renamed one, and switches that its seed chooses.
 #[test]
 fn the_lab_tells_the_truth_about_the_dual_board_with_other_switches() {
-    let lab = |seed| {
+    judge_variants("switches", |seed| {
         let mut random = Random(seed);
         let mut folder = Folder::builtin("dual-board").expect("it is built in");
         folder.add_preset_sensor("card1_monitor").expect("added");
@@ -442,9 +447,12 @@ fn the_lab_tells_the_truth_about_the_dual_board_with_other_switches() {
             println!("seed {seed} has {switch:?} on {node}");
             folder.set_switch(node, switch).expect("switched");
         }
-        (Lab::of(&folder), seed)
-    };
-    let labs: Vec<_> = seeds().map(lab).collect();
-    let schedules = labs.iter().map(|(lab, seed)| (lab, generator::schedule(lab, *seed)));
-    judge_schedules("switches", schedules.collect());
+        for board in ["board1", "board2"] {
+            if random.next_u64().is_multiple_of(3) {
+                println!("seed {seed} has no disk on {board}");
+                folder.set_switch(board, NodeSwitch::Disk(false)).expect("switched");
+            }
+        }
+        folder
+    });
 }
