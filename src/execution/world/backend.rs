@@ -78,7 +78,7 @@ pub(super) trait WorldBackend {
     async fn broker_status(&self, broker: NodeIndex) -> Option<broker::Status>;
     /// Whether a program is connected to its broker.
     fn connection(&self, program: NodeIndex) -> ConnectionState;
-    /// What a built-in program showed when it ended.
+    /// What a built-in program shows, or showed when it ended.
     fn last_state(&self, program: NodeIndex) -> ProgramState;
     /// Replaces that state, while the program does not run.
     fn set_last_state(&mut self, program: NodeIndex, state: ProgramState);

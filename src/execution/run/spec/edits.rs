@@ -42,6 +42,13 @@ impl RunSpec {
         }
     }
 
+    /// The scenario of a run that begins with those files.
+    pub(crate) fn last_scenario(&self) -> Result<Source, RunSpecError> {
+        let folder = self.last_folder()?;
+        let is_as_at_first = folder.files == self.scenario.folder()?.files;
+        Ok(if is_as_at_first { self.scenario.clone() } else { Source::Files(folder) })
+    }
+
     /// The command for each of the user's steps.
     pub(crate) fn manual_commands(&self) -> Result<Vec<Command>, RunSpecError> {
         let last_edit = self.last_edit();

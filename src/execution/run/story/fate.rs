@@ -149,7 +149,11 @@ fn of_sensor(
             None => way.stop(Some(tile.viewer)),
         }
     } else {
-        let arrivals = tiles.iter().map(|tile| shown_at(snapshot, tile, change));
+        // A viewer that has kept the state all the time shows it anew after a restart.
+        let arrivals = tiles.iter().filter_map(|tile| match shown_at(snapshot, tile, change) {
+            Some(at) if tile.has_kept_value(snapshot, tile.truth, change.at..at) => None,
+            arrival => Some(arrival),
+        });
         // A tile may be right only because it still has this state from before.
         let last = arrivals.collect::<Option<Vec<_>>>().and_then(|all| all.into_iter().max());
         last.map_or_else(|| way.end(), |last| way.delivered(&viewers, last))
@@ -177,8 +181,7 @@ fn others<'a>(snapshot: &'a Snapshot, program: &NodeName) -> Vec<&'a ProgramView
 fn shown_at(snapshot: &Snapshot, tile: &Tile<'_>, change: &Change) -> Option<Duration> {
     let lane = snapshot.lab.history.sensor(&tile.viewer.name, &tile.shown.name);
     let mut later = lane.iter().filter(|shown| shown.at + REORDERED_TIME >= change.at);
-    let at = later.find(|shown| shown.has_value_of(tile.truth))?.at;
-    if tile.has_kept_value(snapshot, tile.truth, change.at..at) { None } else { Some(at) }
+    later.find(|shown| shown.has_value_of(tile.truth)).map(|shown| shown.at)
 }
 
 /// Explains a tile that has shown the new state, until a restart or another message replaced it.

@@ -273,8 +273,13 @@ impl Controller {
     /// Begins the run again, without what the user has done, and archives the old one.
     fn fresh_start(&mut self) -> Result<(), String> {
         let old = self.timeline.spec();
-        let files = old.last_folder().map_err(|why| why.to_string())?;
-        let spec = RunSpec { steps: old.steps.clone(), ..RunSpec::new(files, old.seed) };
+        let spec = RunSpec {
+            scenario: old.last_scenario().map_err(|why| why.to_string())?,
+            manual_steps: Vec::new(),
+            moment: Moment::default(),
+            checksum: None,
+            ..old.clone()
+        };
         let system = Arc::new(self.timeline.last_system().without_console());
         let old = self.replace(Timeline::new(system, spec)?);
         self.fresh_starts += 1;

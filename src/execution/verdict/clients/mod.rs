@@ -150,6 +150,7 @@ impl Clients {
 
     /// An edit has emptied this broker. No session would get what its clients miss until they return.
     pub(super) fn excuse_absence(&mut self, broker: &Endpoint) {
+        self.forget_retained(broker);
         for followed in self.all.values_mut().filter(|it| it.client.session.broker == *broker) {
             followed.subscribing.is_absence_excused = true;
         }

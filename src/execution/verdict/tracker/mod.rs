@@ -172,6 +172,12 @@ impl Tracker {
         self.known_clients.get(key) == Some(&true)
     }
 
+    /// Whether a message awaits an acknowledgement on an open connection.
+    pub(crate) fn has_open_handshake(&self) -> bool {
+        let mut all = self.connections().filter_map(|connection| connection.handshakes.as_ref());
+        all.any(|handshakes| handshakes.unfinished(1).next().is_some())
+    }
+
     /// The open handshakes of all sessions.
     pub(super) fn handshakes(&self) -> impl Iterator<Item = &Handshakes> {
         self.sessions.values().filter_map(|session| {

@@ -25,7 +25,8 @@ use crate::world::snapshot::RunState;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A bridge of mosquitto cannot be told to connect, and usually tries again within this time.
 const BRIDGE_TIMEOUT: Duration = Duration::from_secs(7);
-const PROGRAM_TIMEOUT: Duration = Duration::from_secs(1);
+const START_TIMEOUT: Duration = Duration::from_secs(3);
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Ends the nodes that the new system does not have, or has in another way, and starts those that
 /// are new in it. What was stopped by hand stays stopped.
@@ -44,6 +45,10 @@ pub(super) async fn change_system<W: WorldBackend>(
     let handovers = world.recorded().handovers.iter().filter(|(_, handover)| handover.is_current);
     let were_online: Vec<_> = handovers.map(|(name, _)| name.clone()).collect();
     let mut result = world.replace_system(new).await;
+    if result.is_err() {
+        // The old programs start again, whose sensors may have other places.
+        world.recorded().handovers.clear();
+    }
     let system = Arc::clone(world.system());
     for (name, state) in last_states {
         world.set_last_state(system.node_index(name)?, state);
@@ -77,16 +82,25 @@ pub(super) async fn change_system<W: WorldBackend>(
         result = result.and(start(world, system.node_index(name)?).await);
     }
     world.recorded().handovers.clear();
-    // The next edit must not end these programs in the middle of their start.
     if !were_online.is_empty() {
-        let have_started = |world: &mut W| {
-            let mut programs = were_online.iter().filter_map(|name| system.node_index(name).ok());
-            programs.all(|index| world.connection(index).is_online())
-                && is_quiet(&world.recorded().ledger)
-        };
-        wait_until(world, PROGRAM_TIMEOUT, have_started).await;
+        finish_start(world, &were_online).await;
     }
     result
+}
+
+/// Waits until these programs have started, and what they publish then has arrived. Otherwise, the
+/// next edit could discard those messages.
+async fn finish_start<W: WorldBackend>(world: &mut W, programs: &[NodeName]) {
+    let have_started = |world: &mut W| {
+        let mut indexes = programs.iter().filter_map(|name| world.system().node_index(name).ok());
+        indexes.all(|index| world.last_state(index).restored)
+    };
+    wait_until(world, START_TIMEOUT, have_started).await;
+    let is_idle = |world: &mut W| {
+        let ledger = &world.recorded().ledger;
+        is_quiet(ledger) && !ledger.tracker().has_open_handshake()
+    };
+    wait_until(world, DELIVERY_TIMEOUT, is_idle).await;
 }
 
 /// The boards whose brokers have another `persistence` in the `new` system.
@@ -131,8 +145,8 @@ async fn pause_programs<'a, W: WorldBackend>(
     paused
 }
 
-/// Waits until a condition holds at two polls in a row, because SUBSCRIBE and the retained messages
-/// come a moment after CONNACK. After the timeout, the windows show what is still missing.
+/// Waits until a condition holds at two polls in a row, because one packet can cause another
+/// a moment later. After the timeout, the windows show what is still missing.
 async fn wait_until<W: WorldBackend>(
     world: &mut W,
     timeout: Duration,

@@ -102,8 +102,9 @@ impl Tile<'_> {
         let first = same.take_while(|change| change.has_value_of(self.shown)).last()?;
         // A viewer that had this state before its restart only gets it again.
         let seen = snapshot.lab.history.sensor(&self.viewer.name, &self.shown.name).iter();
-        let mut seen =
-            seen.filter(|change| change.at >= first.at && change.at + TIME_TOLERANCE < arrived);
+        let mut seen = seen.filter(|change| {
+            change.at + TIME_TOLERANCE >= first.at && change.at + TIME_TOLERANCE < arrived
+        });
         let delay = arrived.saturating_sub(first.at);
         if delay < LATE_AFTER
             || seen.any(|change| change.has_value_of(self.shown))

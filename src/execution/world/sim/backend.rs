@@ -158,7 +158,9 @@ impl WorldBackend for World {
 
     fn last_state(&self, index: NodeIndex) -> ProgramState {
         match &self.node(index).kind {
-            NodeKind::Program { state, .. } => state.clone(),
+            NodeKind::Program { client, state } => {
+                self.sim.program_state(*client).unwrap_or(state).clone()
+            }
             NodeKind::Broker { .. } | NodeKind::Balancer(_) => ProgramState::default(),
         }
     }

@@ -625,6 +625,10 @@ impl Program for Sensors {
             let Some((origin, at)) = old.origin else { continue };
             self.set(place, value, origin, at);
             self.state.updated = self.state.updated.max(Some(at));
+            for (topic, state) in self.settings.topics.iter().zip(&mut self.topics) {
+                let has_brought_it = old.message.as_ref().is_some_and(|it| it.topic == topic.topic);
+                state.was_heard |= has_brought_it && old.of.is_some();
+            }
             if old.unsent {
                 self.clicks.click(place);
             }

@@ -37,9 +37,23 @@ pub(super) fn tiles(snapshot: &Snapshot, name: &str) -> String {
     sensors.iter().map(|it| it.state.map_or('?', |is_ok| if is_ok { 'O' } else { 'K' })).collect()
 }
 
-fn run_files(lab: &mut SimLab, files: &Folder) {
+fn change_to(files: &Folder) -> Command {
     let system = System::build("lab", files.open("lab").expect("valid files")).expect("a system");
-    lab.execute(Command::ChangeSystem(Arc::new(system), Arc::new(files.clone())));
+    Command::ChangeSystem(Arc::new(system), Arc::new(files.clone()))
+}
+
+fn run_files(lab: &mut SimLab, files: &Folder) {
+    lab.execute(change_to(files));
+}
+
+/// A client of the console does not pause, and so misses what comes while its broker restarts.
+fn missed_by_programs(snapshot: &Snapshot) -> u64 {
+    let names = [CARD1, CARD2, DISPLAY].map(program);
+    snapshot
+        .lab
+        .account
+        .of(|it| names.iter().any(|name| it.is_program(name)))
+        .count(Outcome::Missed)
 }
 
 /// Runs the edited files, and checks that this changes no tile and raises no alarm.
@@ -432,12 +446,35 @@ fn switches_miss_no_change_of_a_busy_sensor_and_blame_no_watcher() {
         }
     }
     let snapshot = lab.snapshot();
-    let of_board = snapshot
-        .lab
-        .account
-        .of(|it| [CARD1, CARD2, DISPLAY].iter().any(|name| it.is_program(&program(name))));
-    assert_eq!(of_board.count(Outcome::Missed), 0, "{of_board:?}");
+    assert_eq!(missed_by_programs(&snapshot), 0);
     assert!(snapshot.lab.mistakes.is_empty(), "{:?}", snapshot.lab.mistakes);
+    let lane = snapshot.lab.history.part("board2");
+    assert!(lane.iter().all(|change| change.command().is_some()), "{lane:?}");
+}
+
+#[test]
+fn switches_without_a_pause_between_them_raise_no_alarm() {
+    let mut files = Folder::builtin("dual-board").expect("it is built in");
+    let mut lab = SimLab::of(&files);
+    lab.console("mosquitto_sub -h board1 -t 'sensors/#'").click(CARD1, 2);
+    for (node, switch) in [
+        (CARD1, Retain(false)),
+        (CARD2, Retain(false)),
+        ("board1", Disk(false)),
+        ("board2", Disk(false)),
+        (CARD1, PersistentSession(false)),
+        (DISPLAY, PersistentSession(false)),
+        ("board1", Disk(true)),
+        ("board2", Disk(true)),
+    ] {
+        files.set_switch(node, switch).expect("it has this switch");
+        lab.0.execute(change_to(&files));
+    }
+    let snapshot = lab.wait(Duration::from_secs(10)).snapshot();
+    assert_eq!(tiles(&snapshot, DISPLAY), "OKOOOO");
+    assert_eq!(missed_by_programs(&snapshot), 0);
+    assert!(snapshot.lab.mistakes.is_empty(), "{:?}", snapshot.lab.mistakes);
+    assert!(snapshot.programs().all(|(_, program)| !program.state.note.contains("Waiting")));
 }
 
 #[test]

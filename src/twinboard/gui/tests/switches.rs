@@ -224,6 +224,23 @@ fn an_earlier_experiment_does_not_return() {
 }
 
 #[test]
+fn a_click_that_was_reversed_stops_waiting_when_its_state_is_restored() {
+    let mut app = on_laptop();
+    let click = "Click sensor 1 of *";
+    click_slowly(
+        &mut app,
+        &["Persistent session of Card 2 monitor", "Stop Card 2 monitor on the map", click, click],
+    );
+    click_slowly(&mut app, &["Disk of Board 2's broker", "Power off Board 2", "Power on Board 2"]);
+    app.frames(20);
+    assert!(
+        !app.shows_part("not queued for") && !app.shows_part("said \"all OK"),
+        "{:?}",
+        app.names()
+    );
+}
+
+#[test]
 fn an_added_sensor_is_no_result_of_the_last_start() {
     let mut app = on_laptop();
     click_slowly(&mut app, &["Restart Card 1 monitor on the map"]);
