@@ -37,6 +37,20 @@ pub(super) fn tiles(snapshot: &Snapshot, name: &str) -> String {
     sensors.iter().map(|it| it.state.map_or('?', |is_ok| if is_ok { 'O' } else { 'K' })).collect()
 }
 
+/// A snapshot as a window gets it: with the findings about retained messages and tiles.
+fn inspected(lab: &mut SimLab) -> Snapshot {
+    let mut snapshot = lab.snapshot();
+    lab.0.inspect(&mut snapshot);
+    snapshot
+}
+
+/// The window, after the time for which a finding must last.
+fn window(lab: &mut SimLab) -> TestApp {
+    let mut app = TestApp::new(&inspected(lab));
+    app.frames(8);
+    app
+}
+
 fn change_to(files: &Folder) -> Command {
     let system = System::build("lab", files.open("lab").expect("valid files")).expect("a system");
     Command::ChangeSystem(Arc::new(system), Arc::new(files.clone()))
@@ -62,7 +76,7 @@ fn edit(lab: &mut SimLab, files: &Folder) {
     let before = all_tiles(lab);
     run_files(lab, files);
     assert_eq!(all_tiles(lab), before);
-    let after = lab.snapshot();
+    let after = inspected(lab);
     assert!(after.verdict.is_kept(), "{:?}", after.verdict);
     assert!(after.lab.breaches.is_empty(), "{:?}", after.lab.breaches);
     assert!(after.lab.mistakes.is_empty(), "{:?}", after.lab.mistakes);
@@ -118,8 +132,7 @@ fn click_while_down(lab: &mut SimLab, name: &str, is_power: bool, topic: &str) -
 /// that the header is then yellow, and else green.
 #[track_caller]
 fn check_texts(lab: &mut SimLab, case: &str, texts: &[(&str, bool)]) {
-    let mut app = TestApp::new(&lab.snapshot());
-    app.frames(8);
+    let mut app = window(lab);
     let level = if texts.iter().any(|(_, is_said)| *is_said) { Level::Warn } else { Level::Good };
     assert_eq!(app.verdict_level(), level, "{case}: {:?}", app.names());
     let window = app.names();
@@ -256,11 +269,7 @@ fn card_1_restores_from_the_copy_unless_it_has_an_old_retained_message() {
                 if is_restored { "OKO" } else { "OOO" },
                 "{case}"
             );
-            assert_eq!(
-                TestApp::new(&lab.snapshot()).shows_part("the copy on sensors/all"),
-                !is_used,
-                "{case}"
-            );
+            assert_eq!(window(&mut lab).shows_part("the copy on sensors/all"), !is_used, "{case}");
             check_texts(&mut lab, &case, &[(RETAIN_WAS_OFF, !is_restored)]);
         }
     }
@@ -285,7 +294,7 @@ fn a_disk_matters_only_when_its_broker_ends() {
         let mut lab = lab_with(&[("board1", Disk(false))], is_used);
         lab.click(CARD1, 2).power("board1", false).power("board1", true);
         assert_eq!(tiles(&lab.snapshot(), CARD1), "OKO");
-        let app = TestApp::new(&lab.snapshot());
+        let app = window(&mut lab);
         assert!(app.shows_part("the copy on sensors/all") && app.shows_part("\"Disk\" is off"));
         assert_eq!(app.verdict_level(), Level::Warn);
     }
@@ -395,10 +404,10 @@ fn a_disk_that_was_off_does_not_excuse_a_later_loss() {
     let mut lab = lab_with(&[("board2", Disk(false))], true);
     lab.power("board2", false).power("board2", true);
     run_files(&mut lab, &Folder::builtin("dual-board").expect("it is built in"));
-    assert_eq!(TestApp::new(&lab.snapshot()).verdict_level(), Level::Good);
+    assert_eq!(window(&mut lab).verdict_level(), Level::Good);
     let erase = to_command(&PrivateStep::EraseDisk("board2".to_owned()).into());
     lab.power("board2", false).execute(erase).power("board2", true);
-    assert_eq!(TestApp::new(&lab.snapshot()).verdict_level(), Level::Bad);
+    assert_eq!(window(&mut lab).verdict_level(), Level::Bad);
 }
 
 #[test]
@@ -469,6 +478,11 @@ fn switches_without_a_pause_between_them_raise_no_alarm() {
     ] {
         files.set_switch(node, switch).expect("it has this switch");
         lab.0.execute(change_to(&files));
+        let snapshot = lab.snapshot();
+        for name in [CARD1, CARD2, DISPLAY] {
+            let (_, view) = snapshot.program(&program(name)).expect("a program");
+            assert!(view.state.restored, "{name} is still starting after {switch:?}");
+        }
     }
     let snapshot = lab.wait(Duration::from_secs(10)).snapshot();
     assert_eq!(tiles(&snapshot, DISPLAY), "OKOOOO");
@@ -480,7 +494,7 @@ fn switches_without_a_pause_between_them_raise_no_alarm() {
 #[test]
 fn a_retained_message_that_is_lost_without_a_disk_is_yellow() {
     let mut lab = lab_with(&[("board1", Disk(false)), (CARD1, Retain(false))], true);
-    let mut app = TestApp::new(&lab.power("board1", false).power("board1", true).snapshot());
-    app.frames(30);
-    assert_eq!(app.verdict_level(), Level::Warn);
+    lab.power("board1", false).power("board1", true);
+    assert_eq!(inspected(&mut lab).lab.breaches.len(), 1);
+    assert_eq!(window(&mut lab).verdict_level(), Level::Warn);
 }
