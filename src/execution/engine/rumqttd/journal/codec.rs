@@ -45,6 +45,9 @@ struct Client {
     pings: VecDeque<Pinger>,
     /// The right answers to the SUBSCRIBE packets that have no SUBACK yet.
     grants: VecDeque<Vec<SubscribeReasonCode>>,
+    /// Whether the outbox waits for the retained messages, which the router sends a moment after
+    /// SUBACK. Otherwise, what the client publishes on its SUBACK could be queued before them.
+    awaits_retained: bool,
     must_close: bool,
 }
 
@@ -52,6 +55,8 @@ struct Client {
 enum Pinger {
     Client,
     Journal,
+    /// The journal, after a SUBACK. The answer follows the retained messages.
+    AfterSuback,
 }
 
 impl JournalCodec {
@@ -121,7 +126,8 @@ impl Protocol for JournalCodec {
         let is_connack = matches!(packet, RouterPacket::ConnAck(..));
         client.follow_router(&self.journal, packet)?;
         client.fill_outbox(&self.journal);
-        if is_connack || self.journal.has_failed() || !self.journal.state.lock().is_saved() {
+        let must_wait = is_connack || client.awaits_retained;
+        if must_wait || self.journal.has_failed() || !self.journal.state.lock().is_saved() {
             return Ok(0);
         }
         let bytes = std::mem::take(&mut client.outbox);
@@ -139,6 +145,7 @@ impl Client {
             outbox: BytesMut::new(),
             pings: VecDeque::new(),
             grants: VecDeque::new(),
+            awaits_retained: false,
             must_close: false,
         }
     }
@@ -171,7 +178,8 @@ impl Client {
             return Err(CLOSE);
         }
         if !self.outbox.is_empty() && self.pings.is_empty() {
-            batch.push_back(self.ping(Pinger::Journal));
+            let pinger = if self.awaits_retained { Pinger::AfterSuback } else { Pinger::Journal };
+            batch.push_back(self.ping(pinger));
         }
         Ok(batch)
     }
@@ -230,14 +238,16 @@ impl Client {
             return Ok(());
         }
         if matches!(packet, RouterPacket::PingResp(_))
-            && self.pings.pop_front() == Some(Pinger::Journal)
+            && let Some(pinger @ (Pinger::Journal | Pinger::AfterSuback)) = self.pings.pop_front()
         {
+            self.awaits_retained &= pinger != Pinger::AfterSuback;
             return Ok(());
         }
         if let RouterPacket::SubAck(answer, _) = &mut packet
             && let Some(grants) = self.grants.pop_front()
         {
             answer.return_codes = grants;
+            self.awaits_retained = true;
         }
         V4.write(packet, &mut self.outbox).map(drop)
     }
