@@ -8,8 +8,8 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use twinboard::cable::CableCommand;
-use twinboard::mqtt::packet::{Notice, Publish};
-use twinboard::mqtt::{ClientId, Message, Packet, PacketId, QoS, Topic};
+use twinboard::mqtt::packet::{Notice, Publish, Subscribe};
+use twinboard::mqtt::{ClientId, Filter, Message, Packet, PacketId, QoS, Topic};
 use twinboard::system::{Action, CableName, Command, HostName, NodeName};
 use twinboard::trace::Event;
 use twinboard::world::snapshot::RunState;
@@ -71,6 +71,37 @@ fn end_without_breach(mut world: World) {
     world.execute_ok(Command::Judge);
     let verdict = &world.snapshot().verdict;
     assert!(verdict.is_kept() && verdict.counts.dropped == 0, "{verdict:#?}");
+    world.end();
+}
+
+/// The router interrupts its work after 200 messages, so the second filter's come late.
+#[test]
+fn retained_messages_come_after_their_suback_and_before_a_message_that_follows_the_subscribe() {
+    let data = tempfile::tempdir().expect("a folder");
+    let world = start_hub(data.path());
+    let mut client = subscriber(&world, "hub", "fence");
+    let retained = (0..200).map(|number| format!("a/{number}")).chain(["b/1".to_owned()]);
+    for topic in retained.chain(["fence".to_owned()]) {
+        client.publish(&topic, "end", QoS::AtMostOnce, true).expect("sent");
+    }
+    assert!(topics_until_end(&mut client).is_empty());
+    for (id, filter) in [(1, "a/#"), (2, "b/#")] {
+        let filters = vec![(Filter::parse(filter).expect("a filter"), QoS::AtMostOnce.into())];
+        let request = Subscribe::new(PacketId::new(id).expect("not 0"), filters);
+        client.send(&Packet::Subscribe(request)).expect("sent");
+    }
+    client.publish("fence", "end", QoS::AtMostOnce, false).expect("sent");
+    let mut subacks = 0;
+    let mut copies = 0;
+    loop {
+        match client.read(Duration::from_mins(1)).expect("connected").expect("a packet") {
+            Packet::SubAck(_) => subacks += 1,
+            Packet::Publish(publish) if publish.retain => copies += 1,
+            _ => break,
+        }
+        assert!(copies <= 200 * subacks, "{copies} messages after {subacks} SUBACK");
+    }
+    assert_eq!((subacks, copies), (2, 201));
     world.end();
 }
 

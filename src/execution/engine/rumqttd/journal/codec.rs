@@ -45,9 +45,6 @@ struct Client {
     pings: VecDeque<Pinger>,
     /// The right answers to the SUBSCRIBE packets that have no SUBACK yet.
     grants: VecDeque<Vec<SubscribeReasonCode>>,
-    /// Whether the outbox waits for the retained messages, which the router sends a moment after
-    /// SUBACK. Otherwise, what the client publishes on its SUBACK could be queued before them.
-    awaits_retained: bool,
     must_close: bool,
 }
 
@@ -55,8 +52,6 @@ struct Client {
 enum Pinger {
     Client,
     Journal,
-    /// The journal, after a SUBACK. The answer follows the retained messages.
-    AfterSuback,
 }
 
 impl JournalCodec {
@@ -126,8 +121,7 @@ impl Protocol for JournalCodec {
         let is_connack = matches!(packet, RouterPacket::ConnAck(..));
         client.follow_router(&self.journal, packet)?;
         client.fill_outbox(&self.journal);
-        let must_wait = is_connack || client.awaits_retained;
-        if must_wait || self.journal.has_failed() || !self.journal.state.lock().is_saved() {
+        if is_connack || self.journal.has_failed() || !self.journal.state.lock().is_saved() {
             return Ok(0);
         }
         let bytes = std::mem::take(&mut client.outbox);
@@ -145,7 +139,6 @@ impl Client {
             outbox: BytesMut::new(),
             pings: VecDeque::new(),
             grants: VecDeque::new(),
-            awaits_retained: false,
             must_close: false,
         }
     }
@@ -178,8 +171,7 @@ impl Client {
             return Err(CLOSE);
         }
         if !self.outbox.is_empty() && self.pings.is_empty() {
-            let pinger = if self.awaits_retained { Pinger::AfterSuback } else { Pinger::Journal };
-            batch.push_back(self.ping(pinger));
+            batch.push_back(self.ping(Pinger::Journal));
         }
         Ok(batch)
     }
@@ -200,13 +192,15 @@ impl Client {
         if let Some(answer) = answer {
             codec::write(&answer, ProtocolLevel::V311, &mut self.outbox);
         }
+        if let Packet::Subscribe(request) = packet {
+            let grants = request.filters.iter().map(|(_, options)| grant(options.qos));
+            self.grants.push_back(grants.collect());
+        }
         self.fill_outbox(journal);
         match packet {
             Packet::Subscribe(request) => {
-                let filters = &request.filters;
-                self.grants
-                    .push_back(filters.iter().map(|(_, options)| grant(options.qos)).collect());
-                Some(link::subscription(request.id.get(), filters.iter().map(|(filter, _)| filter)))
+                let filters = request.filters.iter().map(|(filter, _)| filter);
+                Some(link::subscription(request.id.get(), filters))
             }
             Packet::Unsubscribe(request) => {
                 let filters = request.filters.iter().map(ToString::to_string).collect();
@@ -231,28 +225,30 @@ impl Client {
                 .expect("the router has all its messages from the journal");
             let mut state = journal.state.lock();
             if is_copy {
-                state.forwarded_retained(&self.key, &accepted.message.topic);
+                state.forwarded_retained(&self.key);
             } else {
                 state.forwarded(&self.key, &accepted);
             }
             return Ok(());
         }
         if matches!(packet, RouterPacket::PingResp(_))
-            && let Some(pinger @ (Pinger::Journal | Pinger::AfterSuback)) = self.pings.pop_front()
+            && self.pings.pop_front() == Some(Pinger::Journal)
         {
-            self.awaits_retained &= pinger != Pinger::AfterSuback;
             return Ok(());
         }
         if let RouterPacket::SubAck(answer, _) = &mut packet
             && let Some(grants) = self.grants.pop_front()
         {
             answer.return_codes = grants;
-            self.awaits_retained = true;
         }
         V4.write(packet, &mut self.outbox).map(drop)
     }
 
     fn fill_outbox(&mut self, journal: &Journal) {
+        // Retained messages follow their SUBACK.
+        if !self.grants.is_empty() {
+            return;
+        }
         let mut state = journal.state.lock();
         while let Some(packet) = state.next_packet(&self.key) {
             codec::write(&packet, ProtocolLevel::V311, &mut self.outbox);

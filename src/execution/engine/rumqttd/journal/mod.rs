@@ -1,8 +1,8 @@
 //! The *journal* lets the rumqttd of a board with `persistence true` survive its end. rumqttd has no
 //! disk, and forgets the open handshakes of each connection, so a disk alone would not be enough.
 //!
-//! rumqttd still accepts the connections, routes each message, and finds the retained messages for
-//! a subscription. The journal saves sessions, queues and retained messages in a [`Store`], and does
+//! rumqttd still accepts the connections, routes each message, and forwards the retained messages
+//! to a subscription. The journal saves sessions, queues and retained messages in a [`Store`], and does
 //! the handshakes of QoS 1 and 2. The router itself sees only QoS 0.
 //!
 //! ```text

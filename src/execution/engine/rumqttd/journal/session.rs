@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_configuration::conf::rumqttd::MAX_RETAINED;
 use twinboard_messaging::broker::durable::{Digest, SessionKind, Stage, Subscription};
 use twinboard_messaging::broker::{Record, StoredState};
-use twinboard_messaging::mqtt::packet::{Connect, Publish};
+use twinboard_messaging::mqtt::packet::{Connect, Publish, Subscribe};
 use twinboard_messaging::mqtt::{ClientId, Filter, Message, PacketId, QoS, Topic, reused_id};
 
 use super::queue::{Delivery, Queue};
@@ -97,7 +98,28 @@ impl Session {
         self.queue.fill_window(records);
     }
 
-    pub(super) fn subscribe(&mut self, filter: &Filter, qos: QoS, records: &mut Records) {
+    /// Also queues the retained messages that rumqttd will forward for this request. So no later
+    /// message gets before them, and they are saved together with the subscription.
+    pub(super) fn subscribe(
+        &mut self,
+        request: &Subscribe,
+        retained: &BTreeMap<Topic, Accepted>,
+        records: &mut Records,
+    ) {
+        let mut copies = Vec::new();
+        for (filter, options) in &request.filters {
+            if filter.group().is_none() && !self.subscriptions.contains_key(filter) {
+                let matching = retained.values().filter(|it| filter.matches(&it.message.topic));
+                copies.extend(matching.take(MAX_RETAINED));
+            }
+            self.add_subscription(filter, options.qos, records);
+        }
+        for copy in copies {
+            self.enqueue(copy, true, records);
+        }
+    }
+
+    fn add_subscription(&mut self, filter: &Filter, qos: QoS, records: &mut Records) {
         let Some(connection) = &mut self.connection else { return };
         connection.requested.insert(filter.clone());
         let options = Subscription {

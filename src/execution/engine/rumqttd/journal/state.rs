@@ -169,11 +169,7 @@ impl State {
             Packet::PubAck(ack) | Packet::PubComp(ack) => {
                 session.queue.acknowledge(ack.id, packet, records);
             }
-            Packet::Subscribe(request) => {
-                for (filter, options) in &request.filters {
-                    session.subscribe(filter, options.qos, records);
-                }
-            }
+            Packet::Subscribe(request) => session.subscribe(request, &self.retained, records),
             Packet::Unsubscribe(request) => {
                 for filter in &request.filters {
                     session.unsubscribe(filter, records);
@@ -235,12 +231,9 @@ impl State {
         self.has_changed = true;
     }
 
-    /// The router has forwarded the retained message of this topic, for a new subscription. A newer
-    /// message may be queued by now, and an older copy must not follow it.
-    pub(super) fn forwarded_retained(&mut self, key: &ConnectionKey, topic: &Topic) {
+    /// The router has forwarded a retained message, for a new subscription.
+    pub(super) fn forwarded_retained(&mut self, key: &ConnectionKey) {
         let Some(session) = session_of(&mut self.sessions, key) else { return };
-        let Some(newest) = self.retained.get(topic) else { return };
-        session.enqueue(newest, true, &mut self.records);
         session.queue.allow_up_to(self.last_message);
         self.has_changed = true;
     }

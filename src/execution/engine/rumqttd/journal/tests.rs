@@ -56,9 +56,23 @@ impl Bench {
 
     fn subscriber(&mut self, connect: &Connect, filters: &[&str], qos: QoS) -> ConnectionKey {
         let key = self.state.connect(connect);
-        let filters = filters.iter().map(|text| (Filter::parse(text).expect("valid"), qos.into()));
-        self.send(&key, &Packet::Subscribe(Subscribe::new(PacketId::MIN, filters.collect())));
+        self.subscribe(&key, filters, qos);
         key
+    }
+
+    /// Gives each topic a retained message, with its name as the payload.
+    fn retain(&mut self, topics: &[&str]) {
+        let key = self.state.connect(&persistent("writer"));
+        for topic in topics {
+            let message = message(topic, topic, QoS::AtLeastOnce, true);
+            self.send(&key, &Packet::Publish(Publish::of(&message, Some(PacketId::MIN))));
+        }
+        self.routed.clear();
+    }
+
+    fn subscribe(&mut self, key: &ConnectionKey, filters: &[&str], qos: QoS) {
+        let filters = filters.iter().map(|text| (Filter::parse(text).expect("valid"), qos.into()));
+        self.send(key, &Packet::Subscribe(Subscribe::new(PacketId::MIN, filters.collect())));
     }
 
     /// Lets the router forward all that it has, and returns the packets for this connection.
@@ -146,6 +160,28 @@ fn a_message_is_sent_only_after_the_router_has_forwarded_it() {
     bench.send(&key, &publish("n", "1", QoS::ExactlyOnce, 7));
     assert_eq!(bench.state.next_packet(&key), None);
     assert_eq!(bench.forward(&key), [publish("n", "1", QoS::AtLeastOnce, 1)]);
+}
+
+#[test]
+fn a_message_that_comes_before_the_router_has_answered_follows_the_retained_ones() {
+    let mut bench = Bench::new();
+    bench.retain(&["a/1", "a/2", "b", "c"]);
+    let key = bench.subscriber(&persistent("a"), &["a/#", "$share/group/c"], QoS::AtLeastOnce);
+    bench.subscribe(&key, &["a/#", "b"], QoS::AtLeastOnce);
+    bench.send(&key, &publish("a/1", "live", QoS::AtLeastOnce, 1));
+    assert_eq!(bench.state.next_packet(&key), None);
+    bench.state.forwarded_retained(&key);
+    assert_eq!(bench.payloads(&key), ["a/1", "a/2", "b", "live"]);
+}
+
+#[test]
+fn a_kill_after_a_subscribe_loses_none_of_its_retained_messages() {
+    let mut bench = Bench::new();
+    bench.retain(&["a/1"]);
+    bench.subscriber(&persistent("a"), &["a/#"], QoS::AtLeastOnce);
+    bench.kill_and_start();
+    let key = bench.subscriber(&persistent("a"), &["a/#"], QoS::AtLeastOnce);
+    assert_eq!(bench.payloads(&key), ["a/1"]);
 }
 
 #[test]
