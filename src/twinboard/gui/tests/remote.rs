@@ -49,8 +49,10 @@ fn a_laptop_shows_only_what_it_knows() {
     assert!(lab.app.find("Cut cable*").is_none() && !lab.app.shows_part("Restart Board"));
     assert!(lab.app.find("Power off*").is_none() && !lab.app.shows_part("Click \"Cut\""));
     // The timeline has no lanes of the brokers and the bridge.
-    let painted = lab.app.painted();
-    assert!(!painted.iter().any(|text| ["running", "not connected"].contains(text)), "{painted:?}");
+    assert!(lab.app.shows_part("Timeline of Global display"), "{:?}", lab.app.names());
+    for lane in ["Timeline of Board", "Timeline of Bridge"] {
+        assert!(!lab.app.shows_part(lane), "{:?}", lab.app.names());
+    }
 
     for state in ["KO", "OK", "KO"] {
         send(Command::Toggle { program: program("card1_monitor"), sensor: 2.into() });
