@@ -2,9 +2,11 @@
 
 use std::path::Path;
 use std::process::{Command, Output};
+use std::time::Duration;
 
 use twinboard::conf::Folder;
-use twinboard::run::spec::RunSpec;
+use twinboard::run::spec::{ManualStep, RunSpec};
+use twinboard_configuration::conf::scenario::PrivateStep;
 
 fn twinboard(args: &[&str]) -> Output {
     let program = env!("CARGO_BIN_EXE_twinboard");
@@ -53,6 +55,21 @@ fn replay_executes_steps_by_hand_and_reports_a_failure() {
     let steps = report["steps"].as_array().expect("steps");
     let last = &steps[steps.len() - 1];
     assert_eq!(last["what"], "power off board2 (by hand)");
+}
+
+#[test]
+fn the_report_of_an_edited_run_expects_what_its_last_files_expect() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("run.toml").display().to_string();
+    let mut edited = Folder::builtin("dual-board").expect("a built-in scenario");
+    edited.rename_preset_sensor("card1_monitor", 0, "door").expect("renamed");
+    let mut spec = run_spec(5);
+    let action = PrivateStep::Edit(edited.files).into();
+    spec.manual_steps.push(ManualStep { at: Duration::from_secs(100), after_turn: 0, action });
+    std::fs::write(&path, spec.text().expect("text")).expect("a file");
+    let run = twinboard(&["replay", &path]);
+    assert!(run.status.success(), "{run:?}");
+    assert!(String::from_utf8_lossy(&run.stdout).contains("door"), "{run:?}");
 }
 
 #[test]

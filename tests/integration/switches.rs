@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use twinboard::cable::CableCommand;
 use twinboard::system::{Action, CableName, Command, HostName, NodeName, System};
+use twinboard::world::Snapshot;
 use twinboard_configuration::conf::node_switch::NodeSwitch::{
     self, Disk, PersistentSession, Retain,
 };
@@ -79,6 +80,28 @@ fn check_switches(engine: &str) {
     world.wait_until_agreed();
     assert_eq!(sensor(world.snapshot(), CARD2, 5).state, Some(true));
     assert!(data.path().join("dual-board/erased").read_dir().expect("archives").count() > 0);
+    world.end();
+}
+
+#[test]
+fn a_sensor_that_changes_by_itself_goes_on_after_a_switch() {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::start(dual_board_on(&["native"]), data.path());
+    world.wait_until_agreed();
+    let mut files = Folder::builtin("dual-board").expect("it is built in");
+    files.write_preset_sensors().expect("written");
+    files.set_sensor_key(CARD1, 0, "every", "0.1").expect("set");
+    let changes = |it: &Snapshot| it.lab.history.sensor(&NodeName::new(CARD1), &1.into()).clone();
+    for is_on in [false, true] {
+        files.set_switch(DISPLAY, PersistentSession(is_on)).expect("an edit");
+        let system = System::build("dual-board", files.open("lab").expect("valid"));
+        let system = Arc::new(system.expect("a system"));
+        world.execute_ok(Command::ChangeSystem(system, Arc::new(files.clone())));
+        let edit = world.snapshot().lab.history.last_edit;
+        world.wait_until("it changes again", |snapshot| {
+            changes(snapshot).iter().filter(|change| change.number > edit).count() > 2
+        });
+    }
     world.end();
 }
 

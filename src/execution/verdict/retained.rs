@@ -374,7 +374,9 @@ pub fn stale_retained(
             } else {
                 (BreachKind::Lost, "")
             };
-            breaches.push(Breach::without_entries(kind, description + suffix));
+            let publish = newest.and_then(|message| message.incoming_packets.first());
+            let entries = publish.into_iter().cloned().collect();
+            breaches.push(Breach { kind, description: description + suffix, entries });
         }
     }
     breaches

@@ -79,9 +79,11 @@ pub(super) trait WorldBackend {
     /// Whether a program is connected to its broker.
     fn connection(&self, program: NodeIndex) -> ConnectionState;
     /// What a built-in program shows, or showed when it ended.
-    fn last_state(&self, program: NodeIndex) -> ProgramState;
+    fn program_state(&self, program: NodeIndex) -> ProgramState;
     /// Replaces that state, while the program does not run.
-    fn set_last_state(&mut self, program: NodeIndex, state: ProgramState);
+    fn set_program_state(&mut self, program: NodeIndex, state: ProgramState);
+    /// Holds or releases the timer of a program's present process, which must run.
+    fn hold_timer(&mut self, program: NodeIndex, is_held: bool) -> Result<(), String>;
     /// Gives an input to a program, which must run.
     fn send_input(&mut self, program: NodeIndex, input: Input) -> Result<(), String>;
     /// Publishes a message through a program's connection. The program must run.

@@ -102,7 +102,8 @@ pub(super) struct WorldRecord {
     pub(super) history: History,
     /// For the edited programs that are about to start.
     pub(super) handovers: BTreeMap<NodeName, Handover>,
-    /// What each program was and showed before edits removed sensors from it, for *Undo*.
+    /// What each program of the dual board was and showed before edits removed sensors from it. Only
+    /// *Undo* brings the same sensors back, because *Add sensor* takes a new number.
     pub(super) before_removals: BTreeMap<NodeName, Vec<(Setup, ProgramState)>>,
     pub(super) console: Transcript,
     pub(super) membership: Membership,

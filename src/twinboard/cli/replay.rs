@@ -80,17 +80,10 @@ pub(crate) fn run(replay: &Replay, offset: UtcOffset) -> anyhow::Result<ExitCode
             errln!("note: {note}");
         }
     }
-    play(
-        &system,
-        &spec,
-        &spec.scenario.folder()?,
-        NotDone::IsOnlyShown,
-        &replay.report_args,
-        offset,
-    )
+    play(&system, &spec, &spec.last_folder()?, NotDone::IsOnlyShown, &replay.report_args, offset)
 }
 
-/// Plays a run to its end, and writes the report.
+/// Plays a run to its end, and writes the report. `folder` has its files after all edits.
 pub(super) fn play(
     system: &Arc<System>,
     spec: &RunSpec,
@@ -106,7 +99,7 @@ pub(super) fn play(
     let spinner = terminal::spinner();
     let mut run = RecordedRun { sim_run, trace_sink: trace_sink.clone(), long_run, spinner };
     let report = if spec.steps.is_some() {
-        let report = run.play_schedule(system, spec);
+        let report = run.play_schedule(spec);
         (report, Supplement::of(&run.sim_run.world_mut().snapshot()))
     } else {
         let Ok(report) = run.play_script(system, &spec.manual_steps, not_done);
@@ -121,6 +114,7 @@ pub(super) fn play(
         world.now().as_secs_f64(),
         started.elapsed().as_secs_f64()
     );
+    let system = if spec.last_edit().is_some() { world.system() } else { system };
     report_args.show(report, system, &RealSystem::of(folder, system, true), history, offset)
 }
 
@@ -182,12 +176,13 @@ impl RecordedRun {
             errln!("   by hand  {at_seconds:6.2} s  {action}");
             script_run.steps.push(StepReport { number, what, at_seconds, failed: None });
         }
-        script_run.report_on(system)
+        let last = Arc::clone(script_run.player.target.sim_run.world().system());
+        script_run.report_on(&last)
     }
 
     /// Plays a schedule as the explorer does: after the last step, repairs all faults, waits until
     /// the system settles, and judges the run.
-    fn play_schedule(&mut self, system: &System, spec: &RunSpec) -> Report {
+    fn play_schedule(&mut self, spec: &RunSpec) -> Report {
         // A false claim is a state that a program shows without having received it. It can vanish
         // again, so it is looked for after each step.
         let mut claims = FalseClaims::default();
@@ -219,7 +214,7 @@ impl RecordedRun {
         steps.sort_by_key(|step| step.at);
         let verdict = claims.add_to(world.verdict());
         attempt_report(
-            system,
+            world.system(),
             &Attempt { seed: spec.seed, steps, verdict, unsettled, packets, lasted },
         )
     }
@@ -302,7 +297,7 @@ mod tests {
         let long_run = LongRun::begin().expect("a thread");
         let spinner = ProgressBar::hidden();
         let mut run = RecordedRun { sim_run, trace_sink, long_run, spinner };
-        let report = run.play_schedule(&system, &spec);
+        let report = run.play_schedule(&spec);
         assert_eq!(run.sim_run.world().crossed(), explored.packets, "seed {seed}");
         assert_eq!(run.sim_run.now(), explored.lasted, "seed {seed}");
         assert_eq!(report.verdict, VerdictReport::from(&*explored.verdict).expecting(&[]));

@@ -63,7 +63,7 @@ fn a_topics_own_value_wins_until_the_switch_is_used() {
 #[test]
 fn a_display_with_a_devices_tile_and_a_users_program_keep_the_edits() {
     let mut folder = dual_board();
-    folder.add_preset_sensor("card1_monitor").expect("added");
+    folder.add_preset_sensor("card1_monitor", |_| false).expect("added");
     folder.set_switch("global_display", Qos(QoS::AtLeastOnce)).expect("an edit");
     let tile = NewTile {
         source: "board2".to_owned(),
@@ -74,7 +74,7 @@ fn a_display_with_a_devices_tile_and_a_users_program_keep_the_edits() {
     };
     folder.add_tile(&tile, None).expect("added");
     folder.replace_by_command("card1_monitor", &["true".to_owned()]).expect("replaced");
-    folder.add_preset_sensor("card2_monitor").expect("added");
+    folder.add_preset_sensor("card2_monitor", |_| false).expect("added");
     folder.rename_preset_sensor("card2_monitor", 0, "door").expect("renamed");
     folder.remove_preset_sensor("card2_monitor", 1).expect("removed");
     assert_eq!(names(&folder, "card1_monitor"), "1 2 3 7");

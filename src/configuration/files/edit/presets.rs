@@ -29,13 +29,21 @@ impl Folder {
         })
     }
 
-    /// Adds a sensor with the next number to a monitor, and to all that show its last one.
+    /// Adds a sensor with the next number to a monitor, and to all that show its last one. It
+    /// skips each number that `was_used`, or it would get the state of a removed sensor.
     #[doc(hidden)]
-    pub fn add_preset_sensor(&mut self, program: &str) -> Result<(), String> {
+    pub fn add_preset_sensor(
+        &mut self,
+        program: &str,
+        was_used: impl Fn(u8) -> bool,
+    ) -> Result<(), String> {
         let all = self.described_sensors(|_| true);
         let is_free = |number: &u8| {
             let key = format!("sensor_{number}");
-            all.iter().all(|sensor| sensor.name.number() != Some(*number) && sensor.key != key)
+            !was_used(*number)
+                && all
+                    .iter()
+                    .all(|sensor| sensor.name.number() != Some(*number) && sensor.key != key)
         };
         let number = (1..=u8::MAX).find(is_free).ok_or("no number is left for a sensor")?;
         let last = self.own_sensors(program).pop().ok_or("it has no sensors of its own")?;

@@ -29,7 +29,8 @@ impl Source {
 
 impl RunSpec {
     /// The index of the last edit among the user's steps.
-    pub(crate) fn last_edit(&self) -> Option<usize> {
+    #[doc(hidden)]
+    pub fn last_edit(&self) -> Option<usize> {
         self.manual_steps.iter().rposition(|step| step.edited_files().is_some())
     }
 

@@ -206,7 +206,9 @@ impl RunSpec {
         let lines = actions.filter_map(|action| Line::parse(&action.console_line()?).ok());
         for password in lines.filter_map(|line| line.link.password) {
             let key = format!("password = {}", quoted(&password));
-            if !self.scenario.folder()?.files.values().any(|text| text.contains(&key)) {
+            let edits = self.manual_steps.iter().filter_map(ManualStep::edited_files);
+            let mut files = edits.chain([self.scenario.folder()?.files]).flatten();
+            if !files.any(|(_, text)| text.contains(&key)) {
                 let why = "a command in the console has a password, and passwords must not be \
                            saved in a run";
                 return Err(RunSpecError::System(why.to_owned()));

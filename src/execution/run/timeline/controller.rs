@@ -183,10 +183,7 @@ impl Controller {
                 None => return ControlFlow::Continue(()),
                 Some(Request::Command(Command::Quit)) => return ControlFlow::Break(()),
                 Some(Request::Command(command)) => self.carry_out(command),
-                Some(Request::Step(step)) => {
-                    self.take_step(step.into());
-                    Ok(())
-                }
+                Some(Request::Step(step)) => self.take_step(step.into()),
                 Some(Request::Live(_)) => Err(LiveRequest::NEEDS_REAL_TIME.to_owned()),
             };
             self.error = result.err();
@@ -221,15 +218,24 @@ impl Controller {
             Command::ChangeSystem(system, files) => self.change_system(system, &files)?,
             Command::FreshStart => self.fresh_start()?,
             Command::RestoreState { aside } => self.restore(&aside)?,
-            command => self.take_step(to_step_action(&command, self.timeline.system())?),
+            command => self.take_step(to_step_action(&command, self.timeline.system())?)?,
         }
         Ok(())
     }
 
-    fn take_step(&mut self, action: StepAction) {
+    fn take_step(&mut self, action: StepAction) -> Result<(), String> {
+        // A later edit moves to this time, at which it may not be a step.
+        if let Some((system, files)) = self.timeline.run.later_edit()
+            && !self.timeline.takes_as_step(&system)
+        {
+            let now = self.timeline.moment().at;
+            self.change_system(system, &files)?;
+            self.timeline.play_until(now);
+        }
         self.timeline.take_step(action);
         self.shared = None;
         self.what_if = None;
+        Ok(())
     }
 
     /// Runs another system. Unless that is [a step](super::edits), what the user did so far is done
@@ -247,7 +253,9 @@ impl Controller {
         let checked = files.open(HOST).map_err(|why| why.to_string())?;
         let is_possible = |step: &&ManualStep| {
             let text = step.step().to_toml();
-            !is_lesson && text.is_ok_and(|text| checked.step(&text).is_ok())
+            !is_lesson
+                && step.edited_files().is_none()
+                && text.is_ok_and(|text| checked.step(&text).is_ok())
         };
         let manual_steps = old.manual_steps.iter().filter(is_possible);
         // The turns of the new run have other numbers.
@@ -404,10 +412,11 @@ fn save(spec: &RunSpec, path: &Path) -> Result<PathBuf, String> {
 pub(super) mod tests {
     use twinboard_configuration::conf::node_switch::NodeSwitch;
     use twinboard_configuration::files::edit::Template;
-    use twinboard_configuration::system::NodeName;
+    use twinboard_configuration::system::{BridgeName, NodeName};
     use twinboard_messaging::program::SensorName;
 
     use super::*;
+    use crate::world::condition::holds;
 
     fn ms(ms: u64) -> Duration {
         Duration::from_millis(ms)
@@ -576,7 +585,7 @@ pub(super) mod tests {
     fn edited_run() -> (Controller, Folder) {
         let mut controller = Controller::new(timeline());
         let mut files = Folder::builtin("dual-board").expect("a built-in scenario");
-        files.add_preset_sensor("card1_monitor").expect("added");
+        files.add_preset_sensor("card1_monitor", |_| false).expect("added");
         for (at, node, switch) in [
             (3_000, "card1_monitor", NodeSwitch::Retain(false)),
             (5_000, "board2", NodeSwitch::Disk(false)),
@@ -605,6 +614,33 @@ pub(super) mod tests {
             [("at = 3.0\n", "at = -3\n"), ("at = 3.0\n", ""), ("retain = false", "retain = 7")]
         {
             RunSpec::read(&text.replacen(right, wrong, 1)).expect_err(wrong);
+        }
+    }
+
+    #[test]
+    fn a_script_that_plays_follows_a_rename_after_a_switch() {
+        for renamed_at in [300, 100_000] {
+            let mut files = Folder::builtin("dual-board").expect("a built-in scenario");
+            let spec = |files: &Folder| RunSpec::new(files.clone(), 7);
+            let system = |files: &Folder| Arc::new(spec(files).to_system().expect("a system"));
+            let edit = |files: &Folder| Command::ChangeSystem(system(files), files.clone().into());
+            let timeline = Timeline::new(system(&files), spec(&files)).expect("a run");
+            let mut controller = Controller::new(timeline);
+            let mut execute_at = |at, command| {
+                controller.timeline.jump_to_time(ms(at));
+                assert!(controller.execute([command].into_iter()).is_continue());
+            };
+            files.set_switch("global_display", NodeSwitch::PersistentSession(false)).expect("set");
+            execute_at(0, edit(&files));
+            files.rename_preset_sensor("card1_monitor", 2, "door").expect("renamed");
+            execute_at(renamed_at, edit(&files));
+            execute_at(300, Command::RetryNow { bridge: BridgeName::new("bridge_to_broker1") });
+            assert!(controller.timeline.script().is_some());
+            controller.timeline.jump_to_time(ms(100_000));
+            let end = controller.snapshot();
+            for expected in &end.system.expectations {
+                assert!(holds(&expected.condition, &end), "{renamed_at}: {expected:?}");
+            }
         }
     }
 

@@ -16,19 +16,24 @@ use super::Timeline;
 impl Timeline {
     /// Whether the change to this system is a step.
     pub(super) fn takes_as_step(&self, new: &System) -> bool {
+        if self.changes_playing_script(new) {
+            return false;
+        }
         if self.spec.last_edit().is_some() {
             return true;
         }
         let old = self.system();
-        // The rest of a script that is playing may name a sensor that is gone.
-        let [before, after] = [old, new].map(|system| system.steps.iter().map(|step| &step.action));
-        if self.script().is_some() && !before.eq(after) {
-            return false;
-        }
         let mut nodes = old.hosts.iter().flat_map(|host| &host.nodes);
         nodes.any(|node| {
             new.find(&node.name).is_some_and(|edited| differ_in_switches_or_sensors(node, edited))
         })
+    }
+
+    /// The rest of such a script may name a sensor that is gone.
+    pub(super) fn changes_playing_script(&self, new: &System) -> bool {
+        let [before, after] =
+            [&**self.system(), new].map(|system| system.steps.iter().map(|step| &step.action));
+        self.script().is_some() && !before.eq(after)
     }
 
     pub(super) fn edit(&mut self, system: Arc<System>, files: Arc<Folder>) {

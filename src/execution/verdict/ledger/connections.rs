@@ -312,7 +312,7 @@ impl Ledger {
         if forgotten {
             let totals = Arc::make_mut(&mut self.totals);
             totals.sessions_without_disk += u64::from(had_no_disk);
-            totals.has_lost_session_since_switch = true;
+            totals.are_sessions_kept_since_switch = false;
             let owed = lost_messages
                 .unwrap_or(self.session(key).pending.len() + self.session(key).outgoing.len());
             self.anomalies.forgotten_sessions.add(owed, key, entry);

@@ -29,8 +29,8 @@ pub struct Totals {
     pub unprocessed: BTreeMap<NodeName, u64>,
     /// How many persistent sessions were lost because their brokers had no disk.
     pub sessions_without_disk: u64,
-    /// Whether any was lost since an edit has last switched a disk.
-    pub has_lost_session_since_switch: bool,
+    /// Whether an edit has switched a disk, and no broker has lost a session since.
+    pub are_sessions_kept_since_switch: bool,
 }
 
 impl Totals {

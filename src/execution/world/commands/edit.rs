@@ -1,23 +1,24 @@
-//! Replaces the system of a running world after an edit. Only the changed nodes restart.
+//! Replaces the system of a running world after an edit, and restarts the changed nodes.
 //!
-//! An edit is no failure: a program keeps the states of its sensors. A broker whose persistence is
-//! switched gets an empty disk, because an old state must not come back later. Its bridges then
-//! subscribe again, and could miss a change or bring an old retained state. So the programs with
-//! sensors *pause* until the bridges are back.
+//! An edit is no failure. A program keeps the states of its sensors, the messages that are under way
+//! arrive first, and no sensor changes by itself meanwhile.
+//!
+//! A broker whose persistence is switched gets an empty disk, because an old state must not come
+//! back later. Its bridges then subscribe again, and could miss a change or bring an old retained
+//! state. So all programs with sensors *pause* until the bridges and the other clients are back.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use twinboard_configuration::system::{
-    Action, CableName, HostName, Node, NodeIndex, NodeName, Role, System,
-};
+use twinboard_configuration::system::{Action, HostName, Node, NodeIndex, NodeName, Role, System};
 use twinboard_messaging::program::sensors::handover::Handover;
+use twinboard_messaging::program::sensors::preset::is_preset;
 use twinboard_messaging::program::{ProgramState, Setup};
 
 use super::{is_program, record_request, retry_bridges, start};
-use crate::trace::Event;
 use crate::trace::fact::Fact;
+use crate::trace::{Connection, Endpoint, Event};
 use crate::verdict::is_quiet;
 use crate::world::backend::WorldBackend;
 use crate::world::snapshot::RunState;
@@ -25,8 +26,20 @@ use crate::world::snapshot::RunState;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A bridge of mosquitto cannot be told to connect, and usually tries again within this time.
 const BRIDGE_TIMEOUT: Duration = Duration::from_secs(7);
+/// `mosquitto_sub` and most libraries try again after one second.
+const CLIENT_TIMEOUT: Duration = Duration::from_millis(1_500);
 const START_TIMEOUT: Duration = Duration::from_secs(3);
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A program with sensors, after its process has ended.
+struct EndedProgram<'a> {
+    name: &'a NodeName,
+    setup: &'a Setup,
+    state: ProgramState,
+    /// Whether the edit has ended it, so that it starts again.
+    was_alive: bool,
+    was_online: bool,
+}
 
 /// Ends the nodes that the new system does not have, or has in another way, and starts those that
 /// are new in it. What was stopped by hand stays stopped.
@@ -34,73 +47,102 @@ pub(super) async fn change_system<W: WorldBackend>(
     world: &mut W,
     new: Arc<System>,
 ) -> Result<(), String> {
+    let held = hold_sensors(world, true);
+    let changed = replace_nodes(world, new).await;
+    let released = hold_sensors(world, false);
+    changed.and(held).and(released)
+}
+
+/// Holds or releases the sensors that change by themselves.
+fn hold_sensors<W: WorldBackend>(world: &mut W, are_held: bool) -> Result<(), String> {
+    let system = Arc::clone(world.system());
+    let mut result = Ok(());
+    for (index, _, program) in system.programs() {
+        let has_timer = program.setup.sensors.iter().any(|sensor| sensor.every.is_some());
+        if has_timer && *world.run_state(index) == RunState::Running {
+            result = result.and(world.hold_timer(index, are_held));
+        }
+    }
+    result
+}
+
+async fn replace_nodes<W: WorldBackend>(world: &mut W, new: Arc<System>) -> Result<(), String> {
     let old = Arc::clone(world.system());
     let new = Arc::new(Arc::unwrap_or_clone(new).with_console_of(&old, |_| true));
-    let last_states = last_states_of_stopped(world, &old, &new);
     let switched = switched_disks(&old, &new);
-    let bridges = bridge_connections(world, &switched);
-    let paused =
-        if bridges.is_empty() { Vec::new() } else { pause_programs(world, &old, &new).await };
+    let connections = ready_connections(world, &switched);
+    let programs = end_programs_with_sensors(world, &old, &new, !switched.is_empty()).await;
     let restarted = end_changed_nodes(world, &old, &new).await;
-    let handovers = world.recorded().handovers.iter().filter(|(_, handover)| handover.is_current);
-    let were_online: Vec<_> = handovers.map(|(name, _)| name.clone()).collect();
+
+    // If this fails, the old system starts again.
     let mut result = world.replace_system(new).await;
-    if result.is_err() {
-        // The old programs start again, whose sensors may have other places.
-        world.recorded().handovers.clear();
-    }
     let system = Arc::clone(world.system());
-    for (name, state) in last_states {
-        world.set_last_state(system.node_index(name)?, state);
+    for program in &programs {
+        hand_over(world, system.node_index(program.name)?, program);
     }
     for board in switched_disks(&old, &system) {
         result = result.and(world.archive_disk(system.host_index(&board)?));
     }
+    result = result.and(start_nodes(world, &old, &restarted).await);
+    result = result.and(retry_bridges(world));
+    if !programs.is_empty() {
+        wait_for_return(world, &switched, &connections).await;
+    }
+    result.and(resume_programs(world, &programs).await)
+}
+
+/// Starts the `restarted` nodes, and the boards and nodes that the `old` system did not have.
+async fn start_nodes<W: WorldBackend>(
+    world: &mut W,
+    old: &System,
+    restarted: &BTreeSet<&NodeName>,
+) -> Result<(), String> {
+    let system = Arc::clone(world.system());
     for (at, host) in system.hosts.iter().enumerate() {
         if !host.spare && old.host_index(&host.name).is_err() {
             world.set_power(at, true);
         }
     }
-    for index in system.indexes().filter(|index| world.has_power(index.host)).collect::<Vec<_>>() {
+    let mut result = Ok(());
+    for index in system.indexes() {
         let node = system.node(index);
         let is_new = old.find(&node.name).is_none() && !node.is_spare();
-        if is_new || restarted.contains(&node.name) {
+        if world.has_power(index.host) && (is_new || restarted.contains(&node.name)) {
             result = result.and(start(world, index).await);
         }
-    }
-    result = result.and(retry_bridges(world));
-    if !paused.is_empty() {
-        let are_back = |world: &mut W| {
-            let present = bridge_connections(world, &switched);
-            let mut awaited =
-                bridges.iter().filter(|(cable, _)| world.cable_state(cable).is_some());
-            awaited.all(|(cable, old)| present.get(cable) > Some(old))
-        };
-        wait_until(world, BRIDGE_TIMEOUT, are_back).await;
-    }
-    for name in paused {
-        result = result.and(start(world, system.node_index(name)?).await);
-    }
-    world.recorded().handovers.clear();
-    if !were_online.is_empty() {
-        finish_start(world, &were_online).await;
     }
     result
 }
 
-/// Waits until these programs have started, and what they publish then has arrived. Otherwise, the
-/// next edit could discard those messages.
-async fn finish_start<W: WorldBackend>(world: &mut W, programs: &[NodeName]) {
-    let have_started = |world: &mut W| {
-        let mut indexes = programs.iter().filter_map(|name| world.system().node_index(name).ok());
-        indexes.all(|index| world.last_state(index).restored)
-    };
-    wait_until(world, START_TIMEOUT, have_started).await;
-    let is_idle = |world: &mut W| {
-        let ledger = &world.recorded().ledger;
-        is_quiet(ledger) && !ledger.tracker().has_open_handshake()
-    };
-    wait_until(world, DELIVERY_TIMEOUT, is_idle).await;
+/// Starts the programs that the edit has ended, and waits until what they publish at their start
+/// has arrived. Otherwise, the next command could discard those messages.
+async fn resume_programs<W: WorldBackend>(
+    world: &mut W,
+    programs: &[EndedProgram<'_>],
+) -> Result<(), String> {
+    let mut result = Ok(());
+    let mut awaited = Vec::new();
+    for program in programs.iter().filter(|program| program.was_alive) {
+        let index = world.system().node_index(program.name)?;
+        if world.has_power(index.host) {
+            result = result.and(start(world, index).await);
+            awaited.extend(program.was_online.then_some(index));
+        }
+    }
+    world.recorded().handovers.clear();
+    result = result.and(hold_sensors(world, true));
+    if !awaited.is_empty() {
+        let have_started =
+            |world: &mut W| awaited.iter().all(|index| world.program_state(*index).restored);
+        wait_until(world, START_TIMEOUT, have_started).await;
+        wait_until(world, DELIVERY_TIMEOUT, is_idle).await;
+    }
+    result
+}
+
+fn is_idle<W: WorldBackend>(world: &mut W) -> bool {
+    let ledger = &world.recorded().ledger;
+    is_quiet(ledger) && !ledger.tracker().has_open_handshake()
 }
 
 /// The boards whose brokers have another `persistence` in the `new` system.
@@ -112,37 +154,74 @@ fn switched_disks(old: &System, new: &System) -> Vec<HostName> {
     switched.map(|(_, host, _)| host.name.clone()).collect()
 }
 
-/// The numbers of the connections of the bridges at these boards, if they await no answer.
-fn bridge_connections<W: WorldBackend>(
-    world: &mut W,
-    boards: &[HostName],
-) -> BTreeMap<CableName, u64> {
+/// The connections at these boards that await no answer, without those of programs with sensors.
+fn ready_connections<W: WorldBackend>(world: &mut W, boards: &[HostName]) -> Vec<Arc<Connection>> {
+    let system = Arc::clone(world.system());
+    let has_sensors = |dialer: &Endpoint| match dialer {
+        Endpoint::Program(name) => system.find(name).and_then(with_sensors).is_some(),
+        _ => false,
+    };
     let connections = world.recorded().ledger.tracker().connections();
-    let ready =
-        connections.filter(|it| it.is_accepted && it.requests.is_empty()).map(|it| &it.ends);
-    let of_bridges = ready.filter(|ends| {
-        ends.dialer.as_board().is_some() && boards.iter().any(|board| ends.has_end_at(board))
-    });
-    of_bridges.map(|ends| (ends.cable.clone(), ends.number)).collect()
+    connections
+        .filter(|it| it.is_accepted && it.requests.is_empty() && !has_sensors(&it.ends.dialer))
+        .filter(|it| boards.iter().any(|board| it.ends.has_end_at(board)))
+        .map(|it| Arc::clone(&it.ends))
+        .collect()
 }
 
-/// Ends the running programs with sensors, and returns their names.
-async fn pause_programs<'a, W: WorldBackend>(
+/// Waits until each cable at these boards has as many new connections as it had `old` ones.
+async fn wait_for_return<W: WorldBackend>(
+    world: &mut W,
+    boards: &[HostName],
+    old: &[Arc<Connection>],
+) {
+    let old = old.iter().filter(|it| world.cable_state(&it.cable).is_some());
+    let (bridges, clients): (Vec<_>, Vec<_>) = old.partition(|it| it.dialer.as_board().is_some());
+    for (awaited, timeout) in [(bridges, BRIDGE_TIMEOUT), (clients, CLIENT_TIMEOUT)] {
+        let are_back = |world: &mut W| {
+            let present = ready_connections(world, boards);
+            awaited.iter().all(|old| {
+                let new =
+                    present.iter().filter(|it| it.cable == old.cable && it.number > old.number);
+                new.count() >= awaited.iter().filter(|it| it.cable == old.cable).count()
+            })
+        };
+        if !awaited.is_empty() {
+            wait_until(world, timeout, are_back).await;
+        }
+    }
+}
+
+/// Ends the edited programs that have sensors in both systems, and for a pause also the others that
+/// run. The result includes the edited ones that had ended before.
+async fn end_programs_with_sensors<'a, W: WorldBackend>(
     world: &mut W,
     old: &'a System,
     new: &System,
-) -> Vec<&'a NodeName> {
-    let mut paused = Vec::new();
+    is_pause: bool,
+) -> Vec<EndedProgram<'a>> {
+    let mut ended = Vec::new();
     for (index, name, _) in old.programs() {
-        if let Some(before) = with_sensors(old.node(index))
-            && let Some(after) = new.find(name).and_then(with_sensors)
-            && *world.run_state(index) == RunState::Running
-        {
-            hand_over(world, index, before, after).await;
-            paused.push(name);
+        let Some(setup) = with_sensors(old.node(index)) else { continue };
+        let runs = *world.run_state(index) == RunState::Running;
+        let must_end = !new.has_same(old.node(index)) || (is_pause && runs);
+        if !must_end || new.find(name).and_then(with_sensors).is_none() {
+            continue;
         }
+        if ended.is_empty() {
+            wait_until(world, DELIVERY_TIMEOUT, is_idle).await;
+        }
+        let was_alive = world.run_state(index).is_alive();
+        let was_online = runs && world.connection(index).is_online();
+        if was_alive {
+            world.record(Event::Note(format!("{name} restarts for an edit, and keeps its states")));
+            world.record(Fact::ProgramEdited { program: name.clone() }.into());
+            world.end(index, runs).await;
+        }
+        let state = world.program_state(index);
+        ended.push(EndedProgram { name, setup, state, was_alive, was_online });
     }
-    paused
+    ended
 }
 
 /// Waits until a condition holds at two polls in a row, because one packet can cause another
@@ -163,7 +242,7 @@ async fn wait_until<W: WorldBackend>(
     }
 }
 
-/// Ends the nodes that `new` does not have, or has in another way: first the programs, then the
+/// Ends the other nodes that `new` does not have, or has in another way: first the programs, then the
 /// brokers and balancers. Returns their names.
 async fn end_changed_nodes<'a, W: WorldBackend>(
     world: &mut W,
@@ -176,26 +255,16 @@ async fn end_changed_nodes<'a, W: WorldBackend>(
     for index in programs.into_iter().chain(servers) {
         let node = old.node(index);
         let run = world.run_state(index).clone();
-        // A command that the user has not allowed yet is stopped, but not by hand.
-        let is_stopped_by_hand =
+        // A command that the user has not allowed yet is stopped, but has never started.
+        let has_ended =
             matches!(run, RunState::Stopped | RunState::Killed) && !world.awaits_consent(index);
-        if is_stopped_by_hand || new.has_same(node) {
+        if has_ended || new.has_same(node) {
             continue;
         }
-        let edited = new.find(&node.name);
-        if let (Some(before), Some(after)) = (with_sensors(node), edited.and_then(with_sensors))
-            && run.is_alive()
-        {
-            hand_over(world, index, before, after).await;
-        } else {
-            record_request(
-                world,
-                index,
-                if edited.is_some() { Action::Restart } else { Action::Stop },
-            );
-            // A frozen node cannot end cleanly.
-            world.end(index, run != RunState::Frozen).await;
-        }
+        let action = if new.find(&node.name).is_some() { Action::Restart } else { Action::Stop };
+        record_request(world, index, action);
+        // A frozen node cannot end cleanly.
+        world.end(index, run != RunState::Frozen).await;
         ended.insert(&node.name);
     }
     ended
@@ -207,43 +276,27 @@ fn with_sensors(node: &Node) -> Option<&Setup> {
     Some(&program.setup).filter(|setup| setup.is_built_in() && !setup.sensors.is_empty())
 }
 
-/// What the edited programs that do not run have last shown, with their new sensors. The windows
-/// compare the displays with that, but the next process begins without it.
-fn last_states_of_stopped<'a, W: WorldBackend>(
-    world: &W,
-    old: &'a System,
-    new: &System,
-) -> Vec<(&'a NodeName, ProgramState)> {
-    let stopped = old.indexes().filter(|index| !world.run_state(*index).is_alive());
-    let states = stopped.filter_map(|index| {
-        let node = old.node(index);
-        let before = with_sensors(node).filter(|_| !new.has_same(node))?;
-        let after = with_sensors(new.find(&node.name)?)?;
-        let mut process = after.start(0, None);
-        process.take_over(Handover::new(before, &world.last_state(index), false, after));
-        Some((&node.name, process.state().clone()))
-    });
-    states.collect()
-}
-
-/// Ends a program, and leaves its states for its next process.
-async fn hand_over<W: WorldBackend>(world: &mut W, index: NodeIndex, old: &Setup, new: &Setup) {
-    let program = world.system().node(index).name.clone();
-    let runs = *world.run_state(index) == RunState::Running;
-    let is_current = runs && world.connection(index).is_online();
-    world.record(Event::Note(format!("{program} restarts for an edit, and keeps its states")));
-    world.record(Fact::ProgramEdited { program: program.clone() }.into());
-    world.end(index, runs).await;
-    let last = world.last_state(index);
-    let mut handover = Handover::new(old, &last, is_current, new);
-    let removals = world.recorded().before_removals.entry(program.clone()).or_default();
-    if new.sensors.len() < old.sensors.len() {
-        removals.push((old.clone(), last));
-    } else if let Some((_, earlier)) = removals.pop_if(|(setup, _)| setup.sensors == new.sensors) {
+/// Gives the states of an ended program to the one at `index` of the present system.
+fn hand_over<W: WorldBackend>(world: &mut W, index: NodeIndex, old: &EndedProgram<'_>) {
+    let system = Arc::clone(world.system());
+    let Some(new) = with_sensors(system.node(index)) else { return };
+    let mut handover = Handover::new(old.setup, &old.state, old.was_online, new);
+    let removals = world.recorded().before_removals.entry(old.name.clone()).or_default();
+    let undone = removals.extract_if(.., |(setup, _)| setup.sensors == new.sensors).last();
+    if new.sensors.len() < old.setup.sensors.len() && is_preset(new.kind.name) {
+        removals.push((old.setup.clone(), old.state.clone()));
+    }
+    if !old.was_alive {
+        // The windows compare the displays with this, but the next process begins without it.
+        let mut process = new.start(0, None);
+        process.take_over(handover);
+        return world.set_program_state(index, process.state().clone());
+    }
+    if let Some((_, earlier)) = undone {
         handover.add_removed(&earlier, new);
     }
     for event in handover.events(new) {
-        world.record(Event::Program { program: program.clone(), event });
+        world.record(Event::Program { program: old.name.clone(), event });
     }
-    world.recorded().handovers.insert(program, handover);
+    world.recorded().handovers.insert(old.name.clone(), handover);
 }

@@ -273,7 +273,7 @@ impl History {
             }
             // A switched disk has ended the session, as the user was told.
             Event::Broker { event: BrokerEvent::RemoteForgot { in_flight: 0, .. }, .. }
-                if self.last_edit > 0 && !ledger.totals.has_lost_session_since_switch => {}
+                if ledger.totals.are_sessions_kept_since_switch => {}
             Event::Broker { event, .. } if !is_problem(event) => {}
             Event::Broker { board, .. } | Event::EngineDrops { board, .. } => {
                 self.add_problem(board.as_str(), entry, Problem::Reported(Arc::clone(entry)));

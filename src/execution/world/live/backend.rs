@@ -238,15 +238,20 @@ impl WorldBackend for World {
         }
     }
 
-    fn last_state(&self, index: NodeIndex) -> ProgramState {
+    fn program_state(&self, index: NodeIndex) -> ProgramState {
         let LiveNode::Program(program) = self.node(index) else { return ProgramState::default() };
         program.state()
     }
 
-    fn set_last_state(&mut self, index: NodeIndex, state: ProgramState) {
+    fn set_program_state(&mut self, index: NodeIndex, state: ProgramState) {
         if let LiveNode::Program(program) = self.node_mut(index) {
             program.state = state;
         }
+    }
+
+    fn hold_timer(&mut self, index: NodeIndex, is_held: bool) -> Result<(), String> {
+        let Some(handle) = self.program_handle(index) else { return Ok(()) };
+        handle.hold_timer(is_held).map_err(|error| error.to_string())
     }
 
     fn send_input(&mut self, index: NodeIndex, input: Input) -> Result<(), String> {

@@ -156,7 +156,7 @@ impl WorldBackend for World {
         state.map(|state| state.connection.clone()).unwrap_or_default()
     }
 
-    fn last_state(&self, index: NodeIndex) -> ProgramState {
+    fn program_state(&self, index: NodeIndex) -> ProgramState {
         match &self.node(index).kind {
             NodeKind::Program { client, state } => {
                 self.sim.program_state(*client).unwrap_or(state).clone()
@@ -165,10 +165,17 @@ impl WorldBackend for World {
         }
     }
 
-    fn set_last_state(&mut self, index: NodeIndex, last: ProgramState) {
+    fn set_program_state(&mut self, index: NodeIndex, last: ProgramState) {
         if let NodeKind::Program { state, .. } = &mut self.node_mut(index).kind {
             *state = last;
         }
+    }
+
+    fn hold_timer(&mut self, index: NodeIndex, is_held: bool) -> Result<(), String> {
+        if let Some(client) = self.client(index) {
+            self.sim.hold_timer(client, is_held);
+        }
+        Ok(())
     }
 
     fn send_input(&mut self, index: NodeIndex, input: Input) -> Result<(), String> {

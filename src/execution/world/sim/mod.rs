@@ -61,7 +61,7 @@ pub use connections::{ConnectionEnd, PacketFault};
 pub use raw_clients::RawClientNumber;
 pub use world::World;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -103,6 +103,8 @@ pub struct Sim {
     clients: Vec<Client>,
     /// Each program by its client.
     programs: BTreeMap<ClientNumber, Box<dyn Program>>,
+    /// The programs that get no `Input::Time` for now.
+    held_timers: BTreeSet<ClientNumber>,
     /// Events that wait until a client is thawed.
     frozen: BTreeMap<ClientNumber, Vec<SimEvent>>,
     /// When the next timer of each program is due.

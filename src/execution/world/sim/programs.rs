@@ -34,6 +34,7 @@ impl Sim {
     /// Ends a program. Its client sends DISCONNECT.
     pub(super) fn end_program(&mut self, number: ClientNumber) {
         self.programs.remove(&number);
+        self.held_timers.remove(&number);
         self.leave(number);
         self.clients[number.0].session.reset_state();
     }
@@ -41,6 +42,7 @@ impl Sim {
     /// Kills a program: its connection breaks, and its state is lost.
     pub fn kill_program(&mut self, number: ClientNumber) {
         self.programs.remove(&number);
+        self.held_timers.remove(&number);
         self.frozen.remove(&number);
         self.clients[number.0].session.is_stopped = true;
         self.break_client(number);
@@ -98,6 +100,14 @@ impl Sim {
         }
     }
 
+    pub(super) fn hold_timer(&mut self, number: ClientNumber, is_held: bool) {
+        if is_held {
+            self.held_timers.insert(number);
+        } else if self.held_timers.remove(&number) {
+            self.set_alarm(number);
+        }
+    }
+
     /// A program's timer. If the deadline is later now, the timer is set again.
     pub(super) fn alarm(&mut self, number: ClientNumber) {
         if self.defer(number, SimEvent::Alarm(number)) {
@@ -105,6 +115,9 @@ impl Sim {
         }
         if self.alarms.get(&number).is_some_and(|at| *at <= self.now) {
             self.alarms.remove(&number);
+        }
+        if self.held_timers.contains(&number) {
+            return;
         }
         let program = self.programs.get(&number);
         if program.and_then(|program| program.deadline()).is_some_and(|at| at <= self.now) {

@@ -28,6 +28,7 @@ pub struct Handle {
     pub(super) commands: mpsc::Sender<Command>,
     pub(super) state: watch::Receiver<Arc<ProgramState>>,
     pub(super) is_finished: Arc<AtomicBool>,
+    pub(super) is_timer_held: Arc<AtomicBool>,
     /// Pauses the program's task. Meanwhile the connection stays open, and what the broker sends waits.
     #[doc(hidden)]
     pub gate: FreezeGate,
@@ -55,6 +56,14 @@ impl Handle {
     /// The program has ended, or too many commands wait. The command is dropped.
     pub fn send(&self, command: Command) -> Result<(), CommandError> {
         self.commands.try_send(command).map_err(|_| CommandError)
+    }
+
+    /// Holds the program's timer, or releases it. While it is held, the program gets no
+    /// [`Input::Time`], but all other inputs.
+    #[doc(hidden)]
+    pub fn hold_timer(&self, is_held: bool) -> Result<(), CommandError> {
+        self.is_timer_held.store(is_held, Ordering::Release);
+        if is_held { Ok(()) } else { self.send(Command::Input(Input::Time)) }
     }
 
     /// The current state of the program.

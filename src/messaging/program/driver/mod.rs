@@ -115,6 +115,7 @@ pub fn spawn_session(
     report: impl FnMut(Report) + Send + 'static,
 ) -> Handle {
     let is_finished = Arc::<AtomicBool>::default();
+    let is_timer_held = Arc::<AtomicBool>::default();
     let (command_sender, commands) = mpsc::channel(MAX_COMMANDS);
     let (state_sender, state) = watch::channel(Arc::new(program.state().clone()));
     let host = ProgramHost {
@@ -125,6 +126,7 @@ pub fn spawn_session(
         injected: 0,
         unfinished: BTreeMap::new(),
         is_finished: Arc::clone(&is_finished),
+        is_timer_held: Arc::clone(&is_timer_held),
     };
     let gate = FreezeGate::default();
     let task = if session.link.http {
@@ -149,7 +151,7 @@ pub fn spawn_session(
         let task = Task { limits, host, client, reads_retained_as, addresses, commands };
         tokio::spawn(gate.clone().run(task.run()))
     };
-    Handle { commands: command_sender, state, is_finished, gate, task }
+    Handle { commands: command_sender, state, is_finished, is_timer_held, gate, task }
 }
 
 /// The program, its clock, and the receivers of its state and events.
@@ -163,17 +165,24 @@ struct ProgramHost {
     /// The injected messages that are not acknowledged, or with QoS 0 still wait for a connection.
     unfinished: BTreeMap<Token, Message>,
     is_finished: Arc<AtomicBool>,
+    is_timer_held: Arc<AtomicBool>,
 }
 
 impl ProgramHost {
     /// When the program needs [`Input::Time`].
     fn deadline(&self) -> Option<Instant> {
+        if self.is_timer_held.load(Ordering::Acquire) {
+            return None;
+        }
         let deadline = self.program.deadline()?;
         Some(Instant::now() + deadline.saturating_sub((self.clock)()))
     }
 
     /// Gives the program an input, and reports the changes.
     fn input(&mut self, input: Input) -> Vec<Output> {
+        if input == Input::Time && self.is_timer_held.load(Ordering::Acquire) {
+            return Vec::new();
+        }
         let at = (self.clock)();
         if let Input::Acknowledged(token) = input
             && token.0 & INJECTED_BIT != 0

@@ -48,6 +48,7 @@ impl NodeForm {
         let program = snapshot.program(name).map(|(_, program)| program);
         if self.node.as_ref() != Some(name) {
             let sensors = program.and_then(|program| SensorForm::read(program, files));
+            let sensors = sensors.map(|form| form.with_used_numbers(snapshot, name));
             *self = Self { node: Some(name.clone()), sensors, port_refusal: None };
         }
         let title = names::part(&system, name.as_str());

@@ -5,8 +5,8 @@ use egui::Ui;
 use lucide_icons::Icon;
 use twinboard_configuration::files::edit::SensorText;
 use twinboard_configuration::files::folder::Folder;
-use twinboard_configuration::system::Command;
-use twinboard_execution::world::snapshot::{ProgramView, RunState};
+use twinboard_configuration::system::{Command, NodeName};
+use twinboard_execution::world::snapshot::{ProgramView, RunState, Snapshot};
 use twinboard_messaging::program::SensorName;
 use twinboard_messaging::program::sensors::{SENSORS, preset};
 use twinboard_messaging::text::capitalized;
@@ -21,6 +21,8 @@ use crate::gui::widgets::{controls, dialog};
 #[derive(Debug)]
 pub(super) struct SensorForm {
     is_preset: bool,
+    /// The numbers that the program's sensors have had in this run.
+    used_numbers: Vec<u8>,
     rows: Vec<Row>,
     /// The index of the row whose last change was refused, and why.
     refusal: Option<(usize, String)>,
@@ -59,7 +61,14 @@ impl SensorForm {
         let rows = folder.sensors(name).into_iter().zip(keys);
         let rows: Vec<_> =
             rows.map(|(sensor, (unit, interval))| Row { sensor, unit, interval }).collect();
-        Some(Self { is_preset, refusal: refusal.map(|why| (rows.len(), why)), rows })
+        let refusal = refusal.map(|why| (rows.len(), why));
+        Some(Self { is_preset, used_numbers: Vec::new(), refusal, rows })
+    }
+
+    pub(super) fn with_used_numbers(self, snapshot: &Snapshot, program: &NodeName) -> Self {
+        let history = &snapshot.lab.history;
+        let was_used = |number: &u8| !history.sensor(program, &(*number).into()).is_empty();
+        Self { used_numbers: (1..=u8::MAX).filter(was_used).collect(), ..self }
     }
 
     /// `title` is the program's name for people.
@@ -122,7 +131,9 @@ impl SensorForm {
         change: &Change,
     ) -> Result<(), String> {
         match (change, self.is_preset) {
-            (Change::Add, true) => folder.add_preset_sensor(program),
+            (Change::Add, true) => {
+                folder.add_preset_sensor(program, |number| self.used_numbers.contains(&number))
+            }
             (Change::Add, false) => folder.edit_sensor(program, at, &SensorText::default()),
             (Change::Remove, true) => folder.remove_preset_sensor(program, at),
             (Change::Remove, false) => folder.change_sensor(program, at, None),

@@ -66,12 +66,14 @@ impl Suggestion {
     }
 
     /// The suggestion after a program has stopped retaining.
-    pub(super) fn of_old_retained(snapshot: &Snapshot, program: &NodeName) -> Option<Self> {
+    pub(crate) fn of_old_retained(snapshot: &Snapshot, program: &NodeName) -> Option<Self> {
         let (_, owner) = snapshot.program(program)?;
         let retained = owner.setup.sensor_topics.iter().filter(|topic| topic.publish);
         let topics = retained.map(|topic| topic.topic.clone()).collect();
-        let sender = snapshot.broker_of(owner).and_then(|board| snapshot.publisher_at(board));
-        Some(Self::DeleteRetained(sender.unwrap_or(owner).name.clone(), topics))
+        let other = snapshot.broker_of(owner).and_then(|board| snapshot.publisher_at(board));
+        // An ACL may let only the owner write its topics.
+        let sender = if owner.is_online() { owner } else { other.unwrap_or(owner) };
+        Some(Self::DeleteRetained(sender.name.clone(), topics))
     }
 
     /// Its sentence, and the text of its button.

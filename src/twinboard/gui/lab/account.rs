@@ -21,8 +21,10 @@ pub(super) struct Dismissed {
     entry: u64,
     /// Bridges send retained messages at each connection, so that is told only until it is closed.
     pub knows_retained: bool,
-    /// How many such copies have come, and the last entry of the trace when that count changed.
-    retained_copies: (u64, u64),
+    /// How many such copies have come.
+    retained_copies: u64,
+    /// The last entry of the trace when that count changed.
+    last_copy_entry: u64,
 }
 
 impl Dismissed {
@@ -71,11 +73,12 @@ impl Dismissed {
     pub(super) fn retained_notice(&mut self, snapshot: &Snapshot) -> Option<Notice> {
         let again = snapshot.lab.account.exceptions(&[Outcome::RetainedAgain]);
         let copies = again.iter().map(|(_, it)| it.retained_copies).sum();
-        if copies != self.retained_copies.0 {
-            self.retained_copies = (copies, snapshot.entries.last_number());
+        if copies != self.retained_copies {
+            self.retained_copies = copies;
+            self.last_copy_entry = snapshot.entries.last_number();
         }
         let command = snapshot.lab.history.last_command.as_ref();
-        if self.knows_retained || command.is_some_and(|it| it.number > self.retained_copies.1) {
+        if self.knows_retained || command.is_some_and(|it| it.number > self.last_copy_entry) {
             return None;
         }
         let text =

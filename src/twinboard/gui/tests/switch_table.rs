@@ -60,14 +60,14 @@ fn run_files(lab: &mut SimLab, files: &Folder) {
     lab.execute(change_to(files));
 }
 
-/// A client of the console does not pause, and so misses what comes while its broker restarts.
-fn missed_by_programs(snapshot: &Snapshot) -> u64 {
-    let names = [CARD1, CARD2, DISPLAY].map(program);
-    snapshot
-        .lab
-        .account
-        .of(|it| names.iter().any(|name| it.is_program(name)))
-        .count(Outcome::Missed)
+#[track_caller]
+fn check_no_alarm(lab: &mut SimLab) {
+    let snapshot = inspected(lab);
+    let missed = snapshot.lab.account.exceptions(&[Outcome::Missed]);
+    assert!(missed.is_empty(), "{missed:?}");
+    assert!(snapshot.lab.mistakes.is_empty(), "{:?}", snapshot.lab.mistakes);
+    let app = window(lab);
+    assert_eq!(app.verdict_level(), Level::Good, "{:?}", app.names());
 }
 
 /// Runs the edited files, and checks that this changes no tile and raises no alarm.
@@ -200,11 +200,11 @@ fn check_card2(is_power: bool, is_used: bool) {
             _ => "OOO",
         };
         assert_eq!(&tiles(&lab.snapshot(), CARD2)[..3], last, "{case}, without card 1's retain");
-        check_texts(
-            &mut lab,
-            &format!("{case}, without card 1's retain"),
-            &[if last == "KKK" { (why_missed, received < 3) } else { (RETAIN_IS_OFF, true) }],
-        );
+        let mut texts = vec![(RETAIN_IS_OFF, last != "KKK")];
+        if last == "KKK" {
+            texts.push((why_missed, received < 3));
+        }
+        check_texts(&mut lab, &format!("{case}, without card 1's retain"), &texts);
     }
 }
 
@@ -455,8 +455,7 @@ fn switches_miss_no_change_of_a_busy_sensor_and_blame_no_watcher() {
         }
     }
     let snapshot = lab.snapshot();
-    assert_eq!(missed_by_programs(&snapshot), 0);
-    assert!(snapshot.lab.mistakes.is_empty(), "{:?}", snapshot.lab.mistakes);
+    check_no_alarm(&mut lab);
     let lane = snapshot.lab.history.part("board2");
     assert!(lane.iter().all(|change| change.command().is_some()), "{lane:?}");
 }
@@ -486,8 +485,7 @@ fn switches_without_a_pause_between_them_raise_no_alarm() {
     }
     let snapshot = lab.wait(Duration::from_secs(10)).snapshot();
     assert_eq!(tiles(&snapshot, DISPLAY), "OKOOOO");
-    assert_eq!(missed_by_programs(&snapshot), 0);
-    assert!(snapshot.lab.mistakes.is_empty(), "{:?}", snapshot.lab.mistakes);
+    check_no_alarm(&mut lab);
     assert!(snapshot.programs().all(|(_, program)| !program.state.note.contains("Waiting")));
 }
 
@@ -497,4 +495,103 @@ fn a_retained_message_that_is_lost_without_a_disk_is_yellow() {
     lab.power("board1", false).power("board1", true);
     assert_eq!(inspected(&mut lab).lab.breaches.len(), 1);
     assert_eq!(window(&mut lab).verdict_level(), Level::Warn);
+}
+
+#[test]
+fn a_missing_disk_explains_no_loss_of_another_broker() {
+    let mut lab = lab_with(&[("board1", Disk(false)), (CARD1, Retain(false))], true);
+    let mut snapshot = inspected(lab.power("board1", false).power("board1", true));
+    broker_mut(&mut snapshot, 0).persistent = true;
+    broker_mut(&mut snapshot, 1).persistent = false;
+    let mut app = TestApp::new(&snapshot);
+    app.frames(8);
+    assert_eq!(app.verdict_level(), Level::Bad);
+}
+
+#[test]
+fn a_switch_loses_no_message_that_is_under_way() {
+    for (node, switch) in [
+        ("board1", Disk(false)),
+        ("board2", Disk(false)),
+        (CARD2, PersistentSession(false)),
+        (DISPLAY, PersistentSession(false)),
+    ] {
+        // The sensors of both cards change by themselves, at each phase of the edit.
+        for delay in (0..100).step_by(7) {
+            let mut files = Folder::builtin("dual-board").expect("it is built in");
+            files.write_preset_sensors().expect("written");
+            let mut lab = SimLab::of(&files);
+            for card in [CARD1, CARD2] {
+                files.set_sensor_key(card, 0, "every", "0.1").expect("set");
+            }
+            lab.0.execute(change_to(&files));
+            lab.wait(Duration::from_millis(delay));
+            lab.0.execute(Command::Toggle { program: program(CARD1), sensor: 2.into() });
+            files.set_switch(node, switch).expect("it has this switch");
+            lab.0.execute(change_to(&files));
+            let end = lab.wait(Duration::from_secs(1)).snapshot();
+            let missed = end.lab.account.exceptions(&[Outcome::Missed]);
+            assert!(missed.is_empty(), "{node} after {delay} ms: {missed:?}");
+            for (card, sensor) in [(CARD1, 1), (CARD2, 4)] {
+                assert!(end.lab.history.sensor(&program(card), &sensor.into()).len() > 10);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_disk_that_is_switched_during_a_cut_changes_no_tile() {
+    for (board, card) in [("board1", CARD1), ("board2", CARD2)] {
+        let mut files = Folder::builtin("dual-board").expect("it is built in");
+        files.set_switch(card, Retain(false)).expect("it has this switch");
+        let mut lab = SimLab::of(&files);
+        lab.click(CARD1, 2).click(CARD2, 5).cut("bridge_to_broker1");
+        files.set_switch(board, Disk(false)).expect("it has this switch");
+        edit(&mut lab, &files);
+        lab.mend("bridge_to_broker1").wait(Duration::from_secs(30));
+        assert_eq!(tiles(&lab.snapshot(), DISPLAY), "OKOOKO");
+        check_no_alarm(&mut lab);
+    }
+}
+
+#[test]
+fn an_edit_that_cannot_run_leaves_the_states() {
+    let mut lab = lab_with(&[(CARD2, Retain(false))], false);
+    let mut files = Folder::builtin("dual-board").expect("it is built in");
+    files.remove_preset_sensor(CARD2, 0).expect("removed");
+    files.set_program_key(DISPLAY, "address", "127.0.0.1:1".into()).expect("set");
+    edit(lab.click(CARD2, 5), &files);
+    assert!(window(&mut lab).shows_part("cannot be simulated"));
+}
+
+#[test]
+fn a_watcher_is_not_blamed_for_a_retained_message_that_a_disk_has_discarded() {
+    let mut files = Folder::builtin("dual-board").expect("it is built in");
+    let mut lab = SimLab::of(&files);
+    lab.console("mosquitto_pub -h board1 -t note -q 1 -r -m old");
+    lab.console("mosquitto_sub -h board1 -t note");
+    for is_on in [false, true] {
+        files.set_switch("board1", Disk(is_on)).expect("it has this switch");
+        edit(&mut lab, &files);
+    }
+    check_no_alarm(&mut lab);
+}
+
+#[test]
+fn the_timeline_has_a_lost_session_after_the_edit_of_a_program() {
+    let mut lab = lab_with(&[(DISPLAY, Qos(QoS::AtLeastOnce))], true);
+    let erase = to_command(&PrivateStep::EraseDisk("board1".to_owned()).into());
+    let end = lab.power("board1", false).execute(erase).power("board1", true).snapshot();
+    assert!(end.lab.history.part("board2").iter().any(|change| change.command().is_none()));
+}
+
+#[test]
+fn what_a_display_has_missed_ranks_above_the_mistake_of_a_watcher() {
+    let mut lab = lab_with(&[(CARD2, PersistentSession(false))], true);
+    lab.console("mosquitto_sub -h board1 -q 1 -t note").act("board1", Action::Stop);
+    lab.0.execute(Command::Node { node: program("board1"), action: Action::Start });
+    lab.console("mosquitto_pub -h board1 -q 1 -t note -m early");
+    click_while_down(&mut lab, CARD2, false, "sensors/card1");
+    assert!(!lab.snapshot().lab.mistakes.is_empty());
+    assert!(window(&mut lab).shows_part("\"Persistent session\" is off on Card 2 monitor."));
 }

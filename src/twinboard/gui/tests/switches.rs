@@ -4,6 +4,8 @@ use egui_kittest::kittest::Queryable;
 
 use super::switch_table::{CARD1, CARD2, DISPLAY, tiles};
 use super::*;
+use crate::gui::app::arrangement::Screen;
+use crate::gui::editor::Suggestion;
 use crate::gui::texts::event_text::Level;
 
 fn dual_board(size: egui::Vec2) -> TestApp {
@@ -164,11 +166,15 @@ fn a_miss_names_its_switch_until_the_line_is_closed() {
 fn a_name_that_crowds_the_map_leaves_the_focus_and_the_switches() {
     let mut app = on_laptop();
     app.select("Card 1 monitor");
+    let roomy = app.place("Retain of Card 2 monitor");
     app.write("Name of sensor 2", "Door");
     app.press(Key::Tab);
     app.frames(8);
     assert!(app.target("Interval of sensor Door").is_focused());
     assert!(app.shows("Disk of Board 2's broker"));
+    assert_ne!(app.place("Retain of Card 2 monitor"), roomy);
+    click_slowly(&mut app, &["Undo*"]);
+    assert_eq!(app.place("Retain of Card 2 monitor"), roomy);
 }
 
 /// The Lab's sizes are those at 1366x768, and with *A+* at 1920x1080, also above a taskbar.
@@ -247,4 +253,46 @@ fn an_added_sensor_is_no_result_of_the_last_start() {
     app.select("Card 1 monitor");
     click_slowly(&mut app, &["Add sensor to *", "Close the confirmation"]);
     assert!(!app.shows_part("from defaults"), "{:?}", app.names());
+}
+
+#[test]
+fn only_undo_brings_the_state_of_a_removed_sensor_back() {
+    let mut app = on_laptop();
+    app.select("Card 1 monitor");
+    click_slowly(&mut app, &["Click sensor 3 of *", "Remove sensor 3", "Add sensor to *"]);
+    assert_eq!(tiles(&app.snapshot(), DISPLAY), "OOOOOO");
+    click_slowly(&mut app, &["Undo*", "Undo*"]);
+    assert_eq!(tiles(&app.snapshot(), DISPLAY), "OOKOOO");
+}
+
+#[test]
+fn the_owner_of_a_topic_deletes_its_old_message() {
+    let mut files = Folder::builtin("dual-board").expect("it is built in");
+    let first = "name = 'first'\nkind = 'client'\n[[board.program]]\nname = \"card2_monitor\"";
+    let scenario = files.scenario().replacen("name = \"card2_monitor\"", first, 1);
+    files.files.insert("scenario.toml".to_owned(), scenario);
+    let mut lab = SimLab::of(&files);
+    for (action, expected) in [(Action::Stop, "first"), (Action::Start, CARD2)] {
+        let found =
+            Suggestion::of_old_retained(&lab.act(CARD2, action).snapshot(), &program(CARD2));
+        assert!(
+            matches!(found, Some(Suggestion::DeleteRetained(by, _)) if by == program(expected))
+        );
+    }
+}
+
+#[test]
+fn added_sensors_do_not_enlarge_a_window() {
+    let mut files = Folder::builtin("dual-board").expect("it is built in");
+    for _ in 0..6 {
+        files.add_preset_sensor(CARD1, |_| false).expect("added");
+    }
+    let mut app =
+        TestApp::on(Screen::plain(vec2(1366.0, 768.0)), &SimLab::builtin("dual-board").snapshot());
+    app.harness.ctx.set_embed_viewports(false);
+    app.update(&SimLab::of(&files).snapshot());
+    let windows = app.harness.output().viewport_output.values().map(|window| &window.builder);
+    let sizes: Vec<_> = windows.filter_map(|it| it.inner_size.zip(it.min_inner_size)).collect();
+    assert_eq!(sizes.len(), 3);
+    assert!(sizes.iter().all(|(size, least)| least.y <= size.y), "{sizes:?}");
 }

@@ -341,7 +341,7 @@ mod tests {
     #[test]
     fn the_machines_and_the_laptop_get_the_edited_sensors_and_switches() {
         let mut folder = Folder::builtin("dual-board").expect("built in");
-        folder.add_preset_sensor("card1_monitor").expect("added");
+        folder.add_preset_sensor("card1_monitor", |_| false).expect("added");
         folder.rename_preset_sensor("card1_monitor", 3, "pump").expect("renamed");
         for program in ["card1_monitor", "card2_monitor", "global_display"] {
             folder.set_program_key(program, "qos", 1.into()).expect("set");

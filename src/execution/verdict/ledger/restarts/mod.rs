@@ -131,7 +131,7 @@ impl Ledger {
         }
         let is_in_memory = self.is_in_memory(&broker) && self.brokers.reports(&broker);
         if self.is_in_memory(&broker) && !has_no_disk {
-            self.lose_memory(&broker, board);
+            self.note_end_without_disk(&broker, board);
         }
         if (has_no_disk || is_in_memory) && !is_restart {
             self.reconcile(&broker, &Inventory::default(), Loss::QueueGone);
@@ -139,7 +139,7 @@ impl Ledger {
     }
 
     /// Notes what a missing disk explains, even after an edit has switched it on again.
-    fn lose_memory(&mut self, broker: &Endpoint, board: &HostName) {
+    fn note_end_without_disk(&mut self, broker: &Endpoint, board: &HostName) {
         self.restarts.wiped(broker, board, Wipe::InMemory);
         self.restarts.without_disk_at.insert(broker.clone(), self.entries.last_number());
         self.restarts.sessions_without_disk.extend(self.brokers.sessions_at(broker));
@@ -150,10 +150,10 @@ impl Ledger {
         for board in &new.without_persistence ^ &self.system.without_persistence {
             if [new, &self.system].iter().all(|system| system.packet_limits.contains_key(&board)) {
                 let broker = Endpoint::Board(board.clone());
-                self.lose_memory(&broker, &board);
+                self.note_end_without_disk(&broker, &board);
                 self.restarts.erased(&broker, self.entries.last_number());
                 self.clients.excuse_absence(&broker);
-                Arc::make_mut(&mut self.totals).has_lost_session_since_switch = false;
+                Arc::make_mut(&mut self.totals).are_sessions_kept_since_switch = true;
                 self.renew_interests(|_, _, session, _| session.broker == broker);
             }
         }

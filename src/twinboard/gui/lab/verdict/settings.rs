@@ -1,6 +1,7 @@
 //! The verdicts about losses that the user's own settings explain. They are yellow, and name the
 //! switch. In a report, the same losses are violations.
 
+use twinboard_execution::trace::Event;
 use twinboard_execution::verdict::account::{Miss, Reason};
 use twinboard_execution::verdict::{Breach, Cause};
 use twinboard_execution::world::reading::lost_states::source_without_retain;
@@ -23,23 +24,23 @@ pub(super) fn are_breaches_of_disk(snapshot: &Snapshot) -> bool {
 
 /// Whether only empty sessions were lost, and the user has switched a disk since.
 pub(super) fn are_losses_outdated(snapshot: &Snapshot) -> bool {
-    snapshot.verdict.counts.lost == 0 && !snapshot.lab.totals.has_lost_session_since_switch
+    snapshot.verdict.counts.lost == 0 && snapshot.lab.totals.are_sessions_kept_since_switch
 }
 
-/// Whether a finding about retained messages is a loss that a missing disk explains. From a broker
-/// that saves each change, such a finding has another kind.
+/// Whether a finding about retained messages is a loss at a broker without a disk.
 pub(super) fn is_retained_lost_without_disk(snapshot: &Snapshot, found: &Breach) -> bool {
-    found.kind == BreachKind::Lost && is_any_disk_off(snapshot)
-}
-
-fn is_any_disk_off(snapshot: &Snapshot) -> bool {
-    snapshot.brokers().any(|(_, broker)| !broker.persistent)
+    let Some(Event::Packet(publish)) = found.entries.first().map(|entry| &entry.event) else {
+        return false;
+    };
+    let mut without_disk = snapshot.brokers().filter(|(_, broker)| !broker.persistent);
+    found.kind == BreachKind::Lost
+        && without_disk.any(|(host, _)| publish.receiver().as_board() == Some(&host.name))
 }
 
 impl Verdict {
     /// The verdict about a loss that a missing disk explains.
     pub(super) fn of_missing_disk(snapshot: &Snapshot, breach: &Breach) -> Self {
-        let is_off = is_any_disk_off(snapshot);
+        let is_off = snapshot.brokers().any(|(_, broker)| !broker.persistent);
         let mut verdict = Self { level: Level::Warn, ..Self::of_breach(snapshot, breach) };
         if verdict.without_reason.as_ref() == Some(&verdict.text) {
             verdict.text += if is_off { ": \"Disk\" is off" } else { ": \"Disk\" was off" };

@@ -510,7 +510,7 @@ fn delete_button(ui: &mut Ui, snapshot: &Snapshot, (host, topic): &Place, outbox
     let publisher = snapshot.publisher_at(host);
     let hint = match publisher {
         Some(_) => "Publish an empty retained message on this topic",
-        None => "No program is connected to this broker, so none can publish the deletion",
+        None => "No built-in program is connected to this broker, so none can publish the deletion",
     };
     let button = Button::new("Delete").icon(Icon::Trash2).of(topic.as_str()).hint(hint);
     let button = button.enabled(publisher.is_some()).show(ui);

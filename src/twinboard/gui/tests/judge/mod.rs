@@ -435,7 +435,7 @@ fn the_lab_tells_the_truth_about_the_dual_board_with_other_switches() {
     judge_variants("switches", |seed| {
         let mut random = Random(seed);
         let mut folder = Folder::builtin("dual-board").expect("it is built in");
-        folder.add_preset_sensor("card1_monitor").expect("added");
+        folder.add_preset_sensor("card1_monitor", |_| false).expect("added");
         folder.rename_preset_sensor("card2_monitor", 1, "pump").expect("renamed");
         for node in ["card1_monitor", "card2_monitor", "global_display"] {
             let switch = match random.next_u64() % 4 {
