@@ -6,7 +6,7 @@
 //! connection, several times in a row. A broker that restarts between two attempts to connect looks
 //! the same, so the diagnosis names both causes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use twinboard_configuration::system::CableName;
@@ -22,6 +22,9 @@ const TWIN_RETURNS_WITHIN: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::verdict) struct Twins {
+    /// The connections whose clients still wait for the CONNACK of an external broker. One that has
+    /// hung also answers those that their clients have given up.
+    unanswered: BTreeSet<u64>,
     /// When an external broker has accepted each connection that neither its client nor the user
     /// has ended.
     accepted: BTreeMap<u64, Duration>,
@@ -57,7 +60,13 @@ impl Twins {
             Event::Packet(event) if system.is_remote(&event.connection.target) => {
                 let connection = &event.connection;
                 match event.packet() {
-                    Some(Packet::ConnAck(answer)) if !answer.reason.is_error() => {
+                    Some(Packet::Connect(_)) => {
+                        self.unanswered.insert(connection.number);
+                    }
+                    Some(Packet::ConnAck(answer))
+                        if !answer.reason.is_error()
+                            && self.unanswered.remove(&connection.number) =>
+                    {
                         self.accepted.insert(connection.number, entry.at);
                         self.report_closed(connection, causes);
                     }
@@ -68,6 +77,7 @@ impl Twins {
                 }
             }
             Event::ConnectionEnded { connection, .. } if system.is_remote(&connection.target) => {
+                self.unanswered.remove(&connection.number);
                 let accepted = self.accepted.remove(&connection.number);
                 let Some(session) = session_of(connection) else { return };
                 if accepted.is_some_and(|at| entry.at < at + TWIN_RETURNS_WITHIN) {
@@ -85,6 +95,7 @@ impl Twins {
     pub(super) fn record_fact(&mut self, fact: &Fact) {
         match fact {
             Fact::ClosedByClient { connection } => {
+                self.unanswered.remove(connection);
                 self.accepted.remove(connection);
             }
             // An attempt to connect has failed.
@@ -172,11 +183,13 @@ mod tests {
     #[test]
     fn an_unseen_twin_is_named_only_while_connections_are_closed_in_a_row() {
         // A connection is accepted at `(` and closed at `)`. At `?`, one is closed without a CONNACK.
-        // At `!`, the broker is not reached. A dot stands for 11 seconds.
+        // At `!`, the broker is not reached. A dot stands for 11 seconds. At `[`, a connection is
+        // accepted that its client has given up.
         for (events, expected) in [
             ("()()()(", Some(true)),
             ("(..)(..)(..)(..", Some(true)),
             ("()()(", None),
+            ("[)[)[)[)(", None),
             ("()()()", None),
             ("()()!()()(", None),
             ("()(...)()(...)()(", None),
@@ -201,8 +214,13 @@ mod tests {
             let mut connection = None;
             for event in events.chars() {
                 match event {
-                    '(' => {
+                    '(' | '[' => {
                         let new = open(&mut trace);
+                        if event == '[' {
+                            let open = trace.ledger.tracker().connections().next();
+                            let connection = open.expect("it is open").ends.number;
+                            trace.add_event(Fact::ClosedByClient { connection }.into());
+                        }
                         trace.accept(new, false);
                         connection = Some(new);
                     }
