@@ -49,7 +49,7 @@ fn each_report_has_the_misses_and_duplicates_that_mqtt_allows() {
     for format in ["text", "junit", "html"] {
         assert_says(&report(format), &sentences, &["`tally1` "]);
     }
-    assert!(report("text").ends_with("; 3 missed, 1 duplicated\n"));
+    assert!(report("text").ends_with("; 3 messages missed, 1 message duplicated\n"));
     let tally = account_of(&report("json"), "tally2");
     let counts = ["should_get", "once", "duplicated", "missed", "unknown"].map(|key| &tally[key]);
     assert_eq!(counts, [4, 0, 1, 3, 0].map(Value::from).each_ref());
@@ -64,6 +64,16 @@ fn the_last_line_names_a_bridge_that_never_connects() {
     let (said, _) = answer_in(folder.path(), &["sim"]);
     let last = said.lines().last().expect("a report");
     assert_says(last, &["`bridge_to_broker1` is not connected", "localhost:1893"], &[]);
+}
+
+#[test]
+fn the_last_line_names_a_broken_promise() {
+    let steps = ["power_off = 'board1'", "erase_disk = 'board1'", "power_on = 'board1'"];
+    let folder =
+        with_script("dual-board", &[&[AGREE, "wait = 2"], &steps[..], &["wait = 9"]].concat());
+    let (said, _) = answer_in(folder.path(), &["sim"]);
+    // Board 1 had the sessions of its monitor and of the bridge.
+    assert_says(said.lines().last().expect("a report"), &["FAILED", "2 sessions lost"], &[]);
 }
 
 const AGREE: &str = "wait_until = { agree = true }\nwithin = 60";

@@ -114,7 +114,7 @@ impl Supplement {
         }
     }
 
-    /// What the last line adds to its result: "; 50 missed, 1 duplicated".
+    /// What the last line adds to its result: "; 50 messages missed".
     fn in_short(&self) -> String {
         let mut clauses = Vec::from_iter(self.account.counts_text(&Outcome::WARNINGS));
         clauses.extend(self.disconnected.first().map(visible));
@@ -183,7 +183,10 @@ impl Report {
         };
         let name = visible(&self.scenario);
         let seconds = self.seconds;
-        let more = supplement.in_short();
+        let mut more = supplement.in_short();
+        if !self.verdict.as_expected {
+            more = format!("; a promise is broken: {}{more}", self.verdict.summary());
+        }
         text += &format!(
             "{verdict}: {name}, {steps}, {kept} of {all} expectations kept, {seconds:.1} s{more}\n"
         );

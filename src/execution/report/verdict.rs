@@ -150,7 +150,7 @@ impl VerdictReport {
     }
 
     /// The breaches, counted by kind: `2 lost, 1 duplicated`.
-    fn summary(&self) -> String {
+    pub(super) fn summary(&self) -> String {
         let Counts { lost, doubled, reordered, forgot, looped, .. } = self.counts;
         // Some breaches are found at the end, and are in no count of messages.
         let of_kind = |kind, counted: u64, [singular, plural]: [&'static str; 2]| {

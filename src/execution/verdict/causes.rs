@@ -499,7 +499,7 @@ impl Cause {
             Self::AbandonedSession => "use the same client id at each start, or a clean session",
             Self::CleanSession => {
                 "if it needs them, give it a fixed client id and a persistent session, and use \
-                 QoS 1"
+                 QoS 1 or 2"
             }
             Self::RetainedGone => {
                 "if the broker has restarted since they were published, it needs \

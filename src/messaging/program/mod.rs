@@ -90,7 +90,8 @@ pub enum Input {
     Subscribed,
     /// A message came.
     Message { topic: Topic, payload: Bytes, retain: bool },
-    /// PUBREC or, for `QoS` 1, PUBACK came for this publication: the broker is now responsible.
+    /// PUBREC or, for `QoS` 1, PUBACK came for this publication, which is then not sent again. The
+    /// broker has accepted it, or with MQTT 5 may have refused it. [MQTT-4.4.0-2]
     Acknowledged(Token),
     /// The button of a sensor was clicked.
     Toggle(SensorName),

@@ -126,10 +126,12 @@ impl Page {
             (counts.forgot, "sessions forgotten", "bad"),
             (counts.looped, "in a loop", "bad"),
         ];
-        let if_any = match account {
-            Some(account) => Outcome::ALL.map(|outcome| {
-                let class = if Outcome::WARNINGS.contains(&outcome) { "warn" } else { "" };
-                (account.count(outcome), outcome.words(), class)
+        let headlines =
+            account.map(|it| Outcome::ALL.map(|outcome| (outcome, it.headline(outcome))));
+        let if_any = match &headlines {
+            Some(headlines) => headlines.each_ref().map(|(outcome, (count, words))| {
+                let class = if Outcome::WARNINGS.contains(outcome) { "warn" } else { "" };
+                (*count, words.as_str(), class)
             }),
             None => [
                 (counts.waiting, "waiting", ""),

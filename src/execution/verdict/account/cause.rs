@@ -113,6 +113,8 @@ pub enum Miss {
     NotResent,
     BeforeFirstConnection,
     NoSubscription,
+    /// The client had come back with a new session, and had forgotten to subscribe.
+    NotSubscribedAgain,
     /// The broker has lost the session, because it saves nothing.
     NoPersistence,
     /// The broker has lost the session or its queue for another reason.

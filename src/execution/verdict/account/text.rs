@@ -21,7 +21,7 @@ impl Outcome {
         match self {
             Self::Missed => "missed",
             Self::Duplicated => "duplicated",
-            Self::Unknown => "unknown",
+            Self::Unknown => "in doubt",
             Self::OnItsWay => "on the way",
             Self::RetainedAgain => "sent again as retained",
         }
@@ -29,13 +29,36 @@ impl Outcome {
 }
 
 impl Account {
-    /// "50 missed, 1 duplicated"; `None` if no message has one of these outcomes.
+    /// A number and its words, such as 50 and "messages missed". If several subscribers have messages
+    /// with this outcome, it counts them, because their messages may be the same ones.
+    pub(crate) fn headline(&self, outcome: Outcome) -> (u64, String) {
+        let counts = self.subscribers.iter().map(|subscriber| subscriber.count(outcome));
+        let counts: Vec<_> = counts.filter(|count| *count > 0).collect();
+        if let [count] = counts[..] {
+            let noun = if count == 1 { "message" } else { "messages" };
+            return (count, format!("{noun} {}", outcome.words()));
+        }
+        let words = match outcome {
+            Outcome::Missed => "missed messages",
+            Outcome::Duplicated => "got duplicates",
+            Outcome::Unknown => "may lack messages",
+            Outcome::OnItsWay => "wait for messages",
+            Outcome::RetainedAgain => "got retained messages again",
+        };
+        (counts.len() as u64, format!("subscribers {words}"))
+    }
+
+    /// "50 messages missed, 2 subscribers got duplicates"; `None` if no message has one of these
+    /// outcomes.
     pub fn counts_text(&self, outcomes: &[Outcome]) -> Option<String> {
-        let parts = self.each_count_text(outcomes);
+        let all = outcomes.iter().map(|outcome| self.headline(*outcome));
+        let found = all.filter(|(count, _)| *count > 0);
+        let parts: Vec<_> = found.map(|(count, words)| format!("{count} {words}")).collect();
         if parts.is_empty() { None } else { Some(parts.join(", ")) }
     }
 
-    /// A text such as "50 missed" for each of these outcomes that a message has.
+    /// For the account of one subscriber: a text such as "50 missed" for each of these outcomes that
+    /// a message has.
     pub fn each_count_text(&self, outcomes: &[Outcome]) -> Vec<String> {
         let mut parts = Vec::new();
         for outcome in outcomes {
@@ -186,6 +209,7 @@ fn miss_text(miss: Miss, broker: &str, via: &Via) -> String {
         }
         Miss::BeforeFirstConnection => format!("{via} had not made its first connection yet"),
         Miss::NoSubscription => format!("{via} had no subscription at {broker} at that time"),
+        Miss::NotSubscribedAgain => format!("{via} had reconnected, and had not subscribed again"),
         Miss::NoPersistence => {
             format!("{broker} saves nothing to disk, and lost the session of {via} when it ended")
         }

@@ -34,7 +34,7 @@ use twinboard_messaging::broker::reasons::Ending;
 use twinboard_messaging::broker::{self, http};
 use twinboard_messaging::cable::{self, Direction};
 use twinboard_messaging::mqtt::packet::{ConnAck, Publish};
-use twinboard_messaging::mqtt::{Packet, Topic};
+use twinboard_messaging::mqtt::{Filter, Packet, Topic};
 
 use self::client::first_subscriptions;
 use self::presence::RetainedWills;
@@ -170,6 +170,17 @@ impl Clients {
             let lost = std::mem::take(&mut followed.client.subscriptions);
             followed.subscribing.lose_unnoticed(lost.keys().cloned().collect());
         }
+    }
+
+    /// The filters to which connected clients should have subscribed again, with their connections.
+    pub(super) fn forgotten_filters(&self, now: Duration) -> Vec<(u64, Filter)> {
+        let mut found = Vec::new();
+        for followed in self.all.values() {
+            let Some(connection) = followed.client.connection else { continue };
+            let filters = followed.subscribing.forgotten_filters(&followed.client, now);
+            found.extend(filters.iter().map(|filter| (connection, filter.clone())));
+        }
+        found
     }
 
     /// Where a connection comes from, if that was noted.

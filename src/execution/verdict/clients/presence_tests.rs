@@ -149,7 +149,9 @@ fn a_clean_session_misses_what_is_not_retained() {
         if is_retained {
             trace.deliver_qos1(logger, "t", "21", RETAINED);
         }
-        trace.assert_mistake(is_missed.then_some((Cause::CleanSession, "missed 3 messages on t")));
+        trace.assert_mistake(
+            is_missed.then_some((Cause::CleanSession, "missed what was published on t")),
+        );
     }
 }
 

@@ -3,6 +3,8 @@
 //! - It reconnects with a new session, and does not subscribe again.
 //! - It misses messages while it is offline, because of a clean session or QoS 0.
 //! - Its filters overlap, so it receives a message twice.
+//!
+//! Only the account says how many messages that concerns.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,7 +13,7 @@ use bytes::Bytes;
 use twinboard_messaging::mqtt::packet::{Publish, Subscribe};
 use twinboard_messaging::mqtt::{Filter, QoS, Topic};
 use twinboard_messaging::program::fence::is_fence;
-use twinboard_messaging::text::{counted, joined, listed};
+use twinboard_messaging::text::{joined, listed};
 
 use super::{Accepted, Client};
 use crate::verdict::LOST_AFTER;
@@ -65,13 +67,12 @@ struct ForgottenSubscriptions {
     is_partial: bool,
     /// Whether CONNACK has called the new session present.
     is_called_present: bool,
-    missed: u64,
+    has_missed: bool,
 }
 
 /// The messages on one topic that the broker did not queue while the client was offline.
 #[derive(Debug, Clone)]
 struct MissedMessages {
-    count: u64,
     last_payload: Bytes,
     /// The publisher, if the subscription has a higher QoS than the message.
     publisher: Option<SessionKey>,
@@ -100,7 +101,7 @@ impl Subscribing {
                 was_cut: !old.has_left,
                 is_partial: false,
                 is_called_present: false,
-                missed: 0,
+                has_missed: false,
             });
         }
         if is_other {
@@ -125,16 +126,16 @@ impl Subscribing {
                 was_cut: true,
                 is_partial: false,
                 is_called_present: true,
-                missed: 0,
+                has_missed: false,
             });
         }
     }
 
-    /// Its connection has ended, so the counts of missed messages begin anew.
+    /// Its connection has ended, so what it has missed is noted anew.
     pub(super) fn end(&mut self) {
         self.missed.clear();
         if let Some(forgotten) = &mut self.forgotten {
-            forgotten.missed = 0;
+            forgotten.has_missed = false;
         }
     }
 
@@ -143,7 +144,7 @@ impl Subscribing {
         let Some(forgotten) = &mut self.forgotten else { return };
         forgotten.filters.retain(|old| request.filters.iter().all(|(new, _)| new != old));
         forgotten.is_partial = true;
-        forgotten.missed = 0;
+        forgotten.has_missed = false;
         // A client that has left with DISCONNECT may want other topics now.
         if !forgotten.was_cut || forgotten.filters.is_empty() {
             self.forgotten = None;
@@ -158,6 +159,14 @@ impl Subscribing {
         }
     }
 
+    /// The filters to which a connected client should have subscribed again by now.
+    pub(super) fn forgotten_filters(&self, client: &Client, now: Duration) -> &[Filter] {
+        match &self.forgotten {
+            Some(forgotten) if now >= client.since + SUBSCRIBE_TIME => &forgotten.filters,
+            _ => &[],
+        }
+    }
+
     /// Its broker has accepted a message.
     pub(super) fn message(&mut self, client: &Client, at: Duration, message: &Accepted<'_>) {
         let topic = message.topic;
@@ -165,13 +174,12 @@ impl Subscribing {
         if is_fence(topic.as_str()) {
             return;
         }
-        if let Some(forgotten) = &mut self.forgotten
-            && client.connection.is_some()
-            && at >= client.since + SUBSCRIBE_TIME
+        if client.connection.is_some()
+            && self.forgotten_filters(client, at).iter().any(|filter| filter.matches(topic))
             && client.matching(topic).next().is_none()
+            && let Some(forgotten) = &mut self.forgotten
         {
-            forgotten.missed +=
-                u64::from(forgotten.filters.iter().any(|filter| filter.matches(topic)));
+            forgotten.has_missed = true;
         }
         let Some(qos) = client.matching(topic).map(|(_, qos)| qos).max() else { return };
         if client.matching(topic).count() > 1 && self.owed.len() < MAX_TOPICS {
@@ -195,14 +203,11 @@ impl Subscribing {
         let has_room = self.missed.len() < MAX_TOPICS || self.missed.contains_key(topic);
         let is_unqueued = !had_session || qos.min(publish.qos) == QoS::AtMostOnce;
         if is_wanted && is_unqueued && has_room {
-            let count = self.missed.get(topic).map_or(0, |missed| missed.count) + 1;
             let publisher =
                 if had_session && qos > QoS::AtMostOnce { Some(publisher.clone()) } else { None };
             let last_payload = publish.payload.clone();
-            self.missed.insert(
-                topic.clone(),
-                MissedMessages { count, last_payload, publisher, had_session },
-            );
+            self.missed
+                .insert(topic.clone(), MissedMessages { last_payload, publisher, had_session });
         }
     }
 
@@ -263,18 +268,18 @@ impl Subscribing {
     /// missed a message for lack of them.
     fn report_forgotten(&self, client: &Client, connected_for: Duration, causes: &mut Causes) {
         if let Some(ForgottenSubscriptions {
-            filters, missed, is_partial, is_called_present, ..
+            filters,
+            has_missed,
+            is_partial,
+            is_called_present,
+            ..
         }) = &self.forgotten
             && (connected_for >= LOST_AFTER && !is_partial
-                || *missed > 0 && connected_for >= 2 * SUBSCRIBE_TIME)
+                || *has_missed && connected_for >= 2 * SUBSCRIBE_TIME)
         {
             client.report(causes, Cause::NoSubscribe, || {
                 let session = if client.connect.clean_start { "a clean" } else { "a new" };
                 let filters = listed(filters.iter().map(|filter| format!("`{filter}`")), 3);
-                let effect = match missed {
-                    0 => "it receives nothing there".to_owned(),
-                    missed => format!("it missed {}", counted(missed, "message")),
-                };
                 let why = if *is_called_present {
                     "; CONNACK called the session present, because an earlier CONNECT had begun it"
                 } else {
@@ -282,7 +287,7 @@ impl Subscribing {
                 };
                 format!(
                     "reconnected with {session} session and did not subscribe to {filters} again, \
-                     so {effect}{why}"
+                     so it receives nothing there{why}"
                 )
             });
         }
@@ -308,12 +313,10 @@ impl Subscribing {
             self.missed.iter().filter(|(topic, _)| client.matching(topic).next().is_some())
         {
             let group = (&missed.publisher, missed.had_session);
-            let (_first_topic, count) = by_publisher.entry(group).or_insert((topic, 0));
-            *count += missed.count;
+            by_publisher.entry(group).or_insert(topic);
         }
-        for ((publisher, had_session), (topic, count)) in by_publisher {
-            let missed =
-                format!("missed {} on {topic} while it was offline", counted(count, "message"));
+        for ((publisher, had_session), topic) in by_publisher {
+            let missed = format!("missed what was published on {topic} while it was offline");
             match publisher {
                 None if !had_session => client.report(causes, Cause::CleanSession, || {
                     format!("{missed}: it has a clean session")

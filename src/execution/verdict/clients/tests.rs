@@ -14,6 +14,7 @@ use twinboard_messaging::mqtt::{ClientId, Filter, Message, Packet, QoS, Reason, 
 
 use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Event};
+use crate::verdict::account::{self, Miss};
 use crate::verdict::causes::Cause;
 use crate::verdict::tests::{ConnectionNumber, TestTrace, board, id, qos2_publish};
 
@@ -562,9 +563,36 @@ fn a_subscription_that_is_not_renewed_is_named_when_a_message_is_missed() {
         trace.wait(1);
         trace.publish_qos1(publisher, topic, "1", NOT_RETAINED);
         trace.assert_mistake(
-            (topic == "once").then_some((Cause::NoSubscribe, "to `once` again, so it missed 1")),
+            (topic == "once").then_some((Cause::NoSubscribe, "subscribe to `once` again")),
         );
     }
+}
+
+#[test]
+fn the_account_counts_what_a_client_misses_because_it_forgets_to_subscribe() {
+    let mut trace = TestTrace::outside();
+    let publisher = trace.persistent_client("pub");
+    let first = trace.clean_subscriber("lamp", "t");
+    trace.cut(first);
+    trace.publish_qos1(publisher, "t", "while away", NOT_RETAINED);
+    trace.clean_client("lamp");
+    for payload in ["1", "2", "3"] {
+        trace.publish_qos1(publisher, "t", payload, NOT_RETAINED);
+        trace.publish_qos1(publisher, "other", payload, NOT_RETAINED);
+        trace.wait(3);
+    }
+    assert_eq!(misses(&mut trace), [(Miss::CleanSession, 1), (Miss::NotSubscribedAgain, 3)]);
+}
+
+fn misses(trace: &mut TestTrace) -> Vec<(Miss, u64)> {
+    trace.ledger.advance_time(trace.now);
+    let account = trace.ledger.account();
+    let all = account.subscribers.iter().flat_map(|subscriber| &subscriber.exceptions);
+    all.map(|exception| match exception.cause.reason {
+        account::Reason::Miss(miss) => (miss, exception.messages),
+        other => panic!("{other:?} is no miss"),
+    })
+    .collect()
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! Tests who counts as a subscriber in the account, and how the window shows and dismisses it.
 //! `table` has the failures of a bridge.
 
+use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::system::command::to_command;
 use twinboard_execution::verdict::account::Outcome;
 
 use super::*;
@@ -59,9 +61,7 @@ fn a_click_in_a_silent_cable_is_on_its_way_until_the_connection_ends() {
         .open("host")
         .expect("valid files")
         .step("cut_silently = 'bridge_to_broker1'");
-    lab.execute(twinboard_configuration::system::command::to_command(
-        &step.expect("a step").action,
-    ));
+    lab.execute(to_command(&step.expect("a step").action));
     let mut app = TestApp::new(&lab.click("card1_monitor", 1).click("card1_monitor", 2).snapshot());
     app.frames(30);
     assert!(
@@ -226,4 +226,69 @@ fn a_world_without_an_account_gives_the_same_verdict() {
     assert_eq!((kept.lab.account.published, skipped.lab.account.published), (3, 0));
     assert_eq!(kept.verdict.counts, skipped.verdict.counts);
     assert_eq!(kept.verdict.notes, skipped.verdict.notes);
+}
+
+/// Who, how many and why.
+fn sentences(lab: &mut SimLab) -> Vec<String> {
+    let account = lab.snapshot().lab.account;
+    let all = account.exceptions(&Outcome::ALL).into_iter();
+    all.map(|(subscriber, exception)| subscriber.sentence(exception)).collect()
+}
+
+#[test]
+fn a_member_of_groups_gets_a_copy_for_each_of_them_and_for_its_own_filter() {
+    for qos in 0..=2 {
+        for filters in
+            ["-t '$share/g/count' -t '#'", "-t count -t '$share/g/+' -t '$share/h/count'"]
+        {
+            let mut lab = SimLab::builtin("counting");
+            for id in ["-i one", "-i two", ""] {
+                lab.console(&format!("mosquitto_sub -h board2 -q {qos} {id} {filters}"));
+                assert_eq!(told(publish(&mut lab, 4)), NOTHING, "{qos} {id} {filters}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_cut_bridge_is_the_cause_for_each_kind_of_publisher() {
+    for options in ["", "-i me", "-V 5", "-V 31", "-n"] {
+        let mut lab = SimLab::builtin("counting");
+        let payload = if options == "-n" { "" } else { "-m x" };
+        let line = format!("mosquitto_pub -h board1 -t count {payload} {options}");
+        lab.cut("bridge_to_broker2").0.execute(to_command(&PrivateStep::Console(line).into()));
+        let said = sentences(lab.wait(Duration::from_millis(500)).mend("bridge_to_broker2"));
+        let expected = "`tally2` missed 1 of 1 message: the bridge `bridge_to_broker2` was \
+                        disconnected, and QoS 0 messages are neither queued nor resent";
+        assert_eq!(said, [expected], "{options}");
+    }
+}
+
+#[test]
+fn a_will_at_a_cut_bridge_is_missed_unless_it_is_queued_or_retained() {
+    for (changes, options, during_cut, is_missed) in [
+        (&[][..], "", "QoS 0 messages are neither queued", true),
+        (&[], "--will-qos 1", "queued for the bridge", false),
+        (&[], "--will-qos 2 --will-retain", "queued for the bridge", false),
+        (&[], "--will-retain", "but retained by", false),
+        (&[CLEAN_BRIDGE], "--will-qos 1", "has a clean session", true),
+    ] {
+        let mut lab = SimLab::of(&changed("counting", changes));
+        let will = format!("--will-topic count --will-payload gone {options}");
+        lab.console(&format!("mosquitto_sub -h board1 -i device -t '#' {will}"));
+        lab.console("mosquitto_sub -h board1 -t '$share/g/count'").cut("bridge_to_broker2");
+        let said = sentences(lab.act("mosquitto_sub 1", Action::Kill));
+        assert!(matches!(&said[..], [one] if one.contains(during_cut)), "{options}: {said:?}");
+        let missed = Vec::from_iter(is_missed.then_some("`tally2` missed 1 of 1 message"));
+        assert_eq!(told(lab.mend("bridge_to_broker2")), missed, "{options}");
+    }
+}
+
+#[test]
+fn the_header_does_not_add_up_what_two_subscribers_have_missed() {
+    let mut lab = SimLab::of(&changed("counting", &[CLEAN_BRIDGE]));
+    publish(lab.console("mosquitto_sub -h board2 -t count").cut("bridge_to_broker2"), 3);
+    let mut app = TestApp::new(&lab.mend("bridge_to_broker2").snapshot());
+    app.frames(30);
+    app.expect(&["2 subscribers missed messages", "Tally 2 missed 3 of 3"]);
 }

@@ -113,6 +113,12 @@ impl<'a> Hop<'a> {
         {
             return Reason::Doubt(Doubt::EarlierSession);
         }
+        if let Some(subscriber) = self.to.subscriber
+            && subscriber.has_forgotten_filter
+            && subscriber.login.as_ref().is_some_and(|it| it.entry < self.message.first_entry())
+        {
+            return Reason::Miss(Miss::NotSubscribedAgain);
+        }
         Reason::Miss(match self.to.is_clean {
             None => Miss::BeforeFirstConnection,
             Some(true) => Miss::CleanSession,

@@ -98,6 +98,17 @@ impl Ledger {
         }
     }
 
+    /// A client that has come back, and has forgotten to subscribe, still wants its messages.
+    pub(super) fn resume_forgotten_interests(&mut self) {
+        for (connection, filter) in self.clients.forgotten_filters(self.now) {
+            self.interest_requested(connection, &filter, false);
+            let id = self.book.subscribers.on_connection(connection);
+            if let Some(subscriber) = id.and_then(|id| self.book.subscribers.get_mut(id)) {
+                subscriber.has_forgotten_filter = true;
+            }
+        }
+    }
+
     /// The subscriber that asks for a filter on this connection. It is added if it is new.
     fn subscriber_for(&mut self, number: u64, filter: &Filter) -> Option<SubscriberId> {
         if let Some(id) = self.book.subscribers.on_connection(number) {

@@ -19,6 +19,7 @@ mod receipts;
 mod repeats;
 mod search;
 mod subscribers;
+mod wills;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -208,6 +209,7 @@ impl Ledger {
         if !(is_from_client || is_from_outside) || !is_counted(topic) {
             return;
         }
+        self.resume_forgotten_interests();
         let reach = self.reach(publisher, topic);
         let is_allowed = self.may(publisher, Action::Write, topic);
         let content = (publish.payload.clone(), topic.clone());

@@ -148,10 +148,16 @@ impl Ledger {
         });
         let group = delivery.and_then(|(_, delivery)| self.group_of(delivery));
         let topic = event.topic().unwrap_or(&publish.topic);
-        let Some(mut item) = message.item(group.unwrap_or(client), topic).cloned() else { return };
 
         let is_for_subscribe =
             publish.retain && delivery.is_none_or(|(_, delivery)| delivery.as_retained);
+        let mut item = message.item(group.unwrap_or(client), topic);
+        // A client gets a copy for itself and one for each group that chooses it, in any order.
+        if !is_for_subscribe && !publish.dup && item.is_none_or(|item| item.has_arrived) {
+            let mut others = self.with_its_groups(client).filter_map(|id| message.item(id, topic));
+            item = others.find(|item| !item.has_arrived).or(item);
+        }
+        let Some(mut item) = item.cloned() else { return };
         let retained_again =
             delivery.and_then(|(message, delivery)| self.retained_by_bridge(message, delivery));
         let is_live = !is_for_subscribe && retained_again.is_none();
@@ -174,6 +180,15 @@ impl Ledger {
         item.has_arrived = true;
         item.has_arrived_live |= is_live;
         self.book.items.replace(key, item, &mut self.book.subscribers);
+    }
+
+    fn with_its_groups(&self, client: SubscriberId) -> impl Iterator<Item = SubscriberId> {
+        let subscribers = &self.book.subscribers;
+        let groups = subscribers.get(client).into_iter().flat_map(move |member| {
+            let shared = member.filters.keys().filter(|filter| filter.group().is_some());
+            shared.map(|filter| self.group_identity(&member.account.session.broker, filter))
+        });
+        std::iter::once(client).chain(groups.filter_map(|group| subscribers.find(&group)))
     }
 
     fn group_of(&self, delivery: &Delivery) -> Option<SubscriberId> {

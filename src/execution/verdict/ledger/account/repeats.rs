@@ -91,6 +91,8 @@ impl Ledger {
         let Some((message, delivery)) = delivery else {
             return on_last_hop(if is_republished {
                 Repeat::PublishedAgain
+            } else if event.repeated || event.publish().is_some_and(|publish| publish.dup) {
+                reason_of_resend(event)
             } else {
                 Repeat::SentAgain
             });

@@ -11,6 +11,7 @@ use twinboard_messaging::program::console;
 use super::hop::Hop;
 use super::items::{Attempt, Item, Published};
 use super::subscribers::{Identity, Subscriber};
+use super::wills::WillHop;
 use crate::trace::{Endpoint, Event, PacketEvent, PacketOutcome};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::account::{Cause, Doubt, Miss, Outcome, Reason, SubscriberName, Via, Wait};
@@ -150,6 +151,11 @@ impl Walk<'_> {
     /// What has become of the message on its way through a stop to a receiver.
     fn leaving(&mut self, stop: usize, to: &Receiver<'_>) -> Option<Finding> {
         let Self { search, attempt, record, .. } = *self;
+        if stop == 0
+            && let Some(will) = &record.will
+        {
+            return Some(WillHop::new(search.ledger, record, will, to).finding());
+        }
         let place = &attempt.reach.stops[stop];
         let messages = record.messages.iter().filter_map(|key| search.ledger.messages.get(*key));
         let mut here = messages
@@ -290,7 +296,9 @@ impl Walk<'_> {
             let wait = if connection.dropped { Wait::Stalled } else { Wait::InFlight };
             return Some(Finding::Cause(ledger.cause_before(message, Reason::Wait(wait))));
         }
-        if is_frozen(ledger, message) {
+        // With QoS 0, a client may leave before its broker has read the message.
+        let may_be_read = stop == 0 && message.packet_id.is_none() && message.refused.is_none();
+        if may_be_read || is_frozen(ledger, message) {
             return Some(Finding::Cause(
                 ledger.cause_before(message, Reason::Wait(Wait::InFlight)),
             ));
@@ -348,9 +356,11 @@ fn is_taken_over(ledger: &Ledger, message: &Message) -> bool {
         return true;
     }
     match message.qos_on_arrival() {
-        // A native broker reports when it reads the message.
+        // A native broker reports when it reads the message, but names its client only by an id.
         QoS::AtMostOnce => {
+            let has_no_id = message.last_publish().is_some_and(|it| it.connection.client.is_none());
             message.number.is_some()
+                || (has_no_id && !is_frozen(ledger, message))
                 || !ledger.brokers.reports(&message.broker)
                 || (ledger.now >= message.came_at() + LOST_AFTER && !is_frozen(ledger, message))
         }

@@ -62,13 +62,15 @@ pub(super) struct Subscriber {
     /// Its filters, each with the option No Local.
     pub filters: BTreeMap<Filter, bool>,
     pub gap: Option<Gap>,
+    /// Whether it has not renewed a subscription in time on its last connection.
+    pub has_forgotten_filter: bool,
     pub inbox: Inbox,
     /// Its last two connections. A packet of the older one may still be on its way.
     connections: [Option<u64>; 2],
 }
 
 /// The time since a client's session has ended. Its messages count only if the client comes back,
-/// and subscribes to one of these filters again.
+/// and subscribes to one of these filters again, or forgets to.
 #[derive(Debug, Clone)]
 pub(super) struct Gap {
     pub filters: BTreeSet<Filter>,
@@ -134,6 +136,7 @@ impl Subscribers {
             login: None,
             filters: BTreeMap::new(),
             gap: None,
+            has_forgotten_filter: false,
             inbox: Inbox::default(),
             connections: [None; 2],
         };
@@ -161,6 +164,7 @@ impl Subscribers {
         let is_resumed =
             connection.may_be_resumed() && subscriber.account.session == *connection.session;
         subscriber.inbox.reconnect(is_resumed);
+        subscriber.has_forgotten_filter = false;
         subscriber.identity = identity;
         subscriber.account.name = name;
         subscriber.account.session = SessionKey::clone(&connection.session);

@@ -99,6 +99,7 @@ impl Ledger {
                             .retain(|delivery| !self.is_at_other_machine(&delivery.to, board));
                     }
                     Recorder::of(self).follow_will(&owner, event, deliveries, entry);
+                    self.account_for_will(&owner, entry);
                 }
                 if let Some(key) =
                     self.record_number(board, *message, topic, packet.as_deref(), client.as_ref())

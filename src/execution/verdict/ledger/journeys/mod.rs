@@ -110,7 +110,7 @@ impl Journeys {
     }
 
     /// How often each subscriber that should get a message has got it. The list is empty for what
-    /// the account does not count, such as a will message.
+    /// the account does not count, such as a fence.
     pub fn receipts(&self, key: JourneyKey) -> Vec<Receipts> {
         self.items.receipts(key)
     }

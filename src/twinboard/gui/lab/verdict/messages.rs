@@ -71,17 +71,19 @@ impl Verdict {
             }
             _ => None,
         };
-        let summary = if has_tiles {
-            format!("Displays are right; {counts}")
-        } else {
-            format!("{}; {counts}", counted(account.published, "message"))
-        };
+        let summary = if has_tiles { format!("Displays are right; {counts}") } else { counts };
         let text = match statement {
             Some(statement) if has_tiles => format!("The displays are right, but {statement}"),
             Some(statement) => capitalized(&statement),
             None => summary.clone(),
         };
-        let verdict = Self::new(Level::Warn, text, counts).leading_to(Evidence::Account);
+        let short = match account.exceptions(&Outcome::WARNINGS)[..] {
+            [_] => account.each_count_text(&Outcome::WARNINGS).concat(),
+            _ if account.count(Outcome::Missed) > 0 => "Messages missed".to_owned(),
+            _ if account.count(Outcome::Duplicated) > 0 => "Duplicates".to_owned(),
+            _ => "Messages in doubt".to_owned(),
+        };
+        let verdict = Self::new(Level::Warn, text, short).leading_to(Evidence::Account);
         Some(Self { without_reason: Some(summary), ..verdict })
     }
 
