@@ -408,7 +408,7 @@ impl System {
         match (&known.role, &node.role) {
             (Role::Broker(known), Role::Broker(broker)) if known.engine == Engine::Native => {
                 **known == Broker { conf: known.conf.clone(), ..Broker::clone(broker) }
-                    && known.conf.origins.settings.has_same_text(&broker.conf.origins.settings)
+                    && known.conf.origins.settings == broker.conf.origins.settings
             }
             _ => known == node,
         }

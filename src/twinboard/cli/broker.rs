@@ -318,22 +318,14 @@ fn needs_restart(started: &Config, reloaded: &Config) -> Vec<&'static str> {
     let new = &reloaded.settings;
     let differs = [
         ("listener", ports(started) != ports(reloaded)),
-        (
-            "protocol",
-            started.origins.settings.text_listeners != reloaded.origins.settings.text_listeners,
-        ),
-        (
-            "hold_text_clients",
-            started.origins.settings.holds_text_clients
-                != reloaded.origins.settings.holds_text_clients,
-        ),
         ("cluster", old.cluster != new.cluster || started.discovery != reloaded.discovery),
         ("connection", old.bridges != new.bridges),
         ("persistence", old.persistence != new.persistence),
         ("persistence_location", store_path(started) != store_path(reloaded)),
         ("sys_interval", old.sys_interval != new.sys_interval),
     ];
-    differs.into_iter().filter(|(_, differs)| *differs).map(|(option, _)| option).collect()
+    let changed = differs.into_iter().filter(|(_, differs)| *differs).map(|(option, _)| option);
+    changed.chain(started.origins.settings.changed_options(&reloaded.origins.settings)).collect()
 }
 
 /// Opens the listeners, each with the translator that it needs for TLS, WebSocket, HTTP or lines of

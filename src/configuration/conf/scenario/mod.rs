@@ -289,7 +289,7 @@ impl Scenario {
     /// The mistakes in the text; a syntax error is reported alone. [`super::Folder::open`] checks
     /// whether config files and bridges exist.
     pub fn parse(file: &str, text: &str) -> Result<Self, ConfError> {
-        read::scenario(file, text)
+        read::scenario(file, text).map(|(scenario, _cafiles)| scenario)
     }
 
     /// A program and its board.

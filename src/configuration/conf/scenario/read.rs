@@ -35,7 +35,10 @@ const MAX_LISTED: usize = 30;
 const MISSING_TITLE_HELP: &str =
     "write a line `title = \"…\"` above the first `[[board]]`: it is the title of the window";
 
-pub(super) fn scenario(file: &str, text: &str) -> Result<Scenario, ConfError> {
+/// The `cafile` of each board that has one. [`Board`] is released, and cannot get another field.
+type Cafiles = BTreeMap<String, String>;
+
+pub(crate) fn scenario(file: &str, text: &str) -> Result<(Scenario, Cafiles), ConfError> {
     let mut reader = ScenarioReader::new(file, text);
     let raw: RawScenario = toml::from_str(text).map_err(|error| {
         let at = error.span().map_or(0, |span| span.start);
@@ -50,6 +53,10 @@ pub(super) fn scenario(file: &str, text: &str) -> Result<Scenario, ConfError> {
         reader.add_mistake(board.name.span().start, what, None);
         return Err(ConfError { mistakes: reader.mistakes });
     }
+    let raw_boards = raw.board.iter().flatten();
+    let cafiles = raw_boards
+        .filter_map(|board| Some((board.name.get_ref().clone(), board.cafile.clone()?)))
+        .collect();
     let boards = reader.boards(raw.board);
     let steps = raw.step.into_iter().filter_map(|step| reader.step(step)).collect();
     let mut expectations = Vec::new();
@@ -63,7 +70,7 @@ pub(super) fn scenario(file: &str, text: &str) -> Result<Scenario, ConfError> {
         }
     }
     reader.finish()?;
-    Ok(Scenario {
+    let scenario = Scenario {
         title: raw.title,
         description: raw.description,
         fuse: raw.fuse,
@@ -73,18 +80,8 @@ pub(super) fn scenario(file: &str, text: &str) -> Result<Scenario, ConfError> {
         steps,
         expectations,
         breaches,
-    })
-}
-
-/// The `cafile` of each board that has one. [`Board`] is released, and cannot get another field.
-pub(crate) fn cafiles(text: &str) -> BTreeMap<String, String> {
-    if !text.contains("cafile") {
-        return BTreeMap::new();
-    }
-    // A mistake is reported when the scenario is read.
-    let boards = toml::from_str::<RawScenario>(text).ok().and_then(|raw| raw.board);
-    let boards = boards.into_iter().flatten();
-    boards.filter_map(|board| Some((board.name.into_inner(), board.cafile?))).collect()
+    };
+    Ok((scenario, cafiles))
 }
 
 /// Reads one step in a line of its own.

@@ -14,7 +14,7 @@ use crate::conf::error::{ConfError, Mistake};
 use crate::conf::mosquitto::include::ScenarioFiles;
 use crate::conf::mosquitto::{Config, include, read_for};
 use crate::conf::paths::is_conf;
-use crate::conf::scenario::read::{MAX_SUGGESTIONS, cafiles, suggestion};
+use crate::conf::scenario::read::{self, MAX_SUGGESTIONS, suggestion};
 use crate::conf::scenario::source::SourceFile;
 use crate::conf::scenario::{Board, SCENARIO_FILE, Scenario};
 use crate::files::discover;
@@ -79,7 +79,7 @@ impl Folder {
         engines: &[EngineOverride],
     ) -> Result<PartialScenario, ConfError> {
         let file = self.shown_name(SCENARIO_FILE);
-        let mut scenario = Scenario::parse(&file, self.scenario())?;
+        let (mut scenario, cafiles) = read::scenario(&file, self.scenario())?;
         let engines = engines.iter().map(|choice| EngineOverride {
             board: choice.board.as_ref().map(|name| self.board_name(name).to_owned()),
             ..choice.clone()
@@ -97,7 +97,6 @@ impl Folder {
             .flat_map(|project| &project.brokers)
             .map(|broker| (&broker.name, &broker.conf))
             .collect();
-        let cafiles = cafiles(self.scenario());
         for board in &scenario.boards {
             let unused = if mistakes.len() < MAX_SUGGESTIONS { &unused[..] } else { &[] };
             let mut text = self.conf_text(board, &source, unused).unwrap_or_else(|missing| {
@@ -148,8 +147,7 @@ impl Folder {
         text.origins = joined.origins;
         crate::conf::compatibility::ignore_logins(engine, text, &mut conf);
         crate::conf::compatibility::ignore_limits(engine, &mut conf);
-        text.origins.settings.text_listeners.clone_from(&conf.origins.settings.text_listeners);
-        text.origins.settings.holds_text_clients = conf.origins.settings.holds_text_clients;
+        text.origins.settings = conf.origins.settings.for_broker();
         mistakes.extend(self.leaving_bridges(&conf));
         text.origins.access.unsaved = crate::conf::mosquitto::parse_lines(&text.text)
             .filter(|line| matches!(line.option, "password_file" | "acl_file"))

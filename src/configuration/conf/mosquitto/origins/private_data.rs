@@ -22,10 +22,19 @@ pub struct MoreSettings {
 }
 
 impl MoreSettings {
-    /// Whether both have the same text listeners, with the same behaviour.
-    pub(crate) fn has_same_text(&self, other: &Self) -> bool {
-        self.text_listeners == other.text_listeners
-            && self.holds_text_clients == other.holds_text_clients
+    /// The options that Twinboard's broker applies.
+    pub(crate) fn for_broker(&self) -> Self {
+        Self { plugins: Vec::new(), ..self.clone() }
+    }
+
+    /// Those of them that have other values in `other`. Each needs a restart.
+    pub fn changed_options(&self, other: &Self) -> Vec<&'static str> {
+        let Self { text_listeners, holds_text_clients, plugins: _ } = self;
+        let all = [
+            ("protocol", *text_listeners != other.text_listeners),
+            ("hold_text_clients", *holds_text_clients != other.holds_text_clients),
+        ];
+        all.into_iter().filter(|(_, differs)| *differs).map(|(option, _)| option).collect()
     }
 }
 
