@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use twinboard_configuration::conf::scenario::{Condition, Counts};
 use twinboard_messaging::broker::status::Role;
+use twinboard_messaging::program::state::{ACKNOWLEDGED, DOUBLED, MISSING, OUT_OF_ORDER, RECEIVED};
 use twinboard_messaging::program::{SensorName, SensorState};
 
 use super::reading::truth::disagreement;
@@ -173,7 +174,7 @@ fn not_shown(
 fn unpublished(name: &str, count: u64, index: &SnapshotIndex<'_>) -> Option<String> {
     let program = program(name, index);
     let name = index.name(name);
-    let acknowledged = program.and_then(|program| program.state.shown.number("acknowledged"));
+    let acknowledged = program.and_then(|program| program.state.shown.number(ACKNOWLEDGED));
     let acknowledged = acknowledged.unwrap_or_default();
     if acknowledged >= count {
         return None;
@@ -217,18 +218,17 @@ fn miscounted(name: &str, counts: &Counts, index: &SnapshotIndex<'_>) -> Option<
     if !shown.subscribed {
         return Some(format!("{name} has not subscribed yet"));
     }
-    let number = |count: &str| shown.number(count).unwrap_or_default();
-    let differs = |wanted: Option<u64>, count| wanted.is_some_and(|wanted| wanted != number(count));
-    let is_below = |wanted: Option<u64>, count| wanted.is_some_and(|wanted| number(count) < wanted);
-    let is_wrong = is_below(counts.received, "received")
-        || is_below(counts.min_missing, "missing")
-        || differs(counts.missing, "missing")
-        || differs(counts.doubled, "doubled")
-        || differs(counts.out_of_order, "out of order");
+    let differs = |wanted: Option<u64>, count| wanted.is_some() && shown.number(count) != wanted;
+    let is_below = |wanted: Option<u64>, count| shown.number(count) < wanted;
+    let is_wrong = is_below(counts.received, RECEIVED)
+        || is_below(counts.min_missing, MISSING)
+        || differs(counts.missing, MISSING)
+        || differs(counts.doubled, DOUBLED)
+        || differs(counts.out_of_order, OUT_OF_ORDER);
     if !is_wrong {
         return None;
     }
-    if number("received") == 0 {
+    if shown.number(RECEIVED).unwrap_or_default() == 0 {
         return Some(format!("{name} has received no numbers"));
     }
     let counted = shown.counts.iter().map(|count| format!("{} {}", count.number, count.name));

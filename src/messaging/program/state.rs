@@ -205,6 +205,18 @@ pub const MISSING: &str = "missing";
 /// The key of a tally's count of the numbers that it got again.
 #[doc(hidden)]
 pub const DOUBLED: &str = "doubled";
+/// The key of a tally's count of the numbers that it got.
+#[doc(hidden)]
+pub const RECEIVED: &str = "received";
+/// The key of a tally's count of the numbers that came after a higher one.
+#[doc(hidden)]
+pub const OUT_OF_ORDER: &str = "out of order";
+/// The key of a counter's count of the numbers that it has sent.
+#[doc(hidden)]
+pub const PUBLISHED: &str = "published";
+/// The key of a counter's count of the numbers that its broker has answered.
+#[doc(hidden)]
+pub const ACKNOWLEDGED: &str = "acknowledged";
 
 impl ProgramState {
     /// Whether the program checks numbered messages.

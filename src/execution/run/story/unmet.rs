@@ -6,6 +6,7 @@ use twinboard_configuration::conf::scenario::{Condition, Counts};
 use twinboard_configuration::system::NodeName;
 use twinboard_messaging::cable::CableState;
 use twinboard_messaging::program::Shown;
+use twinboard_messaging::program::state::{DOUBLED, MISSING, OUT_OF_ORDER, RECEIVED};
 use twinboard_messaging::text::counted;
 
 use crate::trace::names;
@@ -51,19 +52,19 @@ fn message(payload: Option<&str>) -> String {
 fn miscount(shown: &Shown, wanted: &Counts) -> Option<String> {
     let number = |count| shown.number(count).unwrap_or_default();
     let has_too_many = |most: Option<u64>, count| most.is_some_and(|most| number(count) > most);
-    if has_too_many(wanted.doubled, "doubled") {
-        return Some(format!("has received {}", counted(number("doubled"), "duplicate")));
+    if has_too_many(wanted.doubled, DOUBLED) {
+        return Some(format!("has received {}", counted(number(DOUBLED), "duplicate")));
     }
-    if has_too_many(wanted.missing, "missing") {
-        return Some(format!("has missed {}", counted(number("missing"), "message")));
+    if has_too_many(wanted.missing, MISSING) {
+        return Some(format!("has missed {}", counted(number(MISSING), "message")));
     }
-    if has_too_many(wanted.out_of_order, "out of order") {
+    if has_too_many(wanted.out_of_order, OUT_OF_ORDER) {
         return Some(format!(
             "has received {} out of order",
-            counted(number("out of order"), "message")
+            counted(number(OUT_OF_ORDER), "message")
         ));
     }
-    match (number("received"), wanted.received?) {
+    match (number(RECEIVED), wanted.received?) {
         (received, wanted) if received >= wanted => None,
         (0, _) => Some("has received no message".to_owned()),
         (received, wanted) => Some(format!("has received only {received} of {wanted} messages")),

@@ -2,6 +2,7 @@
 //! those numbers, or has published them where no rule leads to this subscriber.
 
 use twinboard_configuration::system::NodeName;
+use twinboard_messaging::program::state::MISSING;
 use twinboard_messaging::text::counted;
 
 use crate::verdict::account::{Account, Outcome};
@@ -27,7 +28,7 @@ impl Snapshot {
     pub fn unpublished_numbers(&self, account: &Account) -> Vec<UnpublishedNumbers> {
         let mut found = Vec::new();
         for (_, tally) in self.programs() {
-            let Some(gaps @ 1..) = tally.state.shown.number("missing") else { continue };
+            let Some(gaps @ 1..) = tally.state.shown.number(MISSING) else { continue };
             let own = account.of(|subscriber| subscriber.is_program(&tally.name));
             let explained = [Outcome::Missed, Outcome::Unknown, Outcome::OnItsWay];
             let count =

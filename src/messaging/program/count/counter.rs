@@ -19,7 +19,7 @@ use crate::defect::{self, Defect};
 use crate::mqtt::{Message, QoS, Topic};
 use crate::program::keys::Keys;
 use crate::program::kind::{Facts, Kind, Start, start};
-use crate::program::state::{Count, Level, group_digits};
+use crate::program::state::{ACKNOWLEDGED, Count, Level, PUBLISHED, group_digits};
 use crate::program::{ConnectionState, Event, Input, Output, Program, ProgramState, Token};
 
 /// Publishes 1, 2, 3 …
@@ -57,10 +57,10 @@ impl ProgramState {
     /// number is published only when its request has succeeded.
     #[doc(hidden)]
     pub fn count_only_accepted_requests(&mut self) {
-        let Some(accepted) = self.shown.number("acknowledged") else { return };
+        let Some(accepted) = self.shown.number(ACKNOWLEDGED) else { return };
         for count in &mut self.shown.counts {
             match count.name {
-                "published" => count.number = accepted,
+                PUBLISHED => count.number = accepted,
                 "unacknowledged" if count.number > 0 => count.level = Level::Pending,
                 _ => {}
             }
@@ -200,8 +200,8 @@ impl Counter {
         let pending = |is_pending| if is_pending { Level::Pending } else { Level::Normal };
         let shown = &mut state.shown;
         shown.counts = vec![
-            Count::new("published", *published),
-            Count::new("acknowledged", *acknowledged),
+            Count::new(PUBLISHED, *published),
+            Count::new(ACKNOWLEDGED, *acknowledged),
             Count {
                 level: pending(open >= UNACKNOWLEDGED_WARNING),
                 ..Count::new("unacknowledged", open)

@@ -29,7 +29,9 @@ use crate::program::count::received_numbers::{Arrival, ReceivedNumbers};
 use crate::program::keys::Keys;
 use crate::program::kind::{Facts, Kind, Start, start};
 use crate::program::resubscribe::Resubscribe;
-use crate::program::state::{Count, DOUBLED, Level, Line, MISSING, TO_PROCESS, group_digits};
+use crate::program::state::{
+    Count, DOUBLED, Level, Line, MISSING, OUT_OF_ORDER, RECEIVED, TO_PROCESS, group_digits,
+};
 use crate::program::{ConnectionState, Event, Input, Output, Program, ProgramState};
 use crate::random::next_simple;
 
@@ -219,10 +221,10 @@ impl Tally {
         let about = self.about();
         let shown = &mut self.state.shown;
         shown.counts = vec![
-            Count::new("received", *received),
+            Count::new(RECEIVED, *received),
             Count::fault(MISSING, *missing),
             Count::fault(DOUBLED, *doubled),
-            Count::fault("out of order", *out_of_order),
+            Count::fault(OUT_OF_ORDER, *out_of_order),
         ];
         if self.work.is_some() {
             let count =

@@ -8,6 +8,7 @@ use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::{CableState, ProgramView};
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::program::Origin;
+use twinboard_messaging::program::state::PUBLISHED;
 
 use super::demo::can_play;
 use super::notice::Notice;
@@ -162,7 +163,7 @@ fn message_hint(snapshot: &Snapshot) -> MessageHint {
             },
             again: "publish again",
             was_followed: counters()
-                .any(|(_, program)| program.state.shown.number("published") != Some(0)),
+                .any(|(_, program)| program.state.shown.number(PUBLISHED) != Some(0)),
         },
         (None, None) => MessageHint {
             text: "Open the tab Console, and type a mosquitto_sub or mosquitto_pub line."

@@ -18,7 +18,7 @@ use twinboard_execution::world::snapshot::{
 };
 use twinboard_messaging::mqtt::Filter;
 use twinboard_messaging::program::fence::{is_fence, is_internal};
-use twinboard_messaging::program::state::{DOUBLED, MISSING, Shown};
+use twinboard_messaging::program::state::{DOUBLED, MISSING, RECEIVED, Shown};
 use twinboard_messaging::program::{self, SensorState};
 use twinboard_messaging::text::{capitalized, counted, joined, shortened, visible};
 
@@ -380,7 +380,7 @@ fn numbers_texts(
     let (mut parts, level) = Shown { counts, ..Shown::default() }.summary_parts()?;
     let level = if level == program::Level::Bad { Level::Bad } else { Level::Normal };
     // A tally counts only numbers, and only since its start.
-    match (state.ignored_count, state.shown.number("received")) {
+    match (state.ignored_count, state.shown.number(RECEIVED)) {
         (0, _) => {}
         (others, Some(received)) if state.is_tally() => {
             parts[0] = format!("{} received, {}", received + others, parts[0]);
@@ -390,7 +390,7 @@ fn numbers_texts(
     let numbers = parts.join(" · ");
     let mut texts = Vec::new();
     let was_restarted = line::last_start(snapshot, &program.name).is_some();
-    if was_restarted && state.shown.number("received").is_some() {
+    if was_restarted && state.shown.number(RECEIVED).is_some() {
         texts.push(format!("{numbers} since its restart"));
         texts.push(format!("{numbers}, restarted"));
     }

@@ -16,6 +16,7 @@ use twinboard_execution::world::history::{Change, ChangeKind, Problem};
 use twinboard_execution::world::reading::truth::{Owner, Tile};
 use twinboard_execution::world::snapshot::{HostView, NodeView, ProgramView};
 use twinboard_messaging::program::sensor::Liveness;
+use twinboard_messaging::program::state::MISSING;
 use twinboard_messaging::program::{SensorName, SensorState};
 use twinboard_messaging::text::counted;
 
@@ -88,7 +89,7 @@ pub(super) fn sources<'a>(
     until: Duration,
 ) -> Vec<Source<'a>> {
     let tallies =
-        cx.programs().filter(|(_, program)| program.state.shown.number("missing").is_some());
+        cx.programs().filter(|(_, program)| program.state.shown.number(MISSING).is_some());
     let mut numbers: Vec<_> = tallies.map(|(_, program)| Source::Numbers(program)).collect();
     // The trace has no history of a broker that runs elsewhere, nor of its bridges.
     let local_brokers = cx.brokers().filter(|(_, broker)| !parts::remote::is_remote(cx, broker));
