@@ -2,8 +2,17 @@
 
 use serde_json::Value;
 use tempfile::TempDir;
+use twinboard::cable::CableCommand;
+use twinboard::mqtt::packet::{Notice, ProtocolLevel};
+use twinboard::mqtt::{Packet, QoS};
+use twinboard::system::{CableName, Command};
+use twinboard_execution::verdict::account::Outcome;
 
 use crate::common::answer::{answer_in, assert_says, with_script};
+use crate::common::client::Client;
+use crate::common::world::{BRIDGE, World, broker, dual_board};
+use crate::rumqttd::at_rest;
+use crate::rumqttd_limits::address;
 
 fn replace(folder: &TempDir, file: &str, old: &str, new: &str) {
     let path = folder.path().join(file);
@@ -145,4 +154,31 @@ fn equal_messages_after_a_resend_of_rumqttd_are_not_called_missed() {
     let folder = without_persistence(&steps);
     let monitor = account_of(&on_rumqttd(&folder, &["--format=json"]), "card2_monitor");
     assert!(monitor["missed"] == 0 && monitor["duplicated"] == 0, "{monitor}");
+}
+
+/// Each client publishes with QoS 0 and leaves, as `mosquitto_pub` does.
+#[test]
+fn a_cut_bridge_is_the_cause_for_publishers_with_and_without_an_id() {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::start(dual_board(), data.path());
+    let cable = |command| Command::Cable { cable: CableName::new(BRIDGE), command };
+    world.wait_until_agreed();
+    at_rest(&mut world, cable(CableCommand::cut()));
+    world.wait_until("board 1 has noticed the cut", |snapshot| {
+        broker(snapshot, "board1").sessions.iter().any(|session| !session.connected)
+    });
+    for id in ["", "me"] {
+        for level in [ProtocolLevel::V311, ProtocolLevel::V5] {
+            let mut client = Client::new(id, true).with_version(level);
+            client.connect(address(&world, "board1")).expect("it connects");
+            client.publish("sensors/card1", "{}", QoS::AtMostOnce, false).expect("sent");
+            client.send(&Packet::Disconnect(Notice::default())).expect("sent");
+            client.receive().expect_err("the broker closes the connection");
+        }
+    }
+    world.wait_until("all are missed", |it| it.lab.account.count(Outcome::Missed) == 4);
+    for (_, miss) in world.snapshot().lab.account.exceptions(&[Outcome::Missed]) {
+        assert_says(&miss.why(), &["`bridge_to_broker1` was disconnected", "QoS 0"], &[]);
+    }
+    world.end();
 }

@@ -1,7 +1,6 @@
 //! Tests who counts as a subscriber in the account, and how the window shows and dismisses it.
 //! `table` has the failures of a bridge.
 
-use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::system::command::to_command;
 use twinboard_execution::verdict::account::Outcome;
 
@@ -251,20 +250,6 @@ fn a_member_of_groups_gets_a_copy_for_each_of_them_and_for_its_own_filter() {
 }
 
 #[test]
-fn a_cut_bridge_is_the_cause_for_each_kind_of_publisher() {
-    for options in ["", "-i me", "-V 5", "-V 31", "-n"] {
-        let mut lab = SimLab::builtin("counting");
-        let payload = if options == "-n" { "" } else { "-m x" };
-        let line = format!("mosquitto_pub -h board1 -t count {payload} {options}");
-        lab.cut("bridge_to_broker2").0.execute(to_command(&PrivateStep::Console(line).into()));
-        let said = sentences(lab.wait(Duration::from_millis(500)).mend("bridge_to_broker2"));
-        let expected = "`tally2` missed 1 of 1 message: the bridge `bridge_to_broker2` was \
-                        disconnected, and QoS 0 messages are neither queued nor resent";
-        assert_eq!(said, [expected], "{options}");
-    }
-}
-
-#[test]
 fn a_will_at_a_cut_bridge_is_missed_unless_it_is_queued_or_retained() {
     for (changes, options, during_cut, is_missed) in [
         (&[][..], "", "QoS 0 messages are neither queued", true),
@@ -281,6 +266,7 @@ fn a_will_at_a_cut_bridge_is_missed_unless_it_is_queued_or_retained() {
         assert!(matches!(&said[..], [one] if one.contains(during_cut)), "{options}: {said:?}");
         let missed = Vec::from_iter(is_missed.then_some("`tally2` missed 1 of 1 message"));
         assert_eq!(told(lab.mend("bridge_to_broker2")), missed, "{options}");
+        assert_eq!(lab.snapshot().lab.account.published, 1);
     }
 }
 

@@ -30,6 +30,7 @@ impl Ledger {
         if will.retain {
             self.book.retained.remove(&(record.topic.clone(), will.broker.clone()));
         }
+        self.book.published += 1;
         let reach = self.reach(owner, &record.topic);
         let journey = JourneyKey(entry.number);
         let attempt = Attempt { journey, publisher: owner.clone(), reach: Arc::clone(&reach) };
