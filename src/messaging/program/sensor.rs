@@ -137,7 +137,7 @@ pub fn list<'a>(names: impl IntoIterator<Item = &'a SensorName>) -> String {
     match &names[..] {
         [] => String::new(),
         [one] => one.title(),
-        many if many.iter().all(|name| name.number().is_some()) => format!("sensors {}", all()),
+        many if many.iter().any(|name| name.number().is_some()) => format!("sensors {}", all()),
         _ => all(),
     }
 }

@@ -632,7 +632,7 @@ pub(super) mod tests {
             };
             files.set_switch("global_display", NodeSwitch::PersistentSession(false)).expect("set");
             execute_at(0, edit(&files));
-            files.rename_preset_sensor("card1_monitor", 2, "door").expect("renamed");
+            files.rename_preset_sensor("card1_monitor", 1, "door").expect("renamed");
             execute_at(renamed_at, edit(&files));
             execute_at(300, Command::RetryNow { bridge: BridgeName::new("bridge_to_broker1") });
             assert!(controller.timeline.script().is_some());

@@ -4,9 +4,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::{NodeName, System};
 use twinboard_execution::world::reading::loss_text::{first_group, reason, title};
-use twinboard_execution::world::reading::lost_states::LostState;
+use twinboard_execution::world::reading::lost_states::{LossReason, LostState};
 use twinboard_messaging::program::SensorName;
 use twinboard_messaging::text::visible;
 
@@ -16,26 +17,47 @@ use crate::gui::context::view::ViewContext;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 
-/// The losses whose notice the user has closed: each with its program, its sensor, and since when it had the lost state.
 #[derive(Debug, Default)]
-pub(super) struct KnownLosses(BTreeSet<(NodeName, SensorName, Option<Duration>)>);
+pub(super) struct KnownLosses {
+    closed: BTreeSet<LossKey>,
+    /// The losses whose switch was off in the last frame. Switching it on closes them.
+    of_switches: BTreeSet<LossKey>,
+}
+
+/// A loss's program, its sensor, and since when that had the lost state.
+type LossKey = (NodeName, SensorName, Option<Duration>);
 
 impl KnownLosses {
     /// The losses that the user has not closed.
     pub(super) fn undismissed<'a>(&mut self, cx: &'a ViewContext) -> Vec<&'a LostState> {
         let all = cx.lost_states();
-        self.0.retain(|known| all.iter().any(|loss| key(loss) == *known));
-        all.iter().filter(|loss| !self.0.contains(&key(loss))).collect()
+        let of_switches = all.iter().filter(|loss| is_switch_off(&cx.system, loss)).map(key);
+        let before = std::mem::replace(&mut self.of_switches, of_switches.collect());
+        self.closed.extend(&before - &self.of_switches);
+        self.closed.retain(|known| all.iter().any(|loss| key(loss) == *known));
+        all.iter().filter(|loss| !self.closed.contains(&key(loss))).collect()
     }
 
     /// Closes the losses that the line shows now.
     pub(super) fn close_shown(&mut self, cx: &ViewContext) {
         let shown = first_group(&self.undismissed(cx));
-        self.0.extend(shown.into_iter().map(key));
+        self.closed.extend(shown.into_iter().map(key));
     }
 }
 
-fn key(loss: &LostState) -> (NodeName, SensorName, Option<Duration>) {
+/// Whether a switch has caused this loss, and is still off.
+fn is_switch_off(system: &System, loss: &LostState) -> bool {
+    let (node, switch) = match &loss.reason {
+        LossReason::NotRetained => (loss.program.clone(), NodeSwitch::Retain(false)),
+        LossReason::NoPersistence(board) => {
+            (NodeName::new(board.as_str()), NodeSwitch::Disk(false))
+        }
+        _ => return false,
+    };
+    system.find(&node).is_some_and(|node| NodeSwitch::all_of(node).contains(&switch))
+}
+
+fn key(loss: &LostState) -> LossKey {
     (loss.program.clone(), loss.sensor.clone(), loss.since)
 }
 

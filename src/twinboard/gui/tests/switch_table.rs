@@ -510,6 +510,10 @@ fn a_missing_disk_explains_no_loss_of_another_broker() {
 
 #[test]
 fn a_switch_loses_no_message_that_is_under_way() {
+    let changes = |snapshot: &Snapshot| {
+        [(CARD1, 1), (CARD2, 4)]
+            .map(|(card, sensor)| snapshot.lab.history.sensor(&program(card), &sensor.into()).len())
+    };
     for (node, switch) in [
         ("board1", Disk(false)),
         ("board2", Disk(false)),
@@ -528,13 +532,13 @@ fn a_switch_loses_no_message_that_is_under_way() {
             lab.wait(Duration::from_millis(delay));
             lab.0.execute(Command::Toggle { program: program(CARD1), sensor: 2.into() });
             files.set_switch(node, switch).expect("it has this switch");
+            let before = changes(&lab.snapshot());
             lab.0.execute(change_to(&files));
+            assert_eq!(changes(&lab.snapshot()), before);
             let end = lab.wait(Duration::from_secs(1)).snapshot();
             let missed = end.lab.account.exceptions(&[Outcome::Missed]);
             assert!(missed.is_empty(), "{node} after {delay} ms: {missed:?}");
-            for (card, sensor) in [(CARD1, 1), (CARD2, 4)] {
-                assert!(end.lab.history.sensor(&program(card), &sensor.into()).len() > 10);
-            }
+            assert!(changes(&end).iter().all(|count| *count > 10));
         }
     }
 }
@@ -568,9 +572,9 @@ fn an_edit_that_cannot_run_leaves_the_states() {
 fn a_watcher_is_not_blamed_for_a_retained_message_that_a_disk_has_discarded() {
     let mut files = Folder::builtin("dual-board").expect("it is built in");
     let mut lab = SimLab::of(&files);
-    lab.console("mosquitto_pub -h board1 -t note -q 1 -r -m old");
     lab.console("mosquitto_sub -h board1 -t note");
     for is_on in [false, true] {
+        lab.console("mosquitto_pub -h board1 -t note -q 1 -r -m old");
         files.set_switch("board1", Disk(is_on)).expect("it has this switch");
         edit(&mut lab, &files);
     }

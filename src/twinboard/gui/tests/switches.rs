@@ -6,6 +6,7 @@ use super::switch_table::{CARD1, CARD2, DISPLAY, tiles};
 use super::*;
 use crate::gui::app::arrangement::Screen;
 use crate::gui::editor::Suggestion;
+use crate::gui::style::tokens::{DARK, LIGHT};
 use crate::gui::texts::event_text::Level;
 
 fn dual_board(size: egui::Vec2) -> TestApp {
@@ -45,7 +46,7 @@ fn a_switch_acts_at_the_next_failure_and_not_on_an_earlier_one() {
     assert_eq!((&*tiles(&app.snapshot(), DISPLAY), app.verdict_level()), ("OOOOOO", Level::Warn));
     assert!(app.shows_part("\"Retain\" was off"));
     click_slowly(&mut app, &["Undo*"]);
-    assert_eq!(tiles(&app.snapshot(), DISPLAY), "OOOOOO");
+    assert_eq!((&*tiles(&app.snapshot(), DISPLAY), app.verdict_level()), ("OOOOOO", Level::Good));
     click_slowly(&mut app, &["Click sensor 4 of *", restart]);
     assert_eq!(tiles(&app.snapshot(), DISPLAY), "OOOKOO");
 }
@@ -221,7 +222,7 @@ fn an_earlier_experiment_does_not_return() {
     click_slowly(&mut app, &[disk, "Click sensor 5 of *", "Power off Board 2", "Power on Board 2"]);
     app.frames(20);
     assert!(!app.shows_part("Sensor 1 = OK") && !app.shows_part(" late"), "{:?}", app.names());
-    click_slowly(&mut app, &["Close the note about lost states", disk, "Disk of Board 1's broker"]);
+    click_slowly(&mut app, &[disk, "Disk of Board 1's broker"]);
     app.frames(20);
     assert_eq!(app.verdict_level(), Level::Good, "{:?}", app.names());
     click_slowly(&mut app, &["Cut cable *", "Mend cable *"]);
@@ -295,4 +296,38 @@ fn added_sensors_do_not_enlarge_a_window() {
     let sizes: Vec<_> = windows.filter_map(|it| it.inner_size.zip(it.min_inner_size)).collect();
     assert_eq!(sizes.len(), 3);
     assert!(sizes.iter().all(|(size, least)| least.y <= size.y), "{sizes:?}");
+}
+
+#[test]
+fn the_lost_states_of_a_renamed_and_a_numbered_sensor_are_named_together() {
+    let mut app = on_laptop();
+    app.select("Card 2 monitor");
+    enter(&mut app, "Name of sensor 4", "Door");
+    click_slowly(&mut app, &["Retain of Card 2 monitor", "Click Door of *", "Click sensor 5 of *"]);
+    click_slowly(&mut app, &["Restart Card 2 monitor on the map"]);
+    app.expect(&["Sensors 5, Door have lost their states"]);
+}
+
+#[test]
+fn nothing_is_red_when_a_stopped_program_misses_a_click_because_of_switches() {
+    for (publisher, subscriber) in [("Card 1", "Card 2 monitor"), ("Card 2", "Global display")] {
+        let mut app = on_laptop();
+        click_slowly(
+            &mut app,
+            &[
+                &format!("Retain of {publisher} monitor"),
+                &format!("Persistent session of {subscriber}"),
+                &format!("Stop {subscriber} on the map"),
+                "Click sensor 1 of *",
+            ],
+        );
+        app.frames(20);
+        app.expect(&["Sensor 1 = KO"]);
+        let is_red = |shape: &egui::Shape| matches!(shape, egui::Shape::Rect(it) if [LIGHT.bad_fill, DARK.bad_fill].contains(&it.fill));
+        let mut shapes = app.harness.output().shapes.iter().flat_map(|it| match &it.shape {
+            egui::Shape::Vec(parts) => &parts[..],
+            shape => std::slice::from_ref(shape),
+        });
+        assert!(!shapes.any(is_red), "{:?}", app.names());
+    }
 }
