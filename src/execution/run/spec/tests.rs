@@ -220,3 +220,16 @@ fn a_typed_password_is_not_saved_and_not_shown() {
     let error = RunSpec { manual_steps, ..builtin("dual-board") }.text().expect_err("a password");
     assert!(error.to_string().contains("has a password"), "{error}");
 }
+
+#[test]
+fn a_password_that_an_edit_has_written_into_the_files_may_be_typed() {
+    let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
+    for (key, value) in [("user", "ann"), ("password", "known")] {
+        folder.set_program_key("global_display", key, value.into()).expect("set");
+    }
+    let line = "mosquitto_sub -t a -u ann -P known".to_owned();
+    let steps = [PrivateStep::Edit(folder.files), PrivateStep::Console(line)]
+        .map(|step| ManualStep { at: Duration::ZERO, after_turn: 0, action: step.into() });
+    let text = RunSpec { manual_steps: steps.into(), ..builtin("dual-board") }.text();
+    assert!(text.expect("it is saved").contains("-P known"));
+}

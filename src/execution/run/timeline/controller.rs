@@ -412,7 +412,7 @@ fn save(spec: &RunSpec, path: &Path) -> Result<PathBuf, String> {
 pub(super) mod tests {
     use twinboard_configuration::conf::node_switch::NodeSwitch;
     use twinboard_configuration::files::edit::Template;
-    use twinboard_configuration::system::{BridgeName, NodeName};
+    use twinboard_configuration::system::NodeName;
     use twinboard_messaging::program::SensorName;
 
     use super::*;
@@ -629,12 +629,16 @@ pub(super) mod tests {
             let mut execute_at = |at, command| {
                 controller.timeline.jump_to_time(ms(at));
                 assert!(controller.execute([command].into_iter()).is_continue());
+                assert_eq!(controller.error, None);
             };
             files.set_switch("global_display", NodeSwitch::PersistentSession(false)).expect("set");
             execute_at(0, edit(&files));
             files.rename_preset_sensor("card1_monitor", 1, "door").expect("renamed");
             execute_at(renamed_at, edit(&files));
-            execute_at(300, Command::RetryNow { bridge: BridgeName::new("bridge_to_broker1") });
+            execute_at(
+                300,
+                Command::Toggle { program: NodeName::new("card2_monitor"), sensor: 6.into() },
+            );
             assert!(controller.timeline.script().is_some());
             controller.timeline.jump_to_time(ms(100_000));
             let end = controller.snapshot();
