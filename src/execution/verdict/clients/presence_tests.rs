@@ -14,6 +14,7 @@ use super::tests::{NOT_RETAINED, RETAINED};
 
 use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Event};
+use crate::verdict::account::Miss;
 use crate::verdict::causes::Cause;
 use crate::verdict::tests::{ConnectionNumber, TestTrace, board, qos2_publish};
 
@@ -152,6 +153,9 @@ fn a_clean_session_misses_what_is_not_retained() {
         trace.assert_mistake(
             is_missed.then_some((Cause::CleanSession, "missed what was published on t")),
         );
+        if is_missed {
+            assert_eq!(super::tests::misses(&mut trace), [(Miss::CleanSession, 3)]);
+        }
     }
 }
 

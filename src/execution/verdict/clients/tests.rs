@@ -565,6 +565,9 @@ fn a_subscription_that_is_not_renewed_is_named_when_a_message_is_missed() {
         trace.assert_mistake(
             (topic == "once").then_some((Cause::NoSubscribe, "subscribe to `once` again")),
         );
+        if topic == "once" {
+            assert_eq!(misses(&mut trace), [(Miss::NotSubscribedAgain, 1)]);
+        }
     }
 }
 
@@ -584,7 +587,7 @@ fn the_account_counts_what_a_client_misses_because_it_forgets_to_subscribe() {
     assert_eq!(misses(&mut trace), [(Miss::CleanSession, 1), (Miss::NotSubscribedAgain, 3)]);
 }
 
-fn misses(trace: &mut TestTrace) -> Vec<(Miss, u64)> {
+pub(super) fn misses(trace: &mut TestTrace) -> Vec<(Miss, u64)> {
     trace.ledger.advance_time(trace.now);
     let account = trace.ledger.account();
     let all = account.subscribers.iter().flat_map(|subscriber| &subscriber.exceptions);
