@@ -3,14 +3,15 @@
 
 /// Pairs of digests, of a released built-in scenario and of the present one, whose files differ only in comments, in
 /// the description, in what the script says, or in listeners for clients from outside.
-pub(crate) const EQUIVALENT: [(&str, &str); 11] = [
+pub(crate) const EQUIVALENT: [(&str, &str); 12] = [
     ("ae58118f", "77c71ac2"),
     ("dfc690c9", "77c71ac2"),
     ("c203b44c", "77c71ac2"),
     ("a6cc1ae8", "77c71ac2"),
     ("7770ab1d", "6ca64b59"),
-    ("0caa9799", "46b0f477"),
-    ("adc1bc4e", "46b0f477"),
+    ("0caa9799", "903e9be5"),
+    ("adc1bc4e", "903e9be5"),
+    ("46b0f477", "903e9be5"),
     ("2ece4d12", "4363befe"),
     ("2f7e5c23", "4363befe"),
     ("c0ca0d7a", "9597053b"),
