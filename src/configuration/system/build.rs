@@ -157,16 +157,21 @@ fn name_standby_cables(hosts: &mut [Host], addresses: &Addresses) -> Result<(), 
         let (own_name, other_name) = match other.and_then(|other| Some((other, other.broker()?))) {
             Some((other, broker)) => {
                 // Exactly one of the two must be the standby, and each must name the other.
-                let fits = broker.settings.standby.as_ref().is_some_and(|back| {
-                    back.is_standby != options.is_standby
-                        && host.broker().is_some_and(|broker| broker.listens_at(&back.other))
-                });
-                if !fits {
+                let back = broker.settings.standby.as_ref();
+                let Some(back) = back.filter(|back| back.is_standby != options.is_standby) else {
                     return Err(format!(
                         "{} and {} do not fit together: one config file needs `standby \
                          HOST:PORT` with the address of the other broker, and the other one \
                          `standby_of HOST:PORT`",
                         host.name, other.name
+                    ));
+                };
+                if !host.broker().is_some_and(|broker| broker.listens_at(&back.other)) {
+                    let option = if back.is_standby { "standby_of" } else { "standby" };
+                    return Err(format!(
+                        "{0} and {1} do not fit together: {1} has `{option} {2}`, but {0} does not \
+                         listen there",
+                        host.name, other.name, back.other
                     ));
                 }
                 (host.name.to_string(), other.name.to_string())
