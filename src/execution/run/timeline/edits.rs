@@ -30,7 +30,7 @@ impl Timeline {
     }
 
     /// The rest of such a script may name a sensor that is gone.
-    pub(super) fn changes_playing_script(&self, new: &System) -> bool {
+    fn changes_playing_script(&self, new: &System) -> bool {
         let [before, after] =
             [&**self.system(), new].map(|system| system.steps.iter().map(|step| &step.action));
         self.script().is_some() && !before.eq(after)

@@ -71,7 +71,9 @@ impl NodeCard {
         if let Some(new) = face.show_at(canvas.ui, canvas.id(&self.part), rect, line.center().y) {
             canvas.request = Some(Request::SwitchNode(self.id.clone(), new));
         }
-        canvas.with_switches.insert(self.id.clone());
+        if canvas.ui.clip_rect().contains(rect.center()) {
+            canvas.with_switches.insert(self.id.clone());
+        }
         rect.width()
     }
 }
