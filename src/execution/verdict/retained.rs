@@ -151,6 +151,16 @@ fn harmless_reason(
     }
     let at_local = messages_on(messages, &bridge.local, local);
     let at_remote = messages_on(messages, &bridge.remote, remote);
+    let has_expired = |messages: &[&Message]| {
+        let newest = messages.iter().rfind(|message| message.retain);
+        newest.and_then(|message| message.expires_at).is_some_and(|at| at <= ledger.now() + RECENT)
+    };
+    if has_expired(at_local) || has_expired(at_remote) {
+        return Some(
+            "the message has expired at one broker; only a bridge with MQTT 5 passes its expiry on"
+                .to_owned(),
+        );
+    }
     if !session.peer && (has_retained_qos0(at_local) || has_retained_qos0(at_remote)) {
         return Some(
             "some messages were published with QoS 0, which does not guarantee delivery".to_owned(),
