@@ -213,7 +213,7 @@ fn place(buttons: &[&str], [width, height]: [u32; 2]) -> [i32; 2] {
     [found.x as i32, found.y as i32]
 }
 
-const RIGHT: &str = "Dual board: The displays show the truth";
+const RIGHT: &str = "Dual board: The displays are up to date";
 
 /// Exports all four files, and looks at the first bytes of each download.
 fn export(chromium: &Chromium) {
@@ -347,7 +347,7 @@ fn a_reload_keeps_the_edits_and_the_size() {
     let chromium = Chromium::start([1340, 1060]);
     let reload = || {
         chromium.ask("POST", "/refresh", &json!({}));
-        chromium.wait_for("/title", |title| title == "My system: The displays show the truth")
+        chromium.wait_for("/title", |title| title == "My system: The displays are up to date")
     };
     chromium.open(&address);
     chromium.wait_for("/title", |title| title == RIGHT);

@@ -46,7 +46,7 @@ fn each_report_has_the_misses_and_duplicates_that_mqtt_allows() {
     replace(&folder, "board1.conf", "count out 2", "count out 1");
     replace(&folder, "scenario.toml", "name = \"tally2\"", "name = 'tally2'\nclean_session = true");
     let sentences = [
-        "`tally2` missed 3 of 4 messages: the subscriber was disconnected, and has a clean session",
+        "`tally2` missed 3 of 4 messages: the subscriber was disconnected, and had a clean session",
         "`tally2` got 1 message twice: a PUBACK did not arrive on the connection of the bridge",
     ];
     let report = |format| {
@@ -56,7 +56,7 @@ fn each_report_has_the_misses_and_duplicates_that_mqtt_allows() {
         said
     };
     for format in ["text", "junit", "html"] {
-        assert_says(&report(format), &sentences, &["`tally1` "]);
+        assert_says(&report(format), &sentences, &["`tally1` ", "0</b> deliveries lost"]);
     }
     assert!(report("text").ends_with("; 3 messages missed, 1 message duplicated\n"));
     let tally = account_of(&report("json"), "tally2");
@@ -114,7 +114,7 @@ fn a_loss_at_a_cut_is_counted_once_and_called_rumqttds_fault() {
     // The verdict calls a message lost two seconds after the broker could have sent it.
     let steps = [AGREE, QUIET, &fault, CLICK, BRIDGE_IS_DOWN, BRIDGE_IS_UP, "wait = 4"];
     let said = on_rumqttd(&without_persistence(&steps), &[]);
-    assert_says(&said, &["broken  1 lost", "rumqttd then forgets the message"], &["disk"]);
+    assert_says(&said, &["broken  1 delivery lost", "rumqttd then forgets the message"], &["disk"]);
 }
 
 #[test]
@@ -181,4 +181,190 @@ fn a_cut_bridge_is_the_cause_for_publishers_with_and_without_an_id() {
         assert_says(&miss.why(), &["`bridge_to_broker1` was disconnected", "QoS 0"], &[]);
     }
     world.end();
+}
+
+/// A device and its neighbour at the broker `near`, and `alarm` behind the bridge `link`.
+fn near_and_far(rule: &str, will: &str, steps: &[&str]) -> TempDir {
+    let listener = |port| format!("listener {port} 127.0.0.1\nallow_anonymous true\n");
+    let bridge = "connection link\naddress 127.0.0.1:1884\nrestart_timeout 1";
+    let reader = |name| format!("{{ name = '{name}', kind = 'client', topics = ['#'] }}");
+    let will = format!("will = {{ topic = 'status', payload = 'gone', {will} }}");
+    let mut scenario = format!(
+        "title = 'Wills'\n[[board]]\nname = 'near'\nconf = 'near.conf'\n\
+         program = [{{ name = 'device', kind = 'client', {will} }}, {}]\n\
+         [[board]]\nname = 'far'\nconf = 'far.conf'\nprogram = [{}]\n",
+        reader("neighbour"),
+        reader("alarm")
+    );
+    // The account does not count this message, which shows that all have subscribed.
+    let ready = "topic = 'twinboard/ready', payload = 'yes'";
+    let start = [
+        DEVICE_IS_ONLINE.to_owned(),
+        "wait_until = { connected = 'link' }\nwithin = 60".to_owned(),
+        format!("message = {{ program = 'device', {ready}, qos = 1, retain = true }}"),
+        format!("wait_until = {{ received = {{ program = 'neighbour', {ready} }} }}\nwithin = 60"),
+        format!("wait_until = {{ received = {{ program = 'alarm', {ready} }} }}\nwithin = 60"),
+    ];
+    for step in start.iter().map(String::as_str).chain([QUIET]).chain(steps.iter().copied()) {
+        scenario += &format!("[[step]]\n{step}\n");
+    }
+    let folder = tempfile::tempdir().expect("a folder");
+    for (file, text) in [
+        ("near.conf", format!("{}{bridge}\n{rule}\ntopic twinboard/ready out 1\n", listener(1883))),
+        ("far.conf", listener(1884)),
+        ("scenario.toml", scenario),
+    ] {
+        std::fs::write(folder.path().join(file), text).expect("a file");
+    }
+    folder
+}
+
+const DEVICE_IS_ONLINE: &str = "wait_until = { online = 'device' }\nwithin = 60";
+const CUT_LINK: [&str; 2] = ["cut = 'link'", "wait_until = { disconnected = 'link' }\nwithin = 60"];
+
+fn wills_are_counted_on(engine: &str) {
+    let gets = |program, topic| {
+        let message = format!("program = '{program}', topic = '{topic}', payload = 'gone'");
+        format!("wait_until = {{ received = {{ {message} }} }}\nwithin = 60")
+    };
+    let death = ["kill = { program = 'device' }", &gets("neighbour", "status")];
+    let arrival = ["mend = 'link'", &gets("alarm", "a/status")];
+    for (is_clean, will, steps, outcome) in [
+        (false, "qos = 0, retain = false", [death, arrival].concat(), "once"),
+        (false, "qos = 1, retain = false", [CUT_LINK, death, arrival].concat(), "once"),
+        (true, "qos = 1, retain = true", [CUT_LINK, death, arrival].concat(), "once"),
+        (true, "qos = 1, retain = false", [CUT_LINK, death].concat(), "missed"),
+    ] {
+        let rule = format!("cleansession {is_clean}\ntopic status out 1 \"\" a/");
+        let folder = near_and_far(&rule, will, &[&steps[..], &[QUIET]].concat());
+        let arguments = ["run", "--engine", engine, "--ports=auto", "--data=data", "--format=json"];
+        let (report, _) = answer_in(folder.path(), &arguments);
+        assert_eq!(account_of(&report, "neighbour")["once"], 1, "{report}");
+        let alarm = account_of(&report, "alarm");
+        // mosquitto queues a retained message for its bridge at each attempt to connect.
+        let is_right = alarm[outcome] == 1 || (outcome == "once" && alarm["retained_again"] == 1);
+        assert!(is_right && alarm["should_get"] == 1, "{rule}, {will}: {alarm}");
+    }
+}
+
+#[test]
+#[ignore = "needs mosquitto"]
+fn wills_are_counted_on_mosquitto() {
+    wills_are_counted_on("mosquitto");
+}
+
+#[test]
+fn wills_are_counted_on_rumqttd() {
+    wills_are_counted_on("rumqttd");
+}
+
+#[test]
+fn nobody_misses_the_will_of_a_client_whose_broker_is_killed() {
+    let steps = ["kill = { broker = 'near' }", CUT_LINK[1], "wait_until = { offline = 'device' }"];
+    let said = on_rumqttd(&near_and_far("topic status out 1", "qos = 0", &steps), &[]);
+    assert_says(&said, &["some wills are not counted"], &["missed", "pending"]);
+}
+
+#[test]
+fn a_retained_message_that_expires_at_one_broker_breaks_no_promise() {
+    let publish =
+        "console = 'mosquitto_pub -h near -t s -m m -q 1 -r -D publish message-expiry-interval 2'";
+    let rule = "bridge_protocol_version mqttv311\ntopic s both 1";
+    let folder = near_and_far(rule, "qos = 0", &[publish, "wait = 9"]);
+    assert_says(&answer_in(folder.path(), &["sim"]).0, &["PASSED", "has expired at one"], &[]);
+}
+
+#[test]
+fn the_old_retained_copies_of_a_simulated_mosquitto_break_no_promise() {
+    for (qos, first, second) in [(1, "far", "near"), (2, "near", "far"), (2, "far", "near")] {
+        let publish = |at| format!("console = 'mosquitto_pub -h {at} -t s -m {at} -q {qos} -r'");
+        let steps = [
+            &publish(first),
+            "wait = 1",
+            CUT_LINK[0],
+            &publish(second),
+            "wait = 2",
+            "mend = 'link'",
+            "wait = 6",
+        ];
+        let folder = near_and_far(&format!("topic s both {qos}"), "qos = 0", &steps);
+        let (said, _) = answer_in(folder.path(), &["sim", "--engine=mosquitto"]);
+        assert_says(&said, &["PASSED", "resent"], &["twice"]);
+    }
+}
+
+#[test]
+fn a_report_has_the_number_of_messages_that_the_window_has() {
+    let report = |steps| answer_in(with_script("dual-board", steps).path(), &["sim"]).0;
+    // Each monitor publishes its first state, and card 2 passes that of card 1 on.
+    assert_says(&report(&["wait = 5"]), &["(3 messages, without internal ones"], &[]);
+}
+
+#[test]
+fn a_mistyped_address_of_a_primary_is_named() {
+    let folder = with_script("primary-backup", &["wait = 1"]);
+    replace(&folder, "backup.conf", "standby_of localhost:1883", "standby_of localhost:1893");
+    assert_says(&answer_in(folder.path(), &["sim"]).0, &["`standby_of localhost:1893`"], &[]);
+}
+
+#[test]
+fn only_json_counts_single_hops_beside_the_account() {
+    let steps = [
+        CUT_LINK[0],
+        "console = 'mosquitto_pub -h near -t s -m m'",
+        "wait = 1",
+        "kill = { program = 'device' }",
+        "wait = 1",
+    ];
+    let folder = near_and_far("topic + out 1", "qos = 0", &steps);
+    for format in ["text", "junit", "html", "json"] {
+        let (said, _) = answer_in(folder.path(), &["sim", "--format", format, "--trace=t.jsonl"]);
+        assert_eq!(said.contains("on single hops, 2 QoS 0 messages"), format == "json", "{said}");
+    }
+    let trace = folder.path().join("t.jsonl").display().to_string();
+    let paths = crate::common::twinboard(&["trace", &trace, "--paths"]);
+    assert_says(&paths, &["lost: the bridge `link` was disconnected, and QoS 0"], &[]);
+    assert_says(&paths, &["will: status = gone", "missed by `alarm`: the bridge `link`"], &[]);
+}
+
+#[test]
+fn nothing_is_claimed_of_the_gap_of_a_client_without_an_id() {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::start(dual_board(), data.path());
+    world.wait_until_agreed();
+    for is_back in [false, true] {
+        let mut client = Client::new("", true);
+        client.connect(address(&world, "board1")).expect("it connects");
+        client.subscribe("other", QoS::AtMostOnce).expect("granted");
+        drop(client);
+        world.wait_until("it is gone", |it| {
+            !it.lab.clients.is_empty()
+                && it.lab.clients.iter().all(|client| client.connection.is_none())
+                && it.lab.account.uncounted_text().is_some() == is_back
+        });
+    }
+    world.end();
+}
+
+#[test]
+#[ignore = "needs mosquitto"]
+fn nothing_is_claimed_of_what_mosquitto_does_not_show() {
+    let news = "topic = 'news', payload = 'm'";
+    let publish = format!("message = {{ program = 'device', {news}, qos = 1 }}");
+    let arrival =
+        format!("wait_until = {{ received = {{ program = 'alarm', {news} }} }}\nwithin = 60");
+    let visit = |id| format!("console = 'mosquitto_sub -h near -t x -q 1 -c -E -i {id}'");
+    // The will would be in doubt two seconds after the takeover.
+    let steps =
+        [&publish, &arrival, &visit("guest"), &visit("device"), "wait = 3", DEVICE_IS_ONLINE];
+    let folder = near_and_far("topic news out 1\npersistence true", "qos = 1", &steps);
+    let run = || {
+        answer_in(folder.path(), &["run", "--engine=mosquitto", "--ports=auto", "--data=data"]).0
+    };
+    assert_says(
+        &run(),
+        &["PASSED", "some wills are not counted"],
+        &["unknown", "pending", "older sessions"],
+    );
+    assert_says(&run(), &["messages for older sessions"], &[]);
 }

@@ -173,7 +173,7 @@ fn watch_reports_lost_messages_after_the_subscriber_has_disconnected() {
     watch.wait_until("the connection ended", 1);
     let (status, output) = watch.quit();
     assert_eq!(status, Some(1), "{output}");
-    assert!(output.contains("broken  10 lost: 10 published"), "{output}");
+    assert!(output.contains("broken  10 deliveries lost: 10 published"), "{output}");
 }
 
 /// Clients with one id, which take turns in their version of MQTT. So they cannot be one device that resets.

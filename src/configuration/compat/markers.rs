@@ -10,6 +10,7 @@ const STOPS_MOSQUITTO: [&str; 2] =
     ["mosquitto 2.1 does not start: ", "mosquitto 2.0 does not start: "];
 const STOPS_OLD_MOSQUITTO: &str = ", and does not start";
 const CAUSE: &str = "cause: ";
+const ON_HOPS: &str = "on single hops, ";
 
 /// The message of a `Mistake` about a file or a folder that cannot be read. `what` names it, with any path in backticks.
 pub(crate) fn unreadable(what: impl Display, why: impl Display) -> String {
@@ -54,6 +55,16 @@ pub fn cause_note(why: impl Display) -> String {
 /// The cause in a note that was made with [`cause_note`].
 pub fn cause_in(note: &str) -> Option<&str> {
     note.strip_prefix(CAUSE)
+}
+
+/// A note of a `Verdict` that counts on each hop what the account counts for each subscriber.
+pub fn hop_note(what: impl Display) -> String {
+    format!("{ON_HOPS}{what}")
+}
+
+/// Whether a note was made with [`hop_note`].
+pub fn is_hop_note(note: &str) -> bool {
+    note.starts_with(ON_HOPS)
 }
 
 #[cfg(test)]

@@ -139,12 +139,8 @@ fn promises(report: &Report) -> Vec<TestCase> {
 }
 
 fn system_out(report: &Report, account: &Account) -> String {
-    let counts = report.verdict.counts;
-    let counts = format!(
-        "{} published, {} bridged, {} delivered",
-        counts.published, counts.bridged, counts.delivered
-    );
-    let notes = report.verdict.notes.iter().map(|note| format!("note: {note}"));
+    let counts = report.verdict.traffic(account);
+    let notes = report.verdict.notes_beside(account).map(|note| format!("note: {note}"));
     let findings = report.findings.iter().map(|finding| {
         format!("{} {}: {}: {}", finding.severity, finding.id, finding.file, finding.message)
     });

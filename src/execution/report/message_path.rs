@@ -37,7 +37,8 @@ use twinboard_messaging::text::visible;
 use crate::report::entry_text::{clock, event_text};
 use crate::trace::wall_clock::WallClock;
 use crate::trace::{Entry, Event, payload_preview};
-use crate::verdict::journey::{Hop, HopState, Journey, Receiver, Visit, text::label};
+use crate::verdict::account::{Account, Outcome, Via};
+use crate::verdict::journey::{Hop, HopState, Journey, Journeys, Receiver, Visit, text::label};
 use crate::verdict::ledger::{Ledger, Message, MessageKey};
 
 /// The path of a message from the broker that it entered first. `key` may name it at any of its
@@ -45,7 +46,8 @@ use crate::verdict::ledger::{Ledger, Message, MessageKey};
 /// from UTC.
 pub fn text(ledger: &Ledger, key: MessageKey, offset: UtcOffset) -> Option<String> {
     let journeys = ledger.journeys();
-    let journey = journeys.get(journeys.key_of_message(key)?)?;
+    let mut journey = journeys.get(journeys.key_of_message(key)?)?;
+    journey.add_misses(&journeys, &ledger.final_account());
     Some(trees(&journey, &queue_reports(ledger), &ledger.wall_clock, offset, |_| true).concat())
 }
 
@@ -65,9 +67,45 @@ pub fn texts<'a>(
         None
     };
     let keys: Vec<_> = journeys.since(0).map(|journey| journey.key).collect();
-    let all = keys.into_iter().filter_map(move |key| journeys.get(key));
-    all.flat_map(move |journey| trees(&journey, &reports, &ledger.wall_clock, offset, &wanted))
-        .chain(note)
+    let account = ledger.final_account();
+    let all = keys.into_iter().filter_map(move |key| {
+        let mut journey = journeys.get(key)?;
+        journey.add_misses(&journeys, &account);
+        let mut text = trees(&journey, &reports, &ledger.wall_clock, offset, &wanted);
+        let misses = other_misses(&journey, &journeys, &account);
+        if let Some(last) = text.last_mut() {
+            *last += &misses;
+        } else if !misses.is_empty() && wanted(&journey.topic) {
+            let what = if journey.is_will() { "will" } else { "message" };
+            let payload = payload_preview(&journey.payload);
+            let time = clock(ledger.wall_clock.time(journey.began), offset);
+            text.push(
+                visible(format_args!("{what}: {} = {payload}, {time}", journey.topic))
+                    + "\n"
+                    + &misses,
+            );
+        }
+        Some(text)
+    });
+    all.flatten().chain(note)
+}
+
+/// A line for each miss whose cause no tree has, such as that of a client without a session.
+fn other_misses(journey: &Journey, journeys: &Journeys, account: &Account) -> String {
+    let mut text = String::new();
+    for (subscriber, miss) in journeys.exceptions(journey.key, account) {
+        let is_in_tree = journey.hops.iter().any(|hop| {
+            hop.miss.as_ref() == Some(&miss.cause)
+                && journey.visit_of(hop).is_some_and(|visit| visit.message.is_some())
+                && (miss.cause.via != Via::Subscriber
+                    || hop.to.session() == Some(&subscriber.session.client))
+        });
+        if miss.outcome() == Outcome::Missed && !is_in_tree {
+            text += &visible(format_args!("  missed by {}: {}", subscriber.name, miss.cause));
+            text.push('\n');
+        }
+    }
+    text
 }
 
 /// When and why native brokers queued messages, from their own events.
@@ -192,8 +230,10 @@ impl Tree<'_> {
         }
         let retained = if hop.is_retained { ", as the retained message" } else { "" };
         let how = if hop.is_inferred { " [inferred from the packets]" } else { "" };
-        self.line(branch, format_args!("{words}: {}{retained}{how}", label(&hop.state)));
+        let state = hop.miss.as_ref().map_or_else(|| label(&hop.state), |it| format!("lost: {it}"));
+        self.line(branch, format_args!("{words}: {state}{retained}{how}"));
         if !hop.state.is_loss()
+            && hop.miss.is_none()
             && !hop.is_retained
             && let Some(waited) = self.waited(message, hop)
         {

@@ -2,12 +2,12 @@
 //! expect breaches of some kinds.
 
 use serde::Serialize;
-use twinboard_configuration::compat::markers::cause_in;
+use twinboard_configuration::compat::markers::{cause_in, is_hop_note};
 use twinboard_configuration::conf::scenario::BreachKind;
-use twinboard_messaging::text::visible;
+use twinboard_messaging::text::{counted, visible};
 
 use super::{ExpectationReport, counts_text, ladder};
-use crate::verdict::account::{Account, Outcome};
+use crate::verdict::account::{Account, Outcome, Uncounted};
 use crate::verdict::ladder::Ladder;
 use crate::verdict::{Counts, Ruling, Verdict};
 
@@ -104,10 +104,10 @@ impl VerdictReport {
     #[doc(hidden)]
     pub fn text_with(&self, account: &Account, width: Option<usize>) -> String {
         let mut text = String::new();
-        let Counts { published, bridged, delivered, .. } = self.counts;
-        let sum = format!("{published} published, {bridged} bridged, {delivered} delivered");
+        let Counts { published, delivered, .. } = self.counts;
+        let sum = self.traffic(account);
         let line = match self.ruling {
-            Ruling::Kept if published + delivered == 0 => {
+            Ruling::Kept if published + delivered + account.published == 0 => {
                 format!("nothing was published, so nothing was checked: {sum}")
             }
             Ruling::Kept
@@ -143,13 +143,39 @@ impl VerdictReport {
         if !self.breaches.is_empty() {
             text.push('\n');
         }
-        for note in self.notes.iter().filter(|note| cause_in(note).is_none()).map(visible) {
+        for note in self.notes_beside(account).filter(|note| cause_in(note).is_none()).map(visible)
+        {
             text += &format!("  note    {note}\n");
         }
         text
     }
 
-    /// The breaches, counted by kind: `2 lost, 1 duplicated`.
+    /// The counts of all brokers, and the account's number of messages if that is another one.
+    pub(super) fn traffic(&self, account: &Account) -> String {
+        let Counts { published, bridged, delivered, .. } = self.counts;
+        let sum = format!("{published} published, {bridged} bridged, {delivered} delivered");
+        if account.published == 0 || account.published == published {
+            return sum;
+        }
+        let how = if account.published < published {
+            "without internal ones and repeats"
+        } else {
+            "with wills and lost ones"
+        };
+        format!("{sum} ({}, {how})", counted(account.published, "message"))
+    }
+
+    /// The notes, without the counts of single hops if the account covers their messages.
+    pub(super) fn notes_beside(&self, account: &Account) -> impl Iterator<Item = String> {
+        let is_covered =
+            !account.subscribers.is_empty() && !account.uncounted.contains(&Uncounted::Earlier);
+        let notes = self.notes.iter().filter(move |note| !(is_covered && is_hop_note(note)));
+        notes
+            .cloned()
+            .chain(account.uncounted_text().map(|text| format!("for subscribers, {text}")))
+    }
+
+    /// The breaches, counted by kind: `2 deliveries lost, 1 session lost`.
     pub(super) fn summary(&self) -> String {
         let Counts { lost, doubled, reordered, forgot, looped, .. } = self.counts;
         // Some breaches are found at the end, and are in no count of messages.
@@ -159,9 +185,13 @@ impl VerdictReport {
             (count, if count == 1 { singular } else { plural })
         };
         counts_text(&[
-            of_kind(BreachKind::Lost, lost, ["lost"; 2]),
-            of_kind(BreachKind::Doubled, doubled, ["duplicated"; 2]),
-            of_kind(BreachKind::Reordered, reordered, ["reordered"; 2]),
+            of_kind(BreachKind::Lost, lost, ["delivery lost", "deliveries lost"]),
+            of_kind(BreachKind::Doubled, doubled, ["delivery duplicated", "deliveries duplicated"]),
+            of_kind(
+                BreachKind::Reordered,
+                reordered,
+                ["delivery reordered", "deliveries reordered"],
+            ),
             of_kind(BreachKind::Forgot, forgot, ["session lost", "sessions lost"]),
             of_kind(
                 BreachKind::Loop,
@@ -223,7 +253,7 @@ mod tests {
         check(&[BreachKind::Lost, BreachKind::Forgot], &lost, false, true);
         check(&[BreachKind::Lost, BreachKind::Forgot], &[lost[0], BreachKind::Forgot], true, true);
         let text = report(&[BreachKind::Lost]).expecting(&lost).text_within(None);
-        assert!(text.contains("  broken  1 lost, as expected: 0 published"), "{text}");
+        assert!(text.contains("  broken  1 delivery lost, as expected: 0 published"), "{text}");
         assert!(text.contains("\n  lost, as expected: so it was\n"), "{text}");
         assert_eq!(report(&[BreachKind::Lost]).more_breaches(), None);
         assert_eq!(report(&[]).more_breaches().as_deref(), Some("… and 1 more of the kind `lost`"));

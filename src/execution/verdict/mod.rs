@@ -45,7 +45,7 @@ pub use protocol::UnfinishedMessage;
 pub use retained::{RetainedTopics, disagreements, stale_retained};
 pub(crate) use tracker::{Subscriptions, TrackedConnection, Tracker, Transition};
 
-use twinboard_configuration::compat::markers::cause_note;
+use twinboard_configuration::compat::markers::{cause_note, hop_note};
 use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::Topic;
@@ -160,9 +160,9 @@ fn conclude(ledger: &Ledger, settled: bool) -> Verdict {
     });
     if verdict.counts.under_way > 0 {
         let deliveries = count_with_verb(verdict.counts.under_way, "delivery");
-        verdict.notes.push(format!(
+        verdict.notes.push(hop_note(format!(
             "{deliveries} still in flight at the end; that does not count as a loss"
-        ));
+        )));
     }
     verdict
 }
@@ -197,7 +197,8 @@ fn judge_deliveries(
             breach::lost(ledger, message, &message.deliveries[*index])
         });
     }
-    for message in ledger.unfulfilled() {
+    verdict.counts.waiting += ledger.resting_deliveries();
+    for message in ledger.awake() {
         for delivery in message.deliveries.iter().filter(|delivery| delivery.owed) {
             match status_of(message, delivery) {
                 DeliveryStatus::Fulfilled => {}
@@ -224,7 +225,9 @@ fn judge_deliveries(
     verdict.add_anomalies(ledger);
     verdict.add_protocol_violations(ledger, settled);
     for (reason, count) in dropped {
-        verdict.notes.push(format!("{} dropped: {reason}", count_with_verb(count, "delivery")));
+        verdict
+            .notes
+            .push(hop_note(format!("{} dropped: {reason}", count_with_verb(count, "delivery"))));
     }
     verdict.add_notes(
         ledger.sent_wills,
@@ -314,7 +317,7 @@ impl Verdict {
             unexplained,
             ..
         } = self.counts;
-        let notes = [
+        let of_hops = [
             (
                 waiting,
                 "delivery",
@@ -334,8 +337,10 @@ impl Verdict {
                 "sent again for a new subscription or connection; MQTT requires that, so it does \
                  not count as a duplicate",
             ),
-            (lost_on_the_way, "QoS 0 message", "lost on the way, which QoS 0 allows"),
             (sent_wills, "will message", "delivered, for a client that had lost its connection"),
+            (lost_on_the_way, "QoS 0 message", "lost on the way, which QoS 0 allows"),
+        ];
+        let others = [
             (
                 unexplained.saturating_sub(sent_wills),
                 "message",
@@ -344,9 +349,11 @@ impl Verdict {
             (unjudged, "delivery", "not judged, because there were too many messages to remember"),
             (missed, "packet", "too fast to be recorded, so later packets are not judged"),
         ];
-        for (count, noun, text) in notes.into_iter().filter(|(count, ..)| *count > 0) {
-            self.notes.push(format!("{} {text}", count_with_verb(count, noun)));
-        }
+        let note = |(count, noun, text): (u64, &str, &str)| {
+            (count > 0).then(|| format!("{} {text}", count_with_verb(count, noun)))
+        };
+        self.notes.extend(of_hops.into_iter().filter_map(note).map(hop_note));
+        self.notes.extend(others.into_iter().filter_map(note));
     }
 
     /// Adds breaches that the ledger cannot find, such as those of [`disagreements`].
@@ -358,7 +365,7 @@ impl Verdict {
 
 /// Whether no delivery is under way or stalled, so that a run need not wait any longer.
 pub fn is_quiet(ledger: &Ledger) -> bool {
-    ledger.unfulfilled().all(|message| {
+    ledger.awake().all(|message| {
         let under_way = [DeliveryStatus::UnderWay, DeliveryStatus::Stalled];
         message
             .deliveries

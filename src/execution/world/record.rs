@@ -42,8 +42,8 @@ use crate::world::reading::consistency;
 /// back to a broker before the bridge that brings it is cut.
 const DEFAULT_FUSE: u32 = 20;
 
-/// The account searches for each message that is on its way. With more than this number, it is
-/// renewed less often, so that it takes a small and steady part of the time.
+/// The account searches for each message that is on its way and does not rest. With more than this
+/// number, it is renewed less often, so that it takes a small and steady part of the time.
 const LONG_QUEUE: u32 = 1_000;
 const PAUSE_PER_MESSAGE: Duration = Duration::from_micros(300);
 
@@ -201,14 +201,27 @@ impl WorldRecord {
     /// Gives a preliminary verdict on everything so far. All packets until `known_until` are in the
     /// trace.
     pub(super) fn judge(&mut self, known_until: Duration) {
-        self.ledger.advance_time(known_until);
-        self.set_verdict(Arc::new(judge(&self.ledger, false)));
-        let open = self.ledger.messages_on_their_way();
+        self.judge_without_account(known_until);
+        let open = self.ledger.open_messages();
         self.is_account_behind = open > LONG_QUEUE && known_until < self.account_due;
         if !self.is_account_behind {
             self.account = Arc::new(self.ledger.account());
             self.account_due = known_until + PAUSE_PER_MESSAGE * open;
         }
+    }
+
+    /// The same, but the account is left for the next call of [`Self::judge`].
+    pub(super) fn judge_without_account(&mut self, known_until: Duration) {
+        self.ledger.advance_time(known_until);
+        self.ledger.rest_messages();
+        self.set_verdict(Arc::new(judge(&self.ledger, false)));
+        self.is_account_behind = true;
+    }
+
+    /// Whether a script reads what has become of single messages: for its report, or to print the
+    /// output of the console.
+    pub(super) fn has_reader_of_messages(&self) -> bool {
+        self.is_final || !self.console.runs().is_empty()
     }
 
     /// The event that gives the final verdict on everything so far. That verdict stands until the

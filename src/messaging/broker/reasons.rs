@@ -6,6 +6,7 @@
 use std::fmt::{self, Display};
 
 use crate::broker::event::DropReason;
+use crate::mqtt::Reason;
 
 /// Declares an enum whose variants each have one text. `parse` finds the variant of a whole text.
 macro_rules! reasons {
@@ -76,6 +77,9 @@ reasons! {
         Shutdown => "the broker stops",
         NoPingAnswer => "PINGREQ was not answered within the keep-alive",
         RetainNotAvailable => "retained messages are not available",
+        QosAboveMax => "the QoS is above max_qos",
+        // `DecodeError::TooLarge` writes this one, and goes on with the sizes.
+        PacketTooLarge => "a packet of",
         StartTypeOnce => "mosquitto never connects with `start_type once`",
     }
 }
@@ -85,6 +89,18 @@ reasons! {
     ConnectFailure {
         Refused => "connection refused",
         NoAnswer => "no answer",
+    }
+}
+
+impl Ending {
+    /// The reason code, if the broker has refused a PUBLISH with it that its settings do not allow.
+    pub fn refusal(self) -> Option<Reason> {
+        match self {
+            Self::RetainNotAvailable => Some(Reason::RetainNotSupported),
+            Self::QosAboveMax => Some(Reason::QosNotSupported),
+            Self::PacketTooLarge => Some(Reason::PacketTooLarge),
+            _ => None,
+        }
     }
 }
 

@@ -259,7 +259,7 @@ impl VirtualTime for RecordedRun {
     }
 
     fn snapshot(&mut self) -> Snapshot {
-        self.sim_run.snapshot()
+        self.sim_run.snapshot_for_script()
     }
 }
 

@@ -63,7 +63,7 @@ pub(super) fn page_with(
         page.account(account);
     }
     page.breaches(&report.verdict);
-    page.expectations(report);
+    page.expectations(report, account.is_some_and(|it| it.published > 0));
     if let Some(detail) = &report.detail {
         page.section("The system");
         page.figure(&topology::svg(&detail.topology));
@@ -72,7 +72,7 @@ pub(super) fn page_with(
         page.timings(detail);
     }
     page.steps(report);
-    page.notes(report);
+    page.notes(report, account.unwrap_or(&Account::default()));
     page.text += &format!(
         "<footer>Twinboard {}</footer>\n</main>\n</body>\n</html>\n",
         env!("CARGO_PKG_VERSION")
@@ -117,20 +117,25 @@ impl Page {
     fn counts(&mut self, verdict: &VerdictReport, account: Option<&Account>) {
         let counts = &verdict.counts;
         let always = [
-            (counts.published, "published", ""),
+            (account.map_or(counts.published, |it| it.published), "published", ""),
             (counts.bridged, "bridged", ""),
             (counts.delivered, "delivered", ""),
-            (counts.lost, "lost against a promise", "bad"),
-            (counts.doubled, "duplicated against a promise", "bad"),
+            (counts.lost, "deliveries lost against a promise", "bad"),
+            (counts.doubled, "deliveries duplicated against a promise", "bad"),
             (counts.reordered, "reordered", "bad"),
             (counts.forgot, "sessions forgotten", "bad"),
             (counts.looped, "in a loop", "bad"),
         ];
+        let warnings = account.map(Account::warnings).unwrap_or_default();
         let headlines =
             account.map(|it| Outcome::ALL.map(|outcome| (outcome, it.headline(outcome))));
         let if_any = match &headlines {
             Some(headlines) => headlines.each_ref().map(|(outcome, (count, words))| {
-                let class = if Outcome::WARNINGS.contains(outcome) { "warn" } else { "" };
+                let class = if Outcome::WARNINGS.contains(outcome) && warnings.count(*outcome) > 0 {
+                    "warn"
+                } else {
+                    ""
+                };
                 (*count, words.as_str(), class)
             }),
             None => [
@@ -143,7 +148,10 @@ impl Page {
         };
         self.text += "<ul class=\"tiles\">\n";
         let if_any = if_any.into_iter().filter(|(count, ..)| *count > 0);
-        for (count, name, class) in always.into_iter().chain(if_any) {
+        // Beside a miss, "0 lost" would read as a denial.
+        let shows_zeros = account.is_none_or(|it| it.exceptions(&Outcome::WARNINGS).is_empty());
+        let always = always.into_iter().filter(|(count, ..)| *count > 0 || shows_zeros);
+        for (count, name, class) in always.chain(if_any) {
             let class = if class == "bad" && count == 0 { "good" } else { class };
             self.text += &format!("<li class=\"{class}\"><b>{count}</b> {name}</li>\n");
         }
@@ -157,7 +165,8 @@ impl Page {
         self.section("What the subscribers got");
         let lines = super::account::lines(account);
         if lines.is_empty() {
-            self.text += "<p>Each subscriber got each of its messages once.</p>\n";
+            let rest = account.uncounted_text().map(|it| format!("; {it}")).unwrap_or_default();
+            self.text += &format!("<p>Each subscriber got each of its messages once{rest}.</p>\n");
             return;
         }
         self.text += "<table>\n<tbody>\n";
@@ -190,7 +199,7 @@ impl Page {
         }
     }
 
-    fn expectations(&mut self, report: &Report) {
+    fn expectations(&mut self, report: &Report, has_messages: bool) {
         self.section("What was expected");
         self.text += "<table>\n<tbody>\n";
         for expectation in &report.expectations {
@@ -201,7 +210,9 @@ impl Page {
         let count = verdict.breaches.len();
         let expected = as_expected(verdict.as_expected);
         let why = match verdict.ruling {
-            Ruling::Kept if verdict.counts.published + verdict.counts.delivered == 0 => {
+            Ruling::Kept
+                if verdict.counts.published + verdict.counts.delivered == 0 && !has_messages =>
+            {
                 Some("nothing was tried".to_owned())
             }
             Ruling::Kept => None,
@@ -316,11 +327,12 @@ impl Page {
         self.text += "</tbody>\n</table>\n";
     }
 
-    fn notes(&mut self, report: &Report) {
-        if !report.verdict.notes.is_empty() {
+    fn notes(&mut self, report: &Report, account: &Account) {
+        let notes: Vec<_> = report.verdict.notes_beside(account).collect();
+        if !notes.is_empty() {
             self.section("Notes");
             self.text += "<ul>\n";
-            for note in &report.verdict.notes {
+            for note in &notes {
                 self.text += &format!("<li>{}</li>\n", escape(note));
             }
             self.text += "</ul>\n";

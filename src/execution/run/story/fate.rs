@@ -20,7 +20,9 @@ use crate::world::Snapshot;
 use crate::world::history::{Change, ChangeKind};
 use crate::world::reading::advice::is_resent_by_mosquitto;
 use crate::world::reading::follower::Follower;
-use crate::world::reading::lost_states::{REORDERED_ENTRIES, REORDERED_TIME};
+use crate::world::reading::lost_states::{
+    REORDERED_ENTRIES, REORDERED_TIME, source_without_retain,
+};
 use crate::world::reading::truth::{Owner, Tile};
 use crate::world::snapshot::ProgramView;
 
@@ -192,6 +194,7 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<Positi
     let name = names::part(&snapshot.system, id.as_str());
     let shown = tile.shown.words();
     let shown_at = shown_at(snapshot, tile, change)?;
+    let is_of_switch = source_without_retain(snapshot, tile).is_some();
     let Some((_, at)) = tile.shown.origin else {
         let caption = if tile.viewer.state.restored {
             Caption::at(id, Tone::Lost, ": delivered, and lost again").because(format!(
@@ -201,6 +204,7 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<Positi
             Caption::at(id, Tone::Waits, ": not restored yet")
                 .because(format!("{name} has restarted, and waits for its broker."))
         };
+        let caption = Caption { is_of_switch, ..caption };
         return Some(Position { caption, since: shown_at, state: None });
     };
     if at < shown_at {
@@ -231,6 +235,7 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<Positi
         );
         let mut hops = last.iter().flat_map(|journey| &journey.hops);
         let mut caption = Caption::at(id, Tone::Lost, ": overwritten by an older message");
+        caption.is_of_switch = is_of_switch;
         if hops.any(|hop| is_resent_by_mosquitto(snapshot, hop)) {
             caption.about_mosquitto = Some(super::AboutMosquitto::HasResentOldMessage);
             why += " Mosquitto's bridge sends old retained messages again when it connects, also \

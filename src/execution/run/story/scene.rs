@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use twinboard_configuration::system::{CableName, System};
+use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::{ClientId, Topic};
 use twinboard_messaging::program::count::CountMessage;
@@ -83,6 +84,8 @@ pub struct Caption {
     pub words: String,
     /// The reason, or what happens next; may be empty.
     pub why: String,
+    /// Whether a switch of a program or a broker explains the loss.
+    pub is_of_switch: bool,
     /// What `why` says about mosquitto, if anything.
     pub(crate) about_mosquitto: Option<super::AboutMosquitto>,
     pub(super) stop: Option<Stop>,
@@ -98,6 +101,7 @@ impl Caption {
             tone,
             words: words.into(),
             why: String::new(),
+            is_of_switch: false,
             about_mosquitto: None,
             stop: None,
             detail: None,
@@ -122,10 +126,14 @@ impl Caption {
             | HopState::Lost(Loss::OnCable | Loss::NoSession { .. }) => cable.or(broker),
             _ => broker.or(cable),
         };
-        let is_retained = journey.visit_of(hop).is_some_and(|visit| visit.retain);
+        let is_retained = hop.may_come_as_retained(journey.visit_of(hop));
         let tone = match state {
             // The client can still get a retained message when it subscribes.
-            HopState::Lost(Loss::NoSession { .. }) if is_retained => Tone::Waits,
+            HopState::Lost(Loss::NoSession { .. }) | HopState::Dropped(DropReason::Away)
+                if is_retained =>
+            {
+                Tone::Waits
+            }
             HopState::Stalled(_) | HopState::Silenced => Tone::Lost,
             state if state.is_loss() => Tone::Lost,
             state if state.is_unwanted() => Tone::Ends,

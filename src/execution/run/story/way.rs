@@ -9,8 +9,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::HostName;
-use twinboard_messaging::mqtt::BridgeRule;
+use twinboard_messaging::mqtt::{BridgeRule, QoS};
 use twinboard_messaging::text::capitalized;
 
 use super::AboutMosquitto;
@@ -379,10 +380,40 @@ impl<'a> Way<'a> {
 
     /// The first subscriber for which the change has one of these outcomes, as the account has it.
     fn exception(&self, outcomes: &[Outcome]) -> Option<(&'a SubscriberAccount, &'a Exception)> {
-        let mut all = self.snapshot().lab.account.exceptions(outcomes).into_iter();
-        all.find(|(_, exception)| {
-            self.journeys.iter().any(|journey| journey.key == exception.example)
-        })
+        outcomes.iter().find_map(|outcome| self.exceptions(*outcome).next())
+    }
+
+    fn exceptions(
+        &self,
+        outcome: Outcome,
+    ) -> impl Iterator<Item = (&'a SubscriberAccount, &'a Exception)> {
+        let lab = &self.snapshot().lab;
+        let all = self.journeys.iter().flat_map(|it| lab.journeys.exceptions(it.key, &lab.account));
+        all.filter(move |(_, it)| it.outcome() == outcome && !it.is_chosen())
+    }
+
+    /// Whether switches explain why the viewers have missed the change.
+    fn is_missed_by_switches(&self) -> bool {
+        let has_switches = |program: &ProgramView| {
+            let node = self.snapshot().system.find(&program.name);
+            node.is_some_and(|node| !NodeSwitch::all_of(node).is_empty())
+        };
+        let mut visits = self.journeys.iter().filter_map(|journey| journey.visits.first());
+        let is_published_with_qos0 = visits.any(|visit| visit.qos == QoS::AtMostOnce);
+        let mut misses = self
+            .exceptions(Outcome::Missed)
+            .filter(|(subscriber, _)| {
+                self.viewers.iter().any(|it| subscriber.is_program(&it.name) && has_switches(it))
+            })
+            .peekable();
+        misses.peek().is_some()
+            && misses.all(|(_, miss)| match miss.cause.switch() {
+                // On a bridge, its rule may have lowered the QoS.
+                Some(NodeSwitch::Qos(_)) => {
+                    miss.cause.via == Via::Subscriber || is_published_with_qos0
+                }
+                switch => switch.is_some(),
+            })
     }
 
     fn sentence(&self, subscriber: &SubscriberAccount, exception: &Exception) -> String {
@@ -402,7 +433,8 @@ impl<'a> Way<'a> {
             Outcome::Missed => Caption::at(place, Tone::Lost, format!(": missed by {name}")),
             _ => Caption::at(place, Tone::Waits, ": not delivered yet"),
         };
-        caption.because(self.sentence(subscriber, exception))
+        let is_of_switch = self.is_missed_by_switches();
+        Caption { is_of_switch, ..caption }.because(self.sentence(subscriber, exception))
     }
 
     /// Adds a miss or a duplicate that no single hop shows. `is_shown` says that all tiles have the
@@ -414,6 +446,8 @@ impl<'a> Way<'a> {
         };
         let caption = &mut position.caption;
         if exception.outcome() == Outcome::Missed && !is_shown {
+            // Any other loss is in the viewer, such as a state that was overwritten.
+            let is_about_miss = caption.tone != Tone::Lost || position.state.is_some();
             if caption.tone != Tone::Lost {
                 let about_mosquitto = caption.about_mosquitto;
                 *caption = self.caption_of(subscriber, exception);
@@ -422,6 +456,7 @@ impl<'a> Way<'a> {
                     caption.about_mosquitto = about_mosquitto;
                 }
             }
+            caption.is_of_switch |= is_about_miss && self.is_missed_by_switches();
         } else if caption.tone == Tone::Delivered {
             caption.why = self.sentence(subscriber, exception);
             if exception.outcome() == Outcome::Missed {

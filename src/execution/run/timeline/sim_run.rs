@@ -142,6 +142,13 @@ impl SimRun {
         Snapshot { commands_done: self.commands_done(), ..snapshot }
     }
 
+    /// A snapshot that has only what a script reads.
+    #[doc(hidden)]
+    pub fn snapshot_for_script(&mut self) -> Snapshot {
+        let snapshot = self.world.snapshot_for_script();
+        Snapshot { commands_done: self.commands_done(), ..snapshot }
+    }
+
     /// Goes one turn forward and returns true, if a turn is due by `until`. Otherwise time advances
     /// to `until`. Without `until`, waits for the next turn, and returns false if there is none.
     pub fn step_until(&mut self, until: Option<Duration>) -> bool {

@@ -1,14 +1,16 @@
 //! The reasons why a subscriber has not got a message exactly once. `text.rs` has their words.
 
 use serde::Serialize;
+use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::CableName;
 use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::mqtt::QoS;
 
 use crate::trace::Endpoint;
 use crate::verdict::journey::Refusal;
 
-/// What has become of a message that has not arrived exactly once.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+/// What has become of a message that has not arrived exactly once; the worst comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
     Missed,
@@ -34,6 +36,20 @@ pub struct Cause {
     /// The broker that sends on this hop. On the publisher's hop, it is the one that receives.
     pub broker: Endpoint,
     pub via: Via,
+}
+
+impl Cause {
+    /// The position of a switch that leads to this miss.
+    pub fn switch(&self) -> Option<NodeSwitch> {
+        match self.reason {
+            Reason::Miss(Miss::CleanSession) if self.via == Via::Subscriber => {
+                Some(NodeSwitch::PersistentSession(false))
+            }
+            Reason::Miss(Miss::Qos0Offline) => Some(NodeSwitch::Qos(QoS::AtMostOnce)),
+            Reason::Miss(Miss::NoPersistence) => Some(NodeSwitch::Disk(false)),
+            _ => None,
+        }
+    }
 }
 
 /// Whose connection a hop uses.
@@ -89,6 +105,8 @@ pub enum Doubt {
     /// The broker may have a session from before the trace.
     EarlierSession,
     RulesChanged,
+    /// A will was due, and no packet shows that the broker has published it.
+    UnreportedWill,
     /// The ledger has had to forget the message.
     Forgotten,
     /// Packets are missing in the trace.
@@ -99,6 +117,8 @@ pub enum Doubt {
 pub enum Miss {
     /// There was no connection, and the session is clean.
     CleanSession,
+    /// A client with a clean session and QoS 0 had left with DISCONNECT. That is no failure.
+    Left,
     /// There was no connection, and the message has QoS 0 on this hop.
     Qos0Offline,
     /// Its PUBLISH, which has QoS 0, was dropped, or lost with its connection.

@@ -10,6 +10,9 @@
 mod cause;
 mod text;
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
 pub use self::cause::{Cause, Doubt, Miss, Outcome, Reason, Repeat, Via, Wait};
 use twinboard_configuration::system::NodeName;
 use twinboard_messaging::mqtt::{ClientId, Filter};
@@ -23,6 +26,24 @@ pub struct Account {
     pub published: u64,
     /// Those that should get at least one message, in the order of their first subscriptions.
     pub subscribers: Vec<SubscriberAccount>,
+    /// The kinds of messages in this run of which the account says nothing.
+    pub uncounted: BTreeSet<Uncounted>,
+    /// The present causes of those messages whose outcomes the ledger has not stored yet.
+    pub(super) unsettled: Arc<BTreeMap<(JourneyKey, SubscriberId), Cause>>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Uncounted {
+    /// They were queued before the run began.
+    Earlier,
+    /// They are for subscriptions from before the run, which their broker does not report.
+    EarlierSession,
+    /// They were published between two connections of what may be one client without an id.
+    WithoutId,
+    /// The trace does not show whether or when their broker has published them.
+    Wills,
+    /// They were published while an edit made their subscriber connect again.
+    DuringEdit,
 }
 
 /// Stays the same when a subscriber restarts, or moves to another broker.
@@ -78,6 +99,11 @@ impl Exception {
     pub fn outcome(&self) -> Outcome {
         self.cause.reason.outcome()
     }
+
+    /// Whether the subscriber has chosen to miss them. That is listed, but is no warning.
+    pub fn is_chosen(&self) -> bool {
+        self.cause.reason == Reason::Miss(Miss::Left)
+    }
 }
 
 impl SubscriberAccount {
@@ -85,13 +111,17 @@ impl SubscriberAccount {
         self.once + self.exceptions.iter().map(|exception| exception.messages).sum::<u64>()
     }
 
-    pub(crate) fn count(&self, outcome: Outcome) -> u64 {
+    pub fn count(&self, outcome: Outcome) -> u64 {
         let fitting = self.exceptions.iter().filter(|exception| exception.outcome() == outcome);
         fitting.map(|exception| exception.messages).sum()
     }
 
     pub fn is_program(&self, name: &NodeName) -> bool {
         matches!(&self.name, SubscriberName::Program(own) if own == name)
+    }
+
+    pub(super) fn is_group(&self) -> bool {
+        matches!(self.name, SubscriberName::Group(_))
     }
 
     pub(super) fn add(&mut self, more: Exception) {
@@ -123,12 +153,6 @@ impl Account {
         self.subscribers.iter().map(|subscriber| subscriber.count(outcome)).sum()
     }
 
-    /// How many messages have arrived, summed over all subscribers. Further copies do not count.
-    pub fn received(&self) -> u64 {
-        let once: u64 = self.subscribers.iter().map(|subscriber| subscriber.once).sum();
-        once + self.count(Outcome::Duplicated) + self.count(Outcome::RetainedAgain)
-    }
-
     /// The exceptions with these outcomes, in the order of `outcomes`.
     pub fn exceptions(&self, outcomes: &[Outcome]) -> Vec<(&SubscriberAccount, &Exception)> {
         let mut found = Vec::new();
@@ -150,7 +174,20 @@ impl Account {
     #[must_use]
     pub fn of(&self, is_chosen: impl Fn(&SubscriberAccount) -> bool) -> Self {
         let chosen = self.subscribers.iter().filter(|subscriber| is_chosen(subscriber));
-        Self { published: self.published, subscribers: chosen.cloned().collect() }
+        Self {
+            published: self.published,
+            subscribers: chosen.cloned().collect(),
+            uncounted: self.uncounted.clone(),
+            unsettled: Arc::clone(&self.unsettled),
+        }
+    }
+
+    /// The part that concerns the subscribers for which a warning is due.
+    #[must_use]
+    pub fn warnings(&self) -> Self {
+        let is_warning =
+            |it: &Exception| Outcome::WARNINGS.contains(&it.outcome()) && !it.is_chosen();
+        self.of(|subscriber| subscriber.exceptions.iter().any(is_warning))
     }
 
     /// What has happened since an earlier account of the same run. Messages that were on their way

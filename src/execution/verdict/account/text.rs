@@ -4,11 +4,11 @@
 use std::fmt;
 
 use twinboard_messaging::broker::event::DropReason;
-use twinboard_messaging::text::{counted, shortened};
+use twinboard_messaging::text::{counted, joined, shortened};
 
 use super::{
     Account, Cause, Doubt, Exception, Miss, Outcome, Reason, Repeat, SubscriberAccount,
-    SubscriberName, Via, Wait,
+    SubscriberName, Uncounted, Via, Wait,
 };
 use crate::verdict::journey::Refusal;
 
@@ -55,6 +55,18 @@ impl Account {
         let found = all.filter(|(count, _)| *count > 0);
         let parts: Vec<_> = found.map(|(count, words)| format!("{count} {words}")).collect();
         if parts.is_empty() { None } else { Some(parts.join(", ")) }
+    }
+
+    /// "messages from an earlier start are not counted"; `None` if all messages are.
+    pub fn uncounted_text(&self) -> Option<String> {
+        let kinds = self.uncounted.iter().map(|kind| match kind {
+            Uncounted::Earlier => "messages from an earlier start",
+            Uncounted::EarlierSession => "messages for older sessions",
+            Uncounted::WithoutId => "the gaps of clients without an id",
+            Uncounted::Wills => "some wills",
+            Uncounted::DuringEdit => "messages during an edit",
+        });
+        (!self.uncounted.is_empty()).then(|| format!("{} are not counted", joined(kinds, "and")))
     }
 
     /// For the account of one subscriber: a text such as "50 missed" for each of these outcomes that
@@ -145,9 +157,17 @@ impl fmt::Display for Via {
 
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.about(&Via::Subscriber.to_string()))
+    }
+}
+
+impl Cause {
+    /// Its words, with this name for the subscriber.
+    pub fn about(&self, subscriber: &str) -> String {
         let broker = &format!("the broker of `{}`", self.broker);
-        let via = &self.via;
-        f.write_str(&match self.reason {
+        let via =
+            &if self.via == Via::Subscriber { subscriber.to_owned() } else { self.via.to_string() };
+        match self.reason {
             Reason::Wait(wait) => wait_text(wait, broker, via),
             Reason::Doubt(doubt) => doubt_text(doubt, broker, via),
             Reason::Miss(miss) => miss_text(miss, broker, via),
@@ -155,11 +175,11 @@ impl fmt::Display for Cause {
             Reason::RetainedAgain => format!(
                 "{via} sent retained messages again when it connected, which is no failure of QoS"
             ),
-        })
+        }
     }
 }
 
-fn wait_text(wait: Wait, broker: &str, via: &Via) -> String {
+fn wait_text(wait: Wait, broker: &str, via: &str) -> String {
     match wait {
         Wait::InFlight => format!("in flight on the connection of {via}"),
         Wait::Stalled => format!(
@@ -171,7 +191,7 @@ fn wait_text(wait: Wait, broker: &str, via: &Via) -> String {
     }
 }
 
-fn doubt_text(doubt: Doubt, broker: &str, via: &Via) -> String {
+fn doubt_text(doubt: Doubt, broker: &str, via: &str) -> String {
     match doubt {
         Doubt::FullQueue => format!(
             "the queue for {via} is full, and {broker} does not report which messages it drops"
@@ -181,14 +201,16 @@ fn doubt_text(doubt: Doubt, broker: &str, via: &Via) -> String {
             format!("{broker} does not report whether {via} has a session from an earlier start")
         }
         Doubt::RulesChanged => format!("the rules of {via} have changed meanwhile"),
+        Doubt::UnreportedWill => format!("a will was due, and {broker} was not seen to send it"),
         Doubt::Forgotten => "there were too many messages to remember".to_owned(),
         Doubt::NotRecorded => "some packets were too fast to be recorded".to_owned(),
     }
 }
 
-fn miss_text(miss: Miss, broker: &str, via: &Via) -> String {
+fn miss_text(miss: Miss, broker: &str, via: &str) -> String {
     match miss {
-        Miss::CleanSession => format!("{via} was disconnected, and has a clean session"),
+        Miss::CleanSession => format!("{via} was disconnected, and had a clean session"),
+        Miss::Left => format!("{via} had left with DISCONNECT, and had a clean session and QoS 0"),
         Miss::Qos0Offline => {
             format!("{via} was disconnected, and QoS 0 messages are neither queued nor resent")
         }
@@ -235,7 +257,7 @@ fn miss_text(miss: Miss, broker: &str, via: &Via) -> String {
     }
 }
 
-fn repeat_text(repeat: Repeat, broker: &str, via: &Via) -> String {
+fn repeat_text(repeat: Repeat, broker: &str, via: &str) -> String {
     match repeat {
         Repeat::Qos1Resend => {
             format!("a PUBACK did not arrive on the connection of {via}, and QoS 1 then resends")

@@ -26,6 +26,7 @@ use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::{ClientId, Direction, Filter, QoS, Reason, Topic};
 
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
+use crate::verdict::account::{Account, Cause, Outcome, Via};
 
 /// The number of the first trace entry of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -49,7 +50,7 @@ pub struct Journey {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Origin {
     Client(Endpoint),
-    /// A broker has published the will message of a client. Only a native broker says whose it is.
+    /// A broker has published the will message of a client. Its packets do not say whose it is.
     Will(Option<ClientId>),
     /// A broker has restored it from its disk at its first start.
     Restored,
@@ -78,6 +79,11 @@ pub struct Visit {
 }
 
 impl Visit {
+    /// Its broker as the ledger knows it, where a primary and its standby count as one.
+    pub(super) fn counted_broker(&self) -> &Endpoint {
+        self.message.as_ref().map_or(&self.broker, |message| &message.broker)
+    }
+
     pub(crate) fn expires_at(&self) -> Option<Duration> {
         self.message.as_ref()?.expires_at
     }
@@ -100,6 +106,8 @@ pub struct Hop {
     /// The rule of a bridge that takes it out.
     pub rule: Option<String>,
     pub state: HopState,
+    /// The account's cause, if a subscriber has missed the message because it has ended here.
+    pub miss: Option<Cause>,
     /// The machine that has its queue now, if its broker has a standby.
     pub queued_at: Option<Endpoint>,
     /// The state in which it began, if it could not be sent at once. `InFlight` says that it waited
@@ -227,6 +235,32 @@ impl Journey {
         matches!(self.origin, Origin::Will(_))
     }
 
+    /// Gives the cause of each miss to the hop that it names.
+    pub(crate) fn add_misses(&mut self, journeys: &Journeys, account: &Account) {
+        for (subscriber, exception) in journeys.exceptions(self.key, account) {
+            let cause = &exception.cause;
+            for hop in &mut self.hops {
+                let is_its_way = match (&cause.via, &hop.to) {
+                    (Via::Bridge(named), Receiver::Bridge { cable, .. }) => named == cable,
+                    (Via::LinkTo(peer), Receiver::Bridge { to, .. }) => peer == to,
+                    (Via::Subscriber, Receiver::Client { id, .. }) => {
+                        *id == subscriber.session.client
+                    }
+                    (Via::Publisher, Receiver::Broker { .. }) => true,
+                    _ => false,
+                };
+                if is_its_way
+                    && exception.outcome() == Outcome::Missed
+                    && hop.state != HopState::Delivered
+                    && !hop.state.is_unwanted()
+                    && hop.visit.is_none_or(|at| *self.visits[at].counted_broker() == cause.broker)
+                {
+                    hop.miss = Some(cause.clone());
+                }
+            }
+        }
+    }
+
     pub fn visit_of(&self, hop: &Hop) -> Option<&Visit> {
         self.visits.get(hop.visit?)
     }
@@ -300,6 +334,7 @@ impl Hop {
             qos,
             rule: None,
             state,
+            miss: None,
             queued_at: None,
             delay: None,
             is_retained: false,
@@ -309,6 +344,11 @@ impl Hop {
             rule_needs: None,
             in_mosquitto: None,
         }
+    }
+
+    /// Whether the broker of its visit retains the message, and nobody has missed it here yet.
+    pub(crate) fn may_come_as_retained(&self, visit: Option<&Visit>) -> bool {
+        self.miss.is_none() && visit.is_some_and(|visit| visit.retain)
     }
 
     /// Its PUBLISH packets, each with its entry.

@@ -44,6 +44,12 @@ pub(crate) fn words(journey: &Journey, hop: &Hop, state: &HopState, system: &Sys
 /// Like [`words`], but `to` may name several receivers that all have this state.
 fn words_for(journey: &Journey, hop: &Hop, state: &HopState, to: &str, system: &System) -> Words {
     let mut words = words_of_state(journey, hop, state, to, system);
+    if let Some(cause) = hop.miss.as_ref().filter(|_| *state == hop.state) {
+        if !state.is_loss() {
+            words.what = format!("lost for {to}");
+        }
+        words.why = capitalized(&names::unquoted(system, &cause.about(to))) + ".";
+    }
     words.why += hop.in_mosquitto.map_or("", InMosquitto::sentence);
     words
 }
@@ -150,6 +156,9 @@ fn words_of_state(
             ),
         ),
         HopState::Refused(refusal) => refusal_words(*refusal, &broker),
+        HopState::Dropped(DropReason::Away) if hop.may_come_as_retained(visit) => {
+            no_session_words(hop, visit, Loss::NoSession { is_clean: true }, to, system)
+        }
         HopState::Dropped(reason) => {
             Words::new(format!("dropped by {broker}"), drop_reason(*reason, to))
         }

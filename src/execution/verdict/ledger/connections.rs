@@ -224,6 +224,11 @@ impl Ledger {
 
     /// Records a CONNECT: its will, a takeover of the client id, and a missing session expiry.
     fn connect(&mut self, key: &SessionKey, connection: &Connection, connect: &Connect) {
+        self.wake_queue(key);
+        let tracked = self.tracker().connection(connection.number);
+        if let Some(bridge) = tracked.and_then(|it| it.bridge.clone()) {
+            self.wake_queue(&bridge);
+        }
         // The broker may have lost messages with its power before it numbered them.
         if let Some(session) = self.brokers.find_session_mut(key) {
             session.unnumbered.clear();
@@ -384,6 +389,7 @@ impl Ledger {
 
     /// Ends a session and its open deliveries. If the broker has `forgotten` it, these are lost.
     pub(super) fn end_session(&mut self, key: &SessionKey, forgotten: bool) {
+        self.wake_queue(key);
         if !forgotten {
             self.lose_queue_of_peer(key);
             self.subscriber_left(key);
@@ -475,6 +481,13 @@ impl Ledger {
         }
     }
 
+    /// Whether a connection has a will that no DISCONNECT has removed.
+    pub(super) fn has_will(&self, connection: &TrackedConnection) -> bool {
+        let broker = self.brokers.get(&connection.session.broker);
+        let will = will_of(&connection.connect).and_then(|content| broker?.wills.get(&content));
+        will.is_some_and(|will| will.connections.contains(&connection.ends.number))
+    }
+
     fn end_will(
         &mut self,
         key: &SessionKey,
@@ -530,6 +543,7 @@ impl Ledger {
         let number = connection.ends.number;
         self.end_will(&connection.session, will_of(&connection.connect), number, None);
         for key in [Some(&connection.session), connection.bridge.as_ref()].into_iter().flatten() {
+            self.wake_queue(key);
             let is_taken_over = self.unread.awaiting_connack.contains(&**key);
             let session = self.session(key);
             if session.connection != Some(number) {

@@ -66,6 +66,12 @@ impl Ledger {
         if let Fact::Broker { board, change } = &fact {
             self.refusals.state_changed(board, change, entry.at);
         }
+        if matches!(
+            fact,
+            Fact::System(_) | Fact::Broker { .. } | Fact::DiskErased { .. } | Fact::Concluded(_)
+        ) {
+            self.wake_all_queues();
+        }
         match fact {
             Fact::System(system) => {
                 self.follow_programs(&system);
@@ -75,7 +81,10 @@ impl Ledger {
             Fact::Broker { board, change } => match change {
                 StateChange::Restored(inventory) => self.broker_started(&board, &inventory, entry),
                 StateChange::Copied(inventory) => self.state_copied(&board, &inventory, entry),
-                StateChange::Stopped => self.broker_stopped(&board),
+                StateChange::Stopped => {
+                    self.withdraw_inferred_wills(&board);
+                    self.broker_stopped(&board);
+                }
                 StateChange::SessionEnded(client) => {
                     let broker = self.broker_of(&Endpoint::Board(board));
                     self.end_session(&SessionKey { broker, client }, false);

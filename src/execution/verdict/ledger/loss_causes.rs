@@ -54,7 +54,7 @@ impl Ledger {
     fn has_lost_something(&self, broker: &Endpoint) -> bool {
         let mut sessions = self.anomalies.forgotten_sessions.kept.iter();
         let mut forgotten_messages = self.anomalies.lost.kept.iter();
-        let mut messages = self.unfulfilled().filter(|message| message.broker == *broker);
+        let mut messages = self.awake().filter(|message| message.broker == *broker);
         sessions.any(|anomaly| anomaly.session.broker == *broker)
             || forgotten_messages.any(|(message, _)| message.broker == *broker)
             || messages.any(|message| {

@@ -280,7 +280,11 @@ impl Message {
 
     /// Whether nothing more is owed, whatever happens to the sessions.
     fn is_fulfilled(&self) -> bool {
-        self.deliveries.iter().all(|delivery| !delivery.owed || delivery.progress.is_fulfilled())
+        self.unfulfilled_deliveries().next().is_none()
+    }
+
+    pub(super) fn unfulfilled_deliveries(&self) -> impl Iterator<Item = &Delivery> {
+        self.deliveries.iter().filter(|delivery| delivery.owed && !delivery.progress.is_fulfilled())
     }
 }
 
@@ -292,8 +296,11 @@ pub(crate) struct Messages {
     numbers: BTreeMap<(MessageId, Endpoint), MessageKey>,
     /// The messages that may still be owed, and fulfilled ones that are not pruned yet. It spares a
     /// verdict the visit of all messages.
-    unfulfilled: BTreeSet<MessageKey>,
-    /// When `unfulfilled` grows beyond this size, the fulfilled messages are removed from it.
+    awake: BTreeSet<MessageKey>,
+    /// More such messages, whose unfulfilled deliveries all wait for offline sessions.
+    resting: BTreeSet<MessageKey>,
+    resting_deliveries: usize,
+    /// When both sets together grow beyond this size, the fulfilled messages are removed.
     max_unfulfilled: usize,
     next: u64,
     bytes: usize,
@@ -309,19 +316,53 @@ impl Messages {
         message.key = key;
         self.bytes += message.payload.len();
         self.by_key.insert(key.0, Arc::new(message));
-        self.unfulfilled.insert(key);
-        if self.unfulfilled.len() > self.max_unfulfilled {
-            let Self { by_key, unfulfilled, .. } = self;
-            unfulfilled
-                .retain(|key| by_key.get(key.0).is_some_and(|stored| !stored.is_fulfilled()));
-            self.max_unfulfilled = 2 * self.unfulfilled.len() + MIN_UNFULFILLED;
+        self.awake.insert(key);
+        let Self { by_key, awake, resting, .. } = self;
+        if awake.len() + resting.len() > self.max_unfulfilled {
+            let is_owed = |key: &MessageKey| by_key.get(key.0).is_some_and(|it| !it.is_fulfilled());
+            awake.retain(is_owed);
+            resting.retain(is_owed);
+            self.max_unfulfilled = 2 * (awake.len() + resting.len()) + MIN_UNFULFILLED;
         }
         key
     }
 
     /// The messages that may still be owed, and some fulfilled ones; oldest first.
     pub(crate) fn unfulfilled(&self) -> impl Iterator<Item = &Message> {
-        self.unfulfilled.iter().filter_map(|key| self.get(*key))
+        self.awake.union(&self.resting).filter_map(|key| self.get(*key))
+    }
+
+    /// The same without those that rest.
+    pub(super) fn awake(&self) -> impl Iterator<Item = &Message> {
+        self.awake.iter().filter_map(|key| self.get(*key))
+    }
+
+    pub(super) fn resting_deliveries(&self) -> usize {
+        self.resting_deliveries
+    }
+
+    pub(super) fn rest(&mut self, key: MessageKey) {
+        if self.awake.remove(&key) {
+            self.resting.insert(key);
+            self.resting_deliveries += self.count_unfulfilled(key);
+        }
+    }
+
+    /// Must be called before a message is changed.
+    pub(super) fn wake(&mut self, key: MessageKey) {
+        if self.resting.remove(&key) {
+            self.awake.insert(key);
+            self.resting_deliveries -= self.count_unfulfilled(key);
+        }
+    }
+
+    pub(super) fn wake_all(&mut self) {
+        self.awake.append(&mut self.resting);
+        self.resting_deliveries = 0;
+    }
+
+    fn count_unfulfilled(&self, key: MessageKey) -> usize {
+        self.get(key).map_or(0, |message| message.unfulfilled_deliveries().count())
     }
 
     pub(crate) fn get(&self, key: MessageKey) -> Option<&Message> {
@@ -329,9 +370,10 @@ impl Messages {
     }
 
     pub(crate) fn get_mut(&mut self, key: MessageKey) -> Option<&mut Message> {
+        self.wake(key);
         let message = self.by_key.get_mut(key.0).map(Arc::make_mut)?;
         // The caller may change what is owed.
-        self.unfulfilled.insert(key);
+        self.awake.insert(key);
         Some(message)
     }
 
@@ -442,6 +484,7 @@ impl Messages {
         session: &Session,
         now: Duration,
     ) {
+        self.wake(key);
         let Some(message) = self.by_key.get_mut(key.0).map(Arc::make_mut) else { return };
         let delivery = &message.deliveries[index];
         if delivery.progress.is_open() {
@@ -469,6 +512,7 @@ impl Messages {
     }
 
     pub(crate) fn evict(&mut self, key: MessageKey) -> Option<Arc<Message>> {
+        self.wake(key);
         let gone = self.by_key.remove(key.0)?;
         self.bytes -= gone.payload.len();
         self.incomplete = true;

@@ -170,7 +170,11 @@ impl Ledger {
             Event::Packet(event) => self.record_packet(entry, event, transition),
             Event::ConnectionEnded { .. } => {
                 if let Some(Transition::Ended(connection)) = transition {
+                    let has_will = self.has_will(&connection);
                     self.connection_ended(&connection, entry.at);
+                    if has_will {
+                        self.infer_will(&connection, entry);
+                    }
                 }
             }
             Event::Broker { board, event } => {
@@ -417,6 +421,16 @@ impl Ledger {
     /// among them.
     pub fn unfulfilled(&self) -> impl Iterator<Item = &Message> {
         self.messages.unfulfilled()
+    }
+
+    /// Those of them that do not rest in the queues of offline sessions.
+    pub(super) fn awake(&self) -> impl Iterator<Item = &Message> {
+        self.messages.awake()
+    }
+
+    /// How many deliveries of the others are [waiting](DeliveryStatus::Waiting).
+    pub(super) fn resting_deliveries(&self) -> u64 {
+        self.messages.resting_deliveries() as u64
     }
 
     /// Whether all messages since the trace began are remembered.

@@ -257,6 +257,7 @@ impl Delivery {
 
     /// The filter of the shared subscription, if it is for any one client of that group.
     pub(super) fn group(&self) -> Option<Filter> {
-        Filter::parse(self.to.client.as_str()).ok().filter(|filter| filter.group().is_some())
+        let name = Some(self.to.client.as_str()).filter(|name| name.starts_with('$'))?;
+        Filter::parse(name).ok().filter(|filter| filter.group().is_some())
     }
 }

@@ -123,6 +123,7 @@ impl Follower<'_> {
         for (index, came_by) in came_by.iter().enumerate() {
             self.add_absent(&mut journey, index, came_by.as_deref());
         }
+        journey.add_misses(&self.snapshot.lab.journeys, &self.snapshot.lab.account);
         add_advice(self.snapshot, &mut journey);
         Some(journey)
     }

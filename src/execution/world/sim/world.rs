@@ -27,6 +27,7 @@ use super::wiring::Wiring;
 use super::{ClientNumber, NodeNumber, Sim, SimEvent};
 use crate::trace::{BridgeFacts, Endpoint, Entry, Event};
 use crate::verdict::Verdict;
+use crate::verdict::journey::Journeys;
 use crate::verdict::ledger::Ledger;
 use crate::world::backend::WorldBackend;
 use crate::world::commands::membership::{ANNOUNCE_EVERY, announce_members};
@@ -311,6 +312,25 @@ impl World {
             let now = self.now();
             self.recorded().judge(now);
         }
+        self.snapshot_as_judged()
+    }
+
+    /// A cheaper snapshot, whose journeys and account are there only if a script reads them.
+    pub(crate) fn snapshot_for_script(&mut self) -> Snapshot {
+        if self.world_record().has_reader_of_messages() {
+            return self.snapshot();
+        }
+        if self.world_record().is_verdict_stale() {
+            let now = self.now();
+            self.recorded().judge_without_account(now);
+        }
+        let mut snapshot = self.snapshot_as_judged();
+        // The ledger would have to copy each message that it changes while a snapshot shares it.
+        snapshot.lab.journeys = Journeys::default();
+        snapshot
+    }
+
+    fn snapshot_as_judged(&mut self) -> Snapshot {
         let hosts: Vec<_> = (0..self.hosts.len()).map(|host| self.host_info(host)).collect();
         self.world_record().snapshot(&self.system, self.now(), &hosts, self.cable_views())
     }

@@ -75,7 +75,7 @@ impl Broker {
             return self.close_with_reason(
                 conn,
                 Reason::QosNotSupported,
-                "the QoS is above max_qos",
+                Ending::QosAboveMax.text(),
             );
         }
         if publish.retain && !limits.retain_available {

@@ -64,12 +64,13 @@ impl Dismissed {
 
     /// The notice about misses and duplicates.
     pub(super) fn warning(&mut self, snapshot: &Snapshot) -> Option<Notice> {
-        let text = sentences(&snapshot.system, &self.rest(snapshot), &Outcome::WARNINGS, FEW)?;
+        let text =
+            sentences(&snapshot.system, &self.rest(snapshot).warnings(), &Outcome::WARNINGS, FEW)?;
         Some(Notice::new(Level::Warn, text).closable("Dismiss the count", Action::DismissAccount))
     }
 
-    /// The notice about retained messages that a bridge has sent again since the last command. Call
-    /// it in each frame.
+    /// The notice about retained messages that a bridge has sent again since the last command or
+    /// edit. Call it in each frame.
     pub(super) fn retained_notice(&mut self, snapshot: &Snapshot) -> Option<Notice> {
         let again = snapshot.lab.account.exceptions(&[Outcome::RetainedAgain]);
         let copies = again.iter().map(|(_, it)| it.retained_copies).sum();
@@ -77,8 +78,9 @@ impl Dismissed {
             self.retained_copies = copies;
             self.last_copy_entry = snapshot.entries.last_number();
         }
-        let command = snapshot.lab.history.last_command.as_ref();
-        if self.knows_retained || command.is_some_and(|it| it.number > self.last_copy_entry) {
+        let history = &snapshot.lab.history;
+        let command = history.last_command.as_ref().map_or(0, |entry| entry.number);
+        if self.knows_retained || command.max(history.last_edit) > self.last_copy_entry {
             return None;
         }
         let text =

@@ -229,14 +229,16 @@ fn progress(steps: &[Step], sentence_step: usize) -> String {
     format!("Step {} of {}.", count(&steps[..=sentence_step]), count(steps))
 }
 
-/// How many messages the programs have published, and how many have arrived.
+/// How many messages the programs have published, and whether all have arrived.
 fn counts(snapshot: &Snapshot) -> String {
     let account = &snapshot.lab.account;
     if account.published == 0 {
         return String::new();
     }
-    let messages = counted(account.published, "message");
-    format!("The publishers sent {messages}, and the subscribers received {}.", account.received())
+    let is_complete =
+        !account.subscribers.is_empty() && account.exceptions(&Outcome::ALL).is_empty();
+    let rest = if is_complete { ", and no subscriber lacks one" } else { "" };
+    format!("The publishers sent {}{rest}.", counted(account.published, "message"))
 }
 
 /// Whether the system has a script that can be played now. A simulated run may play it by itself.
@@ -491,7 +493,7 @@ mod tests {
             if *name == "primary-backup" {
                 assert_eq!(
                     counts(&snapshot),
-                    "The publishers sent 250 messages, and the subscribers received 250."
+                    "The publishers sent 250 messages, and no subscriber lacks one."
                 );
             }
         }
@@ -511,7 +513,7 @@ mod tests {
             "{}",
             notice.text
         );
-        assert!(notice.text.contains("has a clean session") && snapshot.verdict.is_kept());
+        assert!(notice.text.contains("had a clean session") && snapshot.verdict.is_kept());
     }
 
     #[test]
@@ -524,7 +526,7 @@ mod tests {
         assert_eq!(notice.title, "The demo is over.");
         assert_eq!(
             notice.text,
-            "The publishers sent 5 messages, and the subscribers received 5. Result: fine."
+            "The publishers sent 5 messages, and no subscriber lacks one. Result: fine."
         );
     }
 }

@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use egui::Ui;
 use lucide_icons::Icon;
-use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::{CableName, NodeName};
 use twinboard_execution::run::story::{Fate, Subject, Tone};
 use twinboard_execution::trace::names;
-use twinboard_execution::verdict::account::{Account, Miss, Outcome, Reason, SubscriberName, Via};
+use twinboard_execution::verdict::account::Account;
 use twinboard_execution::verdict::journey::HopState;
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::is_at_rest;
@@ -145,7 +144,7 @@ impl Lab {
             }
             let mut callout = callout(fate);
             // A loss that a switch explains is yellow.
-            if callout.tone == Tone::Lost && is_missed_by_switch(cx, fate) {
+            if callout.tone == Tone::Lost && fate.caption.is_of_switch {
                 callout.tone = Tone::Ends;
             }
             let waited = cx.clock.now().saturating_sub(fate.since).as_secs();
@@ -261,19 +260,6 @@ fn loop_callout(snapshot: &Snapshot) -> Option<Callout> {
     let callout = Callout::new(cable.as_str(), Tone::Lost, text::capitalized(found), text);
     let replay = Button::new("Replay slowly").icon(Icon::Repeat).of("the loop");
     Some(callout.with(replay, Request::ReplayLoop))
-}
-
-/// Whether a program with switches has missed this message, or a later one that carries its state,
-/// for lack of a session or of QoS.
-fn is_missed_by_switch(snapshot: &Snapshot, fate: &Fate) -> bool {
-    let Some(first) = fate.journey else { return false };
-    snapshot.lab.account.exceptions(&[Outcome::Missed]).iter().any(|(subscriber, miss)| {
-        let SubscriberName::Program(name) = &subscriber.name else { return false };
-        miss.example >= first
-            && miss.cause.via == Via::Subscriber
-            && matches!(miss.cause.reason, Reason::Miss(Miss::CleanSession | Miss::Qos0Offline))
-            && snapshot.system.find(name).is_some_and(|node| !NodeSwitch::all_of(node).is_empty())
-    })
 }
 
 fn callout(fate: &Fate) -> Callout {

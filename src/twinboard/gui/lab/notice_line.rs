@@ -168,10 +168,10 @@ impl Line {
         }
     }
 
-    /// Adds sentences to the explanation that is shown.
-    pub(super) fn add_to_explanation(&mut self, sentences: &str) {
+    /// Adds an item to the list below the explanation that is shown.
+    pub(super) fn add_to_explanation(&mut self, item: &str) {
         if let Some(shown) = &mut self.confirmation {
-            shown.text = format!("{} {sentences}", shown.text);
+            shown.text = format!("{}\n• {item}", shown.text);
         }
     }
 

@@ -1,10 +1,17 @@
 //! Tests who counts as a subscriber in the account, and how the window shows and dismisses it.
 //! `table` has the failures of a bridge.
 
+use twinboard_configuration::conf::node_switch::NodeSwitch;
+use twinboard_configuration::system::System;
 use twinboard_configuration::system::command::to_command;
+use twinboard_execution::run::story::{Fate, Subject};
 use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::verdict::journey::text::summary;
+use twinboard_execution::world::reading::truth::tiles;
+use twinboard_execution::world::sim::World;
 
 use super::*;
+use crate::gui::texts::event_text::Level;
 
 /// A built-in system, with these texts replaced in its files.
 fn changed(system: &str, changes: &[(&str, &str)]) -> Folder {
@@ -38,13 +45,16 @@ fn a_clean_bridge_leaves_the_displays_right_and_two_clicks_missed() {
     assert!(told(&mut lab)[0].contains("missed 2 of"), "that is certain before the repair");
     let mut app = TestApp::sized(&lab.mend("bridge_to_broker1").snapshot(), vec2(1028.0, 724.0));
     app.frames(30);
-    app.expect(&["The displays are right, but Card 2 monitor missed 2 of", "has a clean session"]);
+    app.expect(&[
+        "The displays are up to date, but Card 2 monitor missed 2 of",
+        "had a clean session",
+    ]);
     let painted = app.painted();
-    assert!(painted.iter().any(|it| it.contains("are right") && it.contains('2')), "{painted:?}");
+    assert!(painted.iter().any(|it| it.contains("p to date") && it.contains('2')), "{painted:?}");
     assert!(painted.contains(&"2 missed"), "{painted:?}");
 
     app.click("Dismiss the count");
-    app.expect(&["The displays show the truth", "Card 2 monitor: Connected, 2 missed"]);
+    app.expect(&["The displays are up to date", "Card 2 monitor: Connected, 2 missed"]);
     lab.execute(Command::FreshStart);
     assert_eq!(told(&mut lab), NOTHING);
     lab.cut("bridge_to_broker1").click("card1_monitor", 1).click("card1_monitor", 2);
@@ -87,6 +97,8 @@ fn an_edit_that_restarts_a_broker_without_a_disk_causes_no_miss() {
     let folder = changed("dual-board", &[no_disk, ("card1 in 2", "card1 in 1")]);
     lab.execute(Command::ChangeSystem(SimLab::of(&folder).snapshot().system, Arc::new(folder)));
     assert_eq!(lab.snapshot().lab.account.count(Outcome::Missed), 0, "{:?}", told(&mut lab));
+    let uncounted = lab.snapshot().lab.account.uncounted_text();
+    assert_eq!(uncounted.as_deref(), Some("messages during an edit are not counted"));
 }
 
 #[test]
@@ -256,7 +268,7 @@ fn a_will_at_a_cut_bridge_is_missed_unless_it_is_queued_or_retained() {
         (&[], "--will-qos 1", "queued for the bridge", false),
         (&[], "--will-qos 2 --will-retain", "queued for the bridge", false),
         (&[], "--will-retain", "but retained by", false),
-        (&[CLEAN_BRIDGE], "--will-qos 1", "has a clean session", true),
+        (&[CLEAN_BRIDGE], "--will-qos 1", "had a clean session", true),
     ] {
         let mut lab = SimLab::of(&changed("counting", changes));
         let will = format!("--will-topic count --will-payload gone {options}");
@@ -277,4 +289,226 @@ fn the_header_does_not_add_up_what_two_subscribers_have_missed() {
     let mut app = TestApp::new(&lab.mend("bridge_to_broker2").snapshot());
     app.frames(30);
     app.expect(&["2 subscribers missed messages", "Tally 2 missed 3 of 3"]);
+}
+
+fn window(lab: &mut SimLab) -> TestApp {
+    let mut app = TestApp::new(&lab.snapshot());
+    app.frames(30);
+    app
+}
+
+#[test]
+fn only_a_viewer_with_qos_0_that_leaves_properly_turns_nothing_yellow() {
+    for (options, end, level) in [
+        ("", Action::Stop, Level::Good),
+        ("-V 5", Action::Stop, Level::Good),
+        ("", Action::Kill, Level::Warn),
+        ("-q 1", Action::Stop, Level::Warn),
+        ("-c", Action::Stop, Level::Warn),
+    ] {
+        let mut lab = SimLab::builtin("counting");
+        let subscribe = format!("mosquitto_sub -h board2 -t count -i viewer {options}");
+        publish(lab.console(&subscribe), 1).act("mosquitto_sub 1", end);
+        let mut app = window(publish(&mut lab, 3).console(&subscribe));
+        assert_eq!(app.verdict_level(), level, "{options} {end:?}");
+        if level == Level::Good {
+            assert!(!app.shows_part("3 missed") && !app.shows("Dismiss the count"));
+            app.click("No failure*");
+        }
+        app.expect(&["missed 3 of 4 messages"]);
+    }
+}
+
+#[test]
+fn a_group_misses_the_jobs_while_its_only_worker_is_away() {
+    let join = |id| format!("mosquitto_sub -h board2 -q 1 -t '$share/g/count' -i {id}");
+    for has_colleague in [false, true] {
+        let mut lab = SimLab::builtin("counting");
+        lab.console(&join("worker"));
+        if has_colleague {
+            lab.console(&join("colleague"));
+        }
+        publish(&mut lab, 1).act("mosquitto_sub 1", Action::Kill);
+        publish(&mut lab, 3).console(&join("worker"));
+        let missed =
+            (!has_colleague).then_some("the group `$share/g/count` missed 3 of 5 messages");
+        assert_eq!(told(publish(&mut lab, 1)), Vec::from_iter(missed));
+    }
+}
+
+#[test]
+fn each_missed_message_has_the_cause_of_the_report() {
+    let no_disk = ("persistence true", "persistence false");
+    for (changes, cause) in [
+        (&[CLEAN_BRIDGE, no_disk][..], "was disconnected, and had a clean session"),
+        (&[no_disk], "saves nothing to disk"),
+    ] {
+        let mut lab = SimLab::of(&changed("counting", changes));
+        publish(lab.cut("bridge_to_broker2"), 3).act("board1", Action::Restart);
+        assert!(sentences(lab.mend("bridge_to_broker2"))[0].contains(cause));
+        let snapshot = lab.snapshot();
+        let follower = snapshot.follower();
+        let journeys = snapshot.lab.journeys.since(0).filter_map(|it| follower.journey(it.key));
+        let texts: Vec<_> = journeys.map(|it| summary(&it, &snapshot.system).concat()).collect();
+        assert_eq!(texts.iter().filter(|text| text.contains(cause)).count(), 3, "{texts:?}");
+    }
+}
+
+#[test]
+fn a_broker_that_refuses_a_message_by_closing_is_named() {
+    for (setting, options, cause) in [
+        ("max_qos 1", "-q 2 -m m", "QoS not supported"),
+        ("retain_available false", "-r -m m", "retain not supported"),
+        ("retain_available false", "-q 1 -r -m m", "retain not supported"),
+        ("max_packet_size 200", &format!("-m {}", "m".repeat(300)), "packet too large"),
+    ] {
+        let setting = format!("\n{setting}\npersistence true");
+        let mut lab = SimLab::of(&changed("counting", &[("\npersistence true", &setting)]));
+        let said = sentences(lab.console(&format!("mosquitto_pub -h board2 -t count {options}")));
+        assert!(matches!(&said[..], [one] if one.contains(cause)), "{setting}: {said:?}");
+    }
+}
+
+#[test]
+fn a_queue_rests_until_its_subscriber_is_back() {
+    let mut lab = SimLab::builtin("counting");
+    publish(lab.act("tally1", Action::Stop).cut("bridge_to_broker2"), 20)
+        .wait(Duration::from_mins(1));
+    let waits = ["tally1", "tally2"].map(|it| format!("`{it}` still waits for 20 messages"));
+    assert!(waits.iter().all(|wait| told(&mut lab).contains(wait)));
+    assert_eq!(lab.0.ledger().open_messages(), 0, "none is searched again");
+    window(&mut lab).expect(&["2 subscribers have messages queued"]);
+    assert_eq!(told(lab.mend("bridge_to_broker2")), waits[..1]);
+    assert_eq!(told(lab.act("tally1", Action::Start)), NOTHING);
+}
+
+#[test]
+fn nothing_is_claimed_of_the_messages_from_an_earlier_start() {
+    let mut lab = SimLab::builtin("counting");
+    publish(lab.cut("bridge_to_broker2"), 2);
+    lab.0 = lab.0.restarted(true, 1);
+    window(lab.wait(Duration::from_secs(5))).expect(&["No new messages yet"]);
+    window(publish(&mut lab, 1)).expect(&["messages from an earlier start are not counted"]);
+}
+
+#[test]
+fn the_details_of_the_header_are_a_list_with_the_worst_first() {
+    let mut lab = SimLab::of(&changed("counting", &[CLEAN_BRIDGE]));
+    publish(lab.cut("bridge_to_broker2"), 3).mend("bridge_to_broker2");
+    let mut app = window(publish(lab.act("tally1", Action::Stop), 5));
+    app.click("Tally 2 missed 3 of 8 messages");
+    app.expect(&["\n• Tally 2 missed 3 of 8", "clean session.\n• Tally 1 still waits for 5"]);
+}
+
+#[test]
+fn a_message_in_flight_on_healthy_cables_is_no_warning() {
+    let mut lab = SimLab::builtin("counting");
+    lab.0.execute(Command::Publish { program: program("counter"), count: 50 });
+    let mut waits = 0;
+    for _ in 0..5 {
+        waits += told(lab.wait(Duration::from_millis(2))).len();
+        assert_ne!(window(&mut lab).verdict_level(), Level::Warn);
+    }
+    assert!(waits > 0);
+}
+
+#[test]
+fn the_header_names_a_node_that_is_cut_off_from_its_cluster() {
+    let mut lab = SimLab::builtin("cluster");
+    let cables = lab.snapshot().cables.into_iter().map(|cable| cable.name.to_string());
+    let links: Vec<_> = cables.filter(|it| it.contains("node3") && it.contains("_from_")).collect();
+    assert!(!window(lab.cut(&links[0])).shows_part("cut off"));
+    for link in &links {
+        lab.cut(link);
+    }
+    window(&mut lab).expect(&["Node 3 is cut off from the cluster"]);
+}
+
+fn click_fate(lab: &mut SimLab) -> Fate {
+    let snapshot = lab.snapshot();
+    let subject = Subject::Sensor(program("card1_monitor"), 1.into());
+    Fate::of(&snapshot.follower(), &tiles(&snapshot), &subject).expect("a fate")
+}
+
+#[test]
+fn a_label_keeps_its_time_after_a_power_failure() {
+    for is_delayed in [false, true] {
+        let mut lab = SimLab::builtin("dual-board");
+        if is_delayed {
+            lab.cut("bridge_to_broker1");
+        }
+        let before = click_fate(lab.click("card1_monitor", 1).mend("bridge_to_broker1"));
+        assert_eq!(click_fate(lab.power("board2", false).power("board2", true)), before);
+    }
+}
+
+#[test]
+fn a_switch_does_not_explain_the_loss_of_another_message() {
+    let mut folder = changed("dual-board", &[CLEAN_BRIDGE]);
+    folder.set_switch("card1_monitor", NodeSwitch::Retain(false)).expect("switched");
+    folder.set_switch("global_display", NodeSwitch::PersistentSession(false)).expect("switched");
+    let mut lab = SimLab::of(&folder);
+    lab.cut("bridge_to_broker1").click("card1_monitor", 1).act("global_display", Action::Stop);
+    let fate = click_fate(lab.click("card2_monitor", 4).click("card2_monitor", 5));
+    assert!(fate.caption.why.contains("bridge") && !fate.caption.is_of_switch, "{fate:?}");
+}
+
+#[test]
+fn the_note_about_retained_copies_ends_with_an_edit() {
+    let with = |rule| {
+        let folder = changed("dual-board", &[("card1 in 2", rule)]);
+        let opened = folder.open_with("host", &["mosquitto".parse().expect("an engine")]);
+        (Arc::new(System::build("lab", opened.expect("valid files")).expect("a system")), folder)
+    };
+    let mut lab = SimLab::builtin("dual-board");
+    lab.0 = World::new(with("card1 in 2").0, 1).expect("a world");
+    lab.wait(Duration::from_secs(5)).cut("bridge_to_broker1").mend("bridge_to_broker1");
+    let mut app = window(&mut lab);
+    app.expect(&["retained message again"]);
+    let (system, folder) = with("card1 in 1");
+    lab.0.execute(Command::ChangeSystem(system, Arc::new(folder)));
+    app.update(&lab.snapshot());
+    assert!(!app.shows_part("retained message again"));
+}
+
+const DEVICE: &str = "mosquitto_sub -h board1 -t other --will-topic count --will-payload gone";
+
+#[test]
+fn clients_without_an_id_get_each_will() {
+    for filters in ["-t count", "-t '$share/g/count'", "-t count -t '$share/g/count'"] {
+        let mut lab = SimLab::builtin("counting");
+        let subscribe = format!("mosquitto_sub -h board1 {filters}");
+        lab.console(&subscribe).console(&subscribe).console(DEVICE).console(DEVICE).console(DEVICE);
+        for number in 3..=5 {
+            lab.0.execute(Command::Node {
+                node: program(&format!("mosquitto_sub {number}")),
+                action: Action::Kill,
+            });
+        }
+        assert_eq!(told(lab.wait(Duration::from_secs(5))), NOTHING, "{filters}");
+        assert!(lab.snapshot().lab.account.subscribers.iter().all(|it| it.once == 3));
+    }
+}
+
+#[test]
+fn a_queued_will_is_not_taken_for_an_equal_message() {
+    let mut lab = SimLab::builtin("counting");
+    lab.console(&format!("{DEVICE} --will-qos 1")).cut("bridge_to_broker2");
+    lab.act("mosquitto_sub 1", Action::Kill).console("mosquitto_pub -h board1 -t count -m gone");
+    lab.console(&format!("{DEVICE} --will-qos 1")).act("mosquitto_sub 3", Action::Kill);
+    assert_eq!(lab.snapshot().lab.account.published, 3);
+    let said = sentences(lab.mend("bridge_to_broker2").wait(Duration::from_secs(5)));
+    assert!(matches!(&said[..], [one] if one.contains("QoS 0")), "{said:?}");
+}
+
+#[test]
+fn a_client_that_returns_has_not_missed_its_own_will() {
+    for filter in ["count", "'$share/g/count'"] {
+        let mut lab = SimLab::builtin("counting");
+        let device = format!("{DEVICE} -i device -t {filter}");
+        assert_eq!(
+            told(lab.console(&device).act("mosquitto_sub 1", Action::Kill).console(&device)),
+            NOTHING
+        );
+    }
 }

@@ -52,7 +52,7 @@ fn a_value_gets_a_tile_and_a_rule_and_is_marked_while_the_bridge_is_cut() {
     app.expect(&["No bridge rule brings tele/plug/SENSOR from Board 1 to Board 2."]);
     app.click("Add the rule");
     app.frames(80);
-    app.expect(&[&format!("{SHOWS} 22.5"), "The displays show the truth"]);
+    app.expect(&[&format!("{SHOWS} 22.5"), "The displays are up to date"]);
     assert!(app.find("Add the rule").is_none() && app.snapshot().system.findings.is_empty());
 
     app.click("Cut cable*");
@@ -71,7 +71,7 @@ fn a_value_gets_a_tile_and_a_rule_and_is_marked_while_the_bridge_is_cut() {
     );
     app.click("Mend cable*");
     app.frames(100);
-    app.expect(&[&format!("{SHOWS} 23.5"), "The displays show the truth"]);
+    app.expect(&[&format!("{SHOWS} 23.5"), "The displays are up to date"]);
 
     app.choose("Undo*");
     app.choose("Undo*");
@@ -88,7 +88,7 @@ fn a_board_without_a_display_gets_one() {
     app.frames(30);
     type_line(&mut app, &format!("mosquitto_pub -p 1883 -t {TOPIC} -m '<b>on</b>'"));
     add_tile(&mut app, "the payload", "A new display*");
-    app.expect(&["Board 1 display shows SENSOR as <b>on</b>", "The displays show the truth"]);
+    app.expect(&["Board 1 display shows SENSOR as <b>on</b>", "The displays are up to date"]);
 }
 
 #[test]

@@ -6,6 +6,7 @@
 //! `sensors/all`, for Global display. The bridge `bridge_to_broker1` joins their brokers.
 
 mod account;
+mod agreement;
 mod controls;
 mod devices;
 mod journeys;

@@ -34,7 +34,7 @@ fn laptop_with_heartbeats(real: &LiveLab) -> Folder {
 
 fn real_machines() -> LiveLab {
     let mut real = LiveLab::start(&dual_board());
-    real.wait_until(|lab| lab.app.shows("The displays show the truth"));
+    real.wait_until(|lab| lab.app.shows("The displays are up to date"));
     real
 }
 
@@ -115,7 +115,7 @@ fn a_laptop_tells_a_silent_source_from_one_that_is_gone() {
     *scenario =
         scenario.replace(kind, &format!("{kind}\nheartbeat = 'twinboard/heartbeat/card2_monitor'"));
     let mut real = LiveLab::start(&folder);
-    real.wait_until(|lab| lab.app.shows("The displays show the truth"));
+    real.wait_until(|lab| lab.app.shows("The displays are up to date"));
     let mut lab = LiveLab::start(&laptop_with_heartbeats(&real));
     lab.wait_until(|lab| lab.app.shows("Not confirmed: sensors 1, 2, 3"));
     lab.app.expect(&["bridge_to_broker1: Not confirmed", "sensor 2 as OK; this is not confirmed"]);

@@ -244,7 +244,7 @@ fn an_old_click_cannot_overwrite_a_newer_one() {
     app.click_all(&["Break here", "Slow motion on bridge_to_broker1", "Click sensor 2 of *"]);
     app.click_all(&["Cut cable *", "Mend cable *"]);
     wait(&mut app, 12);
-    app.expect(&["The displays show the truth"]);
+    app.expect(&["The displays are up to date"]);
 }
 
 #[test]

@@ -174,7 +174,7 @@ fn check_card2(is_power: bool, is_used: bool) {
             if retain { "KKKOKO" } else { "KKKOOO" },
             "{case}"
         );
-        let why_missed = if session { "QoS 0 messages are neither" } else { "has a clean session" };
+        let why_missed = if session { "QoS 0 messages are neither" } else { "had a clean session" };
         let texts = [
             ("Sensor 5 has lost its KO", !retain),
             (RETAIN_WAS_OFF, !retain),
@@ -234,7 +234,7 @@ fn the_display_gets_all_changes_only_with_a_session_and_qos_on_both_sides() {
         (DISPLAY, Qos(QoS::AtLeastOnce), None),
         (DISPLAY, Qos(QoS::AtMostOnce), Some("QoS 0 messages are neither")),
         (CARD2, Qos(QoS::AtMostOnce), Some("QoS 0 messages are neither")),
-        (DISPLAY, PersistentSession(false), Some("has a clean session")),
+        (DISPLAY, PersistentSession(false), Some("had a clean session")),
     ] {
         let mut lab = lab_with(&[(node, switch)], true);
         let (received, _) = click_while_down(&mut lab, DISPLAY, false, "sensors/all");

@@ -331,3 +331,28 @@ fn nothing_is_red_when_a_stopped_program_misses_a_click_because_of_switches() {
         assert!(!shapes.any(is_red), "{:?}", app.names());
     }
 }
+
+#[test]
+fn a_switch_that_is_scrolled_away_is_in_the_inspector() {
+    let size = vec2(1278.0, 346.0);
+    let mut app = dual_board(size);
+    app.press(Key::F9);
+    app.harness.set_size(size);
+    app.frames(8);
+    let name = "QoS 2 of Global display";
+    assert!(app.place(name).center().y > app.place("Pause the run").top(), "it is scrolled away");
+    app.click("Select Global display*");
+    app.frames(8);
+    let bar = app.place("Pause the run").top();
+    assert!(app.harness.query_all_by_label(name).any(|switch| switch.rect().bottom() <= bar));
+}
+
+#[test]
+fn a_click_on_the_header_names_the_switch_that_has_lost_a_state() {
+    let mut app = on_laptop();
+    let restart = "Restart Card 2 monitor on the map";
+    click_slowly(&mut app, &["Retain of Card 2 monitor", "Click sensor 5 of *", restart]);
+    app.frames(20);
+    click_slowly(&mut app, &["Sensor 5 has lost its KO"]);
+    app.expect(&["\"Retain\""]);
+}

@@ -81,11 +81,11 @@ fn a_state_that_was_sent_with_a_prefix_is_corrected_when_that_is_undone() {
     let mut app = TestApp::new(&lab.snapshot());
     app.frames(10);
     app.click("Close the explanation");
-    assert!(!app.shows_part("The displays show the truth"));
+    assert!(!app.shows_part("The displays are up to date"));
     assert!(app.find("Publish again").is_none(), "the prefix is still there");
     app.update(&lab.execute(with_rule("sensors/card1 in 2")).snapshot());
     app.frames(10);
-    app.expect(&["The displays show the truth"]);
+    app.expect(&["The displays are up to date"]);
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn a_state_that_was_dropped_is_corrected_with_one_click() {
     app.frames(100);
     app.click("Publish again");
     app.frames(20);
-    app.expect(&["The displays are right, but Card 2 monitor missed 1 of"]);
+    app.expect(&["The displays are up to date, but Card 2 monitor missed 1 of"]);
     app.click("The displays *");
     app.expect(&["lost the PUBLISH, and QoS 0 does not resend it"]);
 }
@@ -111,11 +111,11 @@ fn a_dropped_message_with_qos_0_comes_back_only_as_the_retained_one() {
     lab.execute(Command::Cable { cable, command: CableCommand::Set(drop) });
     let mut app = TestApp::new(&lab.click("card1_monitor", 2).snapshot());
     app.frames(10);
-    app.expect(&["With QoS 0, this packet is not sent again"]);
+    app.expect(&["lost the PUBLISH, and QoS 0 does not resend it"]);
     // A new outgoing rule makes the bridge exchange all retained messages again.
     app.update(&lab.execute(with_rule("sensors/card1 in 0\ntopic other out 0")).snapshot());
     app.frames(10);
-    app.expect(&["The displays show the truth", "The retained message has brought the state"]);
+    app.expect(&["The displays are up to date", "The retained message has brought the state"]);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use twinboard_execution::world::reading::truth;
 use crate::gui::app::test_app::{LAPTOP, PHONE, TestApp};
 use crate::gui::fixtures::SimLab;
 
-const GREEN_HEADER: &str = "The displays show the truth";
+const GREEN_HEADER: &str = "The displays are up to date";
 
 /// The Lab with the dual board, after everything has connected.
 pub(super) fn lab() -> TestApp {
@@ -154,7 +154,7 @@ fn a_lower_qos_and_a_clean_session_queue_nothing() {
     for (change, expected) in [
         (
             "QoS 0 for sensors/card1",
-            "Sensor 2 = KO: dropped by Board 1's broker. A broker does not queue QoS 0 messages, and the bridge was offline.",
+            "A broker does not queue QoS 0 messages, and the bridge was offline. The retained message is sent",
         ),
         (
             "Persistent session",
@@ -399,7 +399,7 @@ fn a_lost_click_is_named_in_the_header_and_in_the_line_until_the_user_closes_it(
         lab.act("card1_monitor", Action::Start).act("board1", Action::Start);
         app.update(&lab.wait(Duration::from_secs(10)).snapshot());
     }
-    assert!(!app.shows_part("The displays show the truth"));
+    assert!(!app.shows_part("The displays are up to date"));
     app.click("Close the note about lost states");
-    app.expect(&["The displays show the truth"]);
+    app.expect(&["The displays are up to date"]);
 }

@@ -99,7 +99,7 @@ fn the_header_counts_a_number_that_a_restarted_tally_has_missed_and_says_why() {
     publish(lab.act("kitchen", Action::Start), "shop");
     let mut app = TestApp::new(&lab.snapshot());
     app.click("Kitchen missed 1 of 3 messages");
-    app.expect(&["the subscriber was disconnected, and has a clean session"]);
+    app.expect(&["the subscriber was disconnected, and had a clean session"]);
 }
 
 #[test]

@@ -5,17 +5,18 @@ use std::cmp::Reverse;
 use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::{NodeName, System};
 use twinboard_execution::run::story::states_text;
-use twinboard_execution::verdict::account::{Account, Miss, Outcome, Reason, Via};
+use twinboard_execution::verdict::account::{
+    Account, Exception, Outcome, Reason, SubscriberAccount, Wait,
+};
 use twinboard_execution::verdict::journey::Origin;
 use twinboard_execution::world::Snapshot;
-use twinboard_messaging::mqtt::QoS;
 use twinboard_messaging::text::{brief, capitalized, listed};
 
 use super::names;
 
-/// The line has room for so many sentences. A click on the header shows more.
+/// The line has room for so many sentences, and the header's details for so many.
 pub(crate) const FEW: usize = 2;
-pub(crate) const MANY: usize = 5;
+const MAX_DETAILS: usize = 3;
 /// One sentence names at most so many subscribers.
 const MAX_SUBSCRIBERS: usize = 3;
 
@@ -29,6 +30,28 @@ pub(crate) fn sentences(
 ) -> Option<String> {
     let mut all = account.exceptions(outcomes);
     all.sort_by_key(|(_, it)| Reverse((Outcome::WARNINGS.contains(&it.outcome()), it.example)));
+    let texts = by_cause(system, all, most, "A click on the header shows more.");
+    if texts.is_empty() { None } else { Some(texts.join(" ")) }
+}
+
+/// The same for the header's details: the worst outcome first, and in it the largest count.
+pub(crate) fn details(system: &System, account: &Account) -> Vec<String> {
+    let mut all = account.exceptions(&Outcome::ALL);
+    // Some message is nearly always in flight, which says nothing about a loss.
+    if all.iter().any(|(_, it)| Outcome::WARNINGS.contains(&it.outcome())) {
+        all.retain(|(_, it)| it.cause.reason != Reason::Wait(Wait::InFlight));
+    }
+    all.sort_by_key(|(_, it)| (it.is_chosen(), it.outcome(), Reverse(it.messages)));
+    by_cause(system, all, MAX_DETAILS, "The exported report shows more.")
+}
+
+/// One sentence for each of the first `most` causes, and `more` if there are others.
+fn by_cause(
+    system: &System,
+    mut all: Vec<(&SubscriberAccount, &Exception)>,
+    most: usize,
+    more: &str,
+) -> Vec<String> {
     let mut texts = Vec::new();
     while texts.len() < most
         && let Some(&(_, first)) = all.first()
@@ -40,10 +63,9 @@ pub(crate) fn sentences(
         texts.push(capitalized(&names::unquoted(system, &sentence)));
     }
     if !all.is_empty() {
-        let place = if most < MANY { "A click on the header" } else { "The exported report" };
-        texts.push(format!("{place} shows more."));
+        texts.push(more.to_owned());
     }
-    if texts.is_empty() { None } else { Some(texts.join(" ")) }
+    texts
 }
 
 /// The sentence about the newest miss. Further ones name the states in that message, and a switch
@@ -64,11 +86,11 @@ pub(crate) fn missed_changes(snapshot: &Snapshot, account: &Account) -> Option<S
         let which = if miss.messages == 1 { "That message" } else { "The last of them" };
         text += &format!(" {which} said \"{}\".", brief(states));
     }
-    let (switch, words) = match miss.cause.reason {
-        Reason::Miss(Miss::CleanSession) if miss.cause.via == Via::Subscriber => {
-            (NodeSwitch::PersistentSession(false), "\"Persistent session\" is off")
+    let (switch, words) = match miss.cause.switch() {
+        Some(switch @ NodeSwitch::PersistentSession(_)) => {
+            (switch, "\"Persistent session\" is off")
         }
-        Reason::Miss(Miss::Qos0Offline) => (NodeSwitch::Qos(QoS::AtMostOnce), "\"QoS\" is 0"),
+        Some(switch @ NodeSwitch::Qos(_)) => (switch, "\"QoS\" is 0"),
         _ => return Some(text),
     };
     let is_publisher = |name: &NodeName| {

@@ -164,6 +164,8 @@ impl<'a> Teller<'a> {
         let key = self.end.lab.journeys.key_of(entry)?;
         let journey = self.memory.journeys.entry(key).or_insert_with(|| {
             let mut journey = self.follower.journey(key)?;
+            // A scene tells what happens at its moment, and the account what is known at the end.
+            journey.hops.iter_mut().for_each(|hop| hop.miss = None);
             if self.focus.is_exercise {
                 for hop in &mut journey.hops {
                     hop.missing_rule = None;

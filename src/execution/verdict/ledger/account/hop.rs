@@ -82,12 +82,6 @@ impl<'a> Hop<'a> {
         })
     }
 
-    fn has_ended_without_disk(&self) -> bool {
-        let broker = &self.message.broker;
-        (self.ledger.saves_nothing(broker) && self.ledger.has_ended_since(broker, 0))
-            || self.ledger.restarts.without_disk_at.get(broker) > Some(&self.message.first_entry())
-    }
-
     fn may_come_as_retained(&self) -> bool {
         let Message { key, broker, topic, payload, retain, expires_at, .. } = self.message;
         *retain
@@ -113,18 +107,7 @@ impl<'a> Hop<'a> {
         {
             return Reason::Doubt(Doubt::EarlierSession);
         }
-        if let Some(subscriber) = self.to.subscriber
-            && subscriber.has_forgotten_filter
-            && subscriber.login.as_ref().is_some_and(|it| it.entry < self.message.first_entry())
-        {
-            return Reason::Miss(Miss::NotSubscribedAgain);
-        }
-        Reason::Miss(match self.to.is_clean {
-            None => Miss::BeforeFirstConnection,
-            Some(true) => Miss::CleanSession,
-            Some(false) if self.has_ended_without_disk() => Miss::NoPersistence,
-            Some(false) => Miss::NoSubscription,
-        })
+        Reason::Miss(self.to.why_unsubscribed(self.ledger, self.message.first_entry()))
     }
 
     /// The broker chooses a member, and no packet shows for which one it has queued the message.
@@ -275,7 +258,7 @@ impl<'a> Hop<'a> {
         let has_lost_state = delivery.progress == DeliveryProgress::Lost
             || matches!(delay, Some(HopState::Lost(Loss::QueueGone | Loss::SessionLost)))
             || ledger.has_ended_since(broker, message.first_entry());
-        if has_lost_state && self.has_ended_without_disk() {
+        if has_lost_state && self.to.has_lost_session_without_disk(ledger, message.first_entry()) {
             Miss::NoPersistence
         } else if delay == Some(&HopState::BeyondQueueLimit) {
             Miss::Dropped(DropReason::QueueFull)

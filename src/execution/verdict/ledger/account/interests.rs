@@ -8,13 +8,13 @@ use twinboard_configuration::system::NodeName;
 use twinboard_messaging::broker::acl::Action;
 use twinboard_messaging::broker::http;
 use twinboard_messaging::broker::inventory::SessionInventory;
-use twinboard_messaging::mqtt::{ClientId, Filter};
+use twinboard_messaging::mqtt::{ClientId, Filter, QoS};
 
 use super::items::Item;
 use super::subscribers::{Gap, Identity, Login, Subscriber};
 use crate::trace::Endpoint;
 use crate::trace::fact::SystemFacts;
-use crate::verdict::account::{SubscriberId, SubscriberName};
+use crate::verdict::account::{SubscriberId, SubscriberName, Uncounted};
 use crate::verdict::journey::JourneyKey;
 use crate::verdict::ledger::{Ledger, SessionKey};
 use crate::verdict::tracker::TrackedConnection;
@@ -73,9 +73,20 @@ impl Ledger {
             });
             known = moved.map(|subscriber| subscriber.account.id);
         }
+        // Its broker has not listed this session at the start.
+        if known.is_none()
+            && connection.may_be_resumed()
+            && matches!(identity, Identity::Session(_))
+            && self.book.published > 0
+            && self.brokers.find_session(&connection.session).is_some_and(|it| !it.seen_from_start)
+            && !self.restarts.knows_all_subscriptions(&connection.session.broker)
+        {
+            self.book.uncounted.insert(Uncounted::EarlierSession);
+        }
         if let Some(id) = known {
             subscribers.attach(id, identity, name, connection);
             self.book.reaches.invalidate();
+            self.wake_items(|_, waiting| waiting == id);
         }
     }
 
@@ -127,6 +138,10 @@ impl Ledger {
                 && other.filters.is_empty()
                 && other.gap.as_ref().is_some_and(|gap| gap.filters.contains(filter))
         };
+        let was_cut = |other: &&Subscriber| was_here(other) && !other.inbox.has_sent_disconnect;
+        if name == SubscriberName::WithoutId && subscribers.iter().rfind(was_cut).is_some() {
+            self.book.uncounted.insert(Uncounted::WithoutId);
+        }
         let earlier = match name {
             SubscriberName::Program(_) => subscribers.iter().rfind(was_here),
             _ => None,
@@ -141,22 +156,31 @@ impl Ledger {
 
     /// Opens the items of the messages that were published while a client had no session.
     fn open_gap(&mut self, id: SubscriberId, filter: &Filter, no_local: bool, first: JourneyKey) {
-        let Some(Subscriber { account, login, .. }) = self.book.subscribers.get(id) else { return };
+        let Some(Subscriber { account, login, gap, .. }) = self.book.subscribers.get(id) else {
+            return;
+        };
         let session = &account.session;
         let mut wanted = Vec::new();
         for (key, message) in self.book.items.since(first) {
+            let is_will =
+                self.journeys.log().records.get(key.0).is_some_and(|it| it.will.is_some());
             for attempt in &message.attempts {
                 let stops = attempt.reach.stops.iter().filter(|stop| {
                     stop.broker == session.broker
                         && filter.matches(&stop.topic)
-                        && !(no_local && attempt.publisher == *session)
+                        && !((no_local || is_will) && attempt.publisher == *session)
                         && self.acl_allows(session, login.as_ref(), Action::Read, &stop.topic)
                 });
                 wanted.extend(stops.map(|stop| (key, stop.topic.clone())));
             }
         }
+        let group = filter.group().map(|_| self.group_identity(&session.broker, filter));
+        let owner = group.and_then(|group| self.book.subscribers.find(&group)).unwrap_or(id);
+        let is_chosen = gap.as_ref().is_some_and(|gap| gap.is_chosen);
         for (key, topic) in wanted {
-            self.book.items.add(key, id, &topic);
+            if let Some(item) = self.book.items.add(key, owner, &topic) {
+                item.is_in_chosen_gap = is_chosen;
+            }
         }
     }
 
@@ -201,6 +225,7 @@ impl Ledger {
     }
 
     fn add_interest(&mut self, id: SubscriberId, filter: &Filter, no_local: bool) {
+        self.book.suspended.remove(&id);
         self.book.subscribers.add_filter(id, filter, no_local);
         self.book.reaches.invalidate();
         if filter.group().is_some()
@@ -228,10 +253,16 @@ impl Ledger {
         let Some(subscriber) = subscribers.get(id) else { return };
         let filters: Vec<_> = subscriber.filters.keys().cloned().collect();
         let has_gap = !subscriber.inbox.has_only_fetched_a_state();
+        let is_chosen = subscriber.inbox.has_sent_disconnect
+            && self.find_session(session).is_some_and(|ended| {
+                let mut subscriptions = ended.subscriptions.values();
+                !ended.persistent && subscriptions.all(|it| it.options.qos == QoS::AtMostOnce)
+            });
         if !filters.is_empty() {
             let oldest = self.remove_interests(id, &filters);
             let gap = Gap {
-                filters: filters.into_iter().filter(|filter| filter.group().is_none()).collect(),
+                filters: filters.into_iter().collect(),
+                is_chosen,
                 first_message: oldest.unwrap_or(JourneyKey(self.entries.last_number())),
             };
             if let Some(subscriber) = self.book.subscribers.get_mut(id) {
@@ -277,12 +308,13 @@ impl Ledger {
             else {
                 return false;
             };
-            self.book.program_ends.get(name).is_none_or(|end| *end < login.at)
+            self.book.node_ends.get(name).is_none_or(|end| *end < login.at)
                 && is_affected(self, name, &subscriber.account.session, login.entry)
         });
         for id in affected.map(|subscriber| subscriber.account.id).collect::<Vec<_>>() {
             if let Some(subscriber) = self.book.subscribers.get_mut(id) {
-                subscriber.filters.clear();
+                let filters = std::mem::take(&mut subscriber.filters).into_keys();
+                self.book.suspended.entry(id).or_default().extend(filters);
             }
         }
         self.book.reaches.invalidate();
@@ -303,6 +335,7 @@ impl Ledger {
     /// anything. Returns the oldest message that it had waited for.
     fn remove_interests(&mut self, id: SubscriberId, filters: &[Filter]) -> Option<JourneyKey> {
         self.book.reaches.invalidate();
+        self.wake_items(|_, waiting| waiting == id);
         let items = &self.book.items;
         let is_awaited = |item: &Item| item.subscriber == id && item.is_open();
         let awaited: Vec<_> = items

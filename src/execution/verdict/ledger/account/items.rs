@@ -2,6 +2,7 @@
 //! their subscribers in step with them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -11,7 +12,7 @@ use twinboard_messaging::mqtt::Topic;
 use super::reach::Reach;
 use super::subscribers::Subscribers;
 
-use crate::verdict::account::{Cause, Exception, Receipts, SubscriberId};
+use crate::verdict::account::{Account, Cause, Exception, Reason, Receipts, SubscriberId, Wait};
 use crate::verdict::journey::JourneyKey;
 use crate::verdict::shared_map::SharedMap;
 use crate::verdict::tracker::SessionKey;
@@ -59,6 +60,8 @@ pub(super) struct Item {
     pub subscriber: SubscriberId,
     /// The topic at the subscriber's broker. Bridges can bring one message under two topics.
     pub topic: Topic,
+    /// See [`Gap::is_chosen`](super::subscribers::Gap::is_chosen).
+    pub is_in_chosen_gap: bool,
     pub has_arrived: bool,
     /// Whether it has arrived other than as a retained copy.
     pub has_arrived_live: bool,
@@ -73,6 +76,10 @@ pub(super) struct Item {
 impl Item {
     pub(super) fn is_open(&self) -> bool {
         !self.has_arrived && self.cause.is_none()
+    }
+
+    fn is_resting(&self) -> bool {
+        self.cause.as_ref().is_some_and(|cause| cause.reason == Reason::Wait(Wait::Queued))
     }
 
     fn exception(&self, example: JourneyKey) -> Option<Exception> {
@@ -97,6 +104,23 @@ impl Published {
 pub(in crate::verdict::ledger) struct SharedItems(SharedMap<Arc<Published>>);
 
 impl SharedItems {
+    /// Why subscribers have not got a message exactly once. `account` has that for open items.
+    pub(in crate::verdict::ledger) fn causes<'a>(
+        &'a self,
+        key: JourneyKey,
+        account: &'a Account,
+    ) -> impl Iterator<Item = (SubscriberId, &'a Cause)> {
+        let items = self.0.get(key.0).into_iter().flat_map(|message| &message.items);
+        items.filter_map(move |item| {
+            let cause = if item.is_open() {
+                account.unsettled.get(&(key, item.subscriber))
+            } else {
+                item.cause.as_deref()
+            };
+            Some((item.subscriber, cause?))
+        })
+    }
+
     pub(in crate::verdict::ledger) fn receipts(&self, key: JourneyKey) -> Vec<Receipts> {
         let items = self.0.get(key.0).into_iter().flat_map(|message| &message.items);
         let receipts = items.map(|item| Receipts {
@@ -135,6 +159,12 @@ impl Items {
         self.open.iter().copied()
     }
 
+    /// Those of them that began with these entries.
+    pub(super) fn open_among(&self, entries: Range<u64>) -> impl Iterator<Item = JourneyKey> {
+        let later = self.open.range(JourneyKey(entries.start)..).copied();
+        later.take_while(move |key| key.0 < entries.end)
+    }
+
     pub(super) fn is_open(&self, key: JourneyKey) -> bool {
         self.open.contains(&key)
     }
@@ -170,12 +200,18 @@ impl Items {
     }
 
     /// Adds an open item, unless the message has one for this subscriber and topic.
-    pub(super) fn add(&mut self, key: JourneyKey, subscriber: SubscriberId, topic: &Topic) {
-        let Some(message) = self.messages.get_mut(key.0).map(Arc::make_mut) else { return };
-        let Err(index) = message.position(subscriber, topic) else { return };
+    pub(super) fn add(
+        &mut self,
+        key: JourneyKey,
+        subscriber: SubscriberId,
+        topic: &Topic,
+    ) -> Option<&mut Item> {
+        let message = self.messages.get_mut(key.0).map(Arc::make_mut)?;
+        let index = message.position(subscriber, topic).err()?;
         let item = Item {
             subscriber,
             topic: topic.clone(),
+            is_in_chosen_gap: false,
             has_arrived: false,
             has_arrived_live: false,
             began_retained: false,
@@ -185,6 +221,7 @@ impl Items {
         };
         message.items.insert(index, item);
         self.open.insert(key);
+        message.items.get_mut(index)
     }
 
     /// Replaces an item with its new, settled state.
@@ -207,6 +244,32 @@ impl Items {
         if !message.items.iter().rev().any(Item::is_open) {
             self.open.remove(&key);
         }
+    }
+
+    /// Opens the resting items of a message again: all, or those of one subscriber. Returns whether
+    /// there were any.
+    pub(super) fn wake(
+        &mut self,
+        key: JourneyKey,
+        only: Option<SubscriberId>,
+        subscribers: &mut Subscribers,
+    ) -> bool {
+        let Some(message) = self.messages.get_mut(key.0).map(Arc::make_mut) else { return false };
+        let first = message.items.partition_point(|item| Some(item.subscriber) < only);
+        let chosen = message.items[first..].iter_mut();
+        let chosen = chosen.take_while(|item| only.is_none_or(|id| item.subscriber == id));
+        let mut has_woken = false;
+        for item in chosen.filter(|item| item.is_resting()) {
+            if let Some(subscriber) = subscribers.get_mut(item.subscriber)
+                && let Some(exception) = item.exception(key)
+            {
+                subscriber.account.subtract(&exception);
+            }
+            item.cause = None;
+            self.open.insert(key);
+            has_woken = true;
+        }
+        has_woken
     }
 
     /// Removes the chosen open items of a message.

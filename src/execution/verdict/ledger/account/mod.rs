@@ -17,11 +17,13 @@ mod items;
 mod reach;
 mod receipts;
 mod repeats;
+mod resting;
 mod search;
 mod subscribers;
+mod will_hop;
 mod wills;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,20 +33,23 @@ use twinboard_messaging::broker::Event as BrokerEvent;
 use twinboard_messaging::broker::acl::Action;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::broker::http::is_for_bridge;
-use twinboard_messaging::mqtt::{ClientId, Topic};
+use twinboard_messaging::broker::reasons::Ending;
+use twinboard_messaging::mqtt::{ClientId, Filter, Topic};
 use twinboard_messaging::program::count::CountMessage;
 use twinboard_messaging::program::fence::INTERNAL_TOPICS;
 
 use self::items::{Attempt, Items};
 use self::reach::Reaches;
+use self::receipts::Arrival;
+use self::resting::Resting;
 use self::search::{Finding, Search};
 use self::subscribers::Subscribers;
 use super::message::RECENT;
 use super::{Ledger, MessageKey, SessionKey, Transit, is_brokers_own};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::LOST_AFTER;
-use crate::verdict::account::{Account, Exception, Outcome};
-use crate::verdict::journey::{JourneyKey, Origin};
+use crate::verdict::account::{Account, Exception, Outcome, SubscriberId, Uncounted};
+use crate::verdict::journey::{JourneyKey, Origin, Refusal};
 use crate::verdict::tracker::TrackedConnection;
 
 /// The ledger's part for the account.
@@ -53,13 +58,19 @@ pub(super) struct Book {
     subscribers: Subscribers,
     reaches: Reaches,
     items: Items,
+    resting: Resting,
+    /// The receipts of wills that were seen before the end of their owners' connections.
+    early_wills: VecDeque<(SubscriberId, Arrival)>,
+    /// The filters of programs whose interests an edit has suspended.
+    suspended: BTreeMap<SubscriberId, Vec<Filter>>,
+    uncounted: BTreeSet<Uncounted>,
     /// The newest message with the retain flag on each topic of each broker.
     retained: BTreeMap<(Topic, Endpoint), MessageKey>,
     /// The messages that a native broker has refused by closing their connection.
-    refused: BTreeMap<MessageKey, DropReason>,
+    refused: BTreeMap<MessageKey, Refusal>,
     published: u64,
-    /// When a command has last ended each program.
-    program_ends: BTreeMap<NodeName, Duration>,
+    /// When a command has last ended each program and each broker.
+    node_ends: BTreeMap<NodeName, Duration>,
     /// The time of the last entry that may have moved a message.
     last_activity: Duration,
     /// Whether no items are opened, because nobody will read the account.
@@ -82,6 +93,13 @@ impl Ledger {
         self.book.is_skipped = true;
     }
 
+    /// Notes a message on this topic that was queued before the trace began.
+    pub(super) fn note_earlier_message(&mut self, topic: &Topic) {
+        if is_counted(topic) {
+            self.book.uncounted.insert(Uncounted::Earlier);
+        }
+    }
+
     pub(crate) fn keeps_account(&self) -> bool {
         !self.book.is_skipped
     }
@@ -93,12 +111,13 @@ impl Ledger {
 
     /// The account at the end of a run. What the final verdict calls lost is missed.
     pub(super) fn concluded_account(&self, is_settled: bool) -> Account {
-        let has_open_items = self.messages_on_their_way() > 0;
+        let has_open_items = self.open_messages() > 0;
         self.read_account(has_open_items.then(|| Transit::of(self, !is_settled)))
     }
 
     fn read_account(&self, transit: Option<Transit<'_>>) -> Account {
         let mut accounts = self.book.subscribers.accounts();
+        let mut unsettled = BTreeMap::new();
         let search = Search::new(self, transit);
         for key in self.book.items.open() {
             for (item, finding) in search.open_items(key) {
@@ -106,6 +125,7 @@ impl Ledger {
                 match finding {
                     Finding::Received => account.once += 1,
                     Finding::Cause(cause) => {
+                        unsettled.insert((key, item.subscriber), cause.clone());
                         account.add(Exception {
                             cause,
                             messages: 1,
@@ -119,21 +139,28 @@ impl Ledger {
             }
         }
         let subscribers = accounts.into_values().filter(|account| account.should_get() > 0);
-        Account { published: self.book.published, subscribers: subscribers.collect() }
+        Account {
+            published: self.book.published,
+            subscribers: subscribers.collect(),
+            uncounted: self.book.uncounted.clone(),
+            unsettled: Arc::new(unsettled),
+        }
     }
 
     /// How many messages have an open item.
-    pub(crate) fn messages_on_their_way(&self) -> u32 {
+    #[doc(hidden)]
+    pub fn open_messages(&self) -> u32 {
         self.book.items.open().len().try_into().unwrap_or(u32::MAX)
     }
 
     /// Whether time alone may still turn an open item into a miss.
     pub(crate) fn is_account_undecided(&self) -> bool {
-        self.messages_on_their_way() > 0 && self.now <= self.book.last_activity + LOST_AFTER
+        self.open_messages() > 0 && self.now <= self.book.last_activity + LOST_AFTER
     }
 
     /// Prepares for an entry that the rest of the ledger has not seen yet.
     pub(super) fn prepare_account(&mut self, entry: &Entry) {
+        self.follow_queues(&entry.event);
         // These change the state of sessions, from which the cause of an earlier miss is read.
         let is_change = entry.event.is_command()
             || matches!(entry.event, Event::Bridges(_) | Event::Missed { .. });
@@ -153,23 +180,29 @@ impl Ledger {
                     action,
                     system::Action::Stop | system::Action::Kill | system::Action::Restart
                 ) {
-                    self.book.program_ends.insert(node.clone(), entry.at);
+                    self.book.node_ends.insert(node.clone(), entry.at);
                 }
                 if *action == system::Action::Stop {
                     self.board_left(node.as_str());
                 }
             }
             Event::Broker { board, event: BrokerEvent::Disconnected { client, reason } } => {
-                if let Some(reason) = DropReason::of_ending(reason) {
+                let code = || Ending::parse(reason)?.refusal().map(Refusal::Code);
+                if let Some(reason) =
+                    DropReason::of_ending(reason).map(Refusal::Reported).or_else(code)
+                {
                     self.note_refused_messages(board, client, reason);
                 }
             }
-            Event::Power { board, on: false } => self.board_left(board.as_str()),
+            Event::Power { board, on: false } => {
+                self.book.node_ends.insert(NodeName::new(board.as_str()), entry.at);
+                self.board_left(board.as_str());
+            }
             _ => {}
         }
     }
 
-    fn note_refused_messages(&mut self, board: &HostName, client: &ClientId, reason: DropReason) {
+    fn note_refused_messages(&mut self, board: &HostName, client: &ClientId, reason: Refusal) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
         let client = self.assigned_ids.get(&broker, client).unwrap_or(client);
         let unanswered = self.messages.iter().rev().take(RECENT).filter(|message| {
@@ -183,6 +216,7 @@ impl Ledger {
 
     /// Follows a message that is new to its broker, and has its journey.
     pub(super) fn account_for_message(&mut self, key: MessageKey, entry: &Entry) {
+        self.wake_items_of(key);
         let Some(message) = self.messages.get(key) else { return };
         if message.retain {
             self.book.retained.insert((message.topic.clone(), message.broker.clone()), key);
@@ -211,16 +245,23 @@ impl Ledger {
         }
         self.resume_forgotten_interests();
         let reach = self.reach(publisher, topic);
+        let mut suspended = self.book.suspended.values().flatten();
+        if suspended.any(|filter| reach.stops.iter().any(|stop| filter.matches(&stop.topic))) {
+            self.book.uncounted.insert(Uncounted::DuringEdit);
+        }
         let is_allowed = self.may(publisher, Action::Write, topic);
         let content = (publish.payload.clone(), topic.clone());
         // The numbers of a test publisher are unique, so an equal one is another attempt.
         let earlier = self.book.items.last_with(&content).filter(|key| {
             CountMessage::parse(&publish.payload).is_ok() || self.was_never_accepted(*key, event)
         });
-        let Book { items, published, .. } = &mut self.book;
+        let Book { items, subscribers, published, .. } = &mut self.book;
         let journey = JourneyKey(entry.number);
         let attempt = Attempt { journey, publisher: publisher.clone(), reach: Arc::clone(&reach) };
         let key = items.add_attempt(attempt, content, earlier);
+        if key != journey {
+            items.wake(key, None, subscribers);
+        }
         *published += u64::from(is_from_client && key == journey);
         if !is_allowed {
             return;
@@ -259,6 +300,7 @@ impl Ledger {
 
     /// Settles what can be known only as long as the ledger has this message.
     pub(super) fn close_account_of(&mut self, key: MessageKey) {
+        self.wake_items_of(key);
         let journey = self.journeys.log().of_message.get(key.0);
         if let Some(first) = journey.map(|journey| self.book.items.key_of(*journey))
             && self.book.items.is_open(first)

@@ -44,7 +44,7 @@ pub(super) struct Inbox {
     /// What has happened on its last connection.
     got_retained: bool,
     got_live: bool,
-    has_sent_disconnect: bool,
+    pub has_sent_disconnect: bool,
 }
 
 impl Inbox {
@@ -138,10 +138,12 @@ impl Ledger {
         self.count_receipt(id, arrival);
     }
 
-    fn count_receipt(&mut self, client: SubscriberId, arrival: &Arrival) {
+    pub(super) fn count_receipt(&mut self, client: SubscriberId, arrival: &Arrival) {
         let Some((event, publish)) = arrival.packet() else { return };
         let key = self.book.items.key_of(arrival.journey);
-        let Some(message) = self.book.items.get(key) else { return };
+        let Some(message) = self.book.items.get(key) else {
+            return self.keep_early_will(client, arrival);
+        };
         let delivery = arrival.delivery.and_then(|(key, index)| {
             let message = self.messages.get(key)?;
             Some((message, message.deliveries.get(index)?))

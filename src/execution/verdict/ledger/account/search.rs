@@ -11,10 +11,10 @@ use twinboard_messaging::program::console;
 use super::hop::Hop;
 use super::items::{Attempt, Item, Published};
 use super::subscribers::{Identity, Subscriber};
-use super::wills::WillHop;
+use super::will_hop::WillHop;
 use crate::trace::{Endpoint, Event, PacketEvent, PacketOutcome};
 use crate::verdict::LOST_AFTER;
-use crate::verdict::account::{Cause, Doubt, Miss, Outcome, Reason, SubscriberName, Via, Wait};
+use crate::verdict::account::{Cause, Doubt, Miss, Outcome, Reason, Via, Wait};
 use crate::verdict::journey::{JourneyKey, Refusal};
 use crate::verdict::ledger::journey_log::JourneyRecord;
 use crate::verdict::ledger::journeys::HopStates;
@@ -62,6 +62,48 @@ pub(super) struct Receiver<'a> {
     pub subscriber: Option<&'a Subscriber>,
 }
 
+impl Receiver<'_> {
+    /// Why it had no subscription when its broker got a message with this entry.
+    pub(super) fn why_unsubscribed(&self, ledger: &Ledger, entry: u64) -> Miss {
+        let has_forgotten = self.subscriber.is_some_and(|subscriber| {
+            subscriber.has_forgotten_filter
+                && subscriber.login.as_ref().is_some_and(|login| login.entry < entry)
+        });
+        match self.is_clean {
+            _ if has_forgotten => Miss::NotSubscribedAgain,
+            None => Miss::BeforeFirstConnection,
+            Some(true) => Miss::CleanSession,
+            Some(false) if self.has_lost_session_without_disk(ledger, entry) => Miss::NoPersistence,
+            Some(false) => Miss::NoSubscription,
+        }
+    }
+
+    /// Whether its broker has ended, and has no disk, or had none after this entry.
+    pub(super) fn has_lost_session_without_disk(&self, ledger: &Ledger, entry: u64) -> bool {
+        let broker = &self.session.broker;
+        (ledger.saves_nothing(broker) && ledger.has_ended_since(broker, 0))
+            || ledger.restarts.without_disk_at.get(broker) > Some(&entry)
+    }
+
+    /// The message of this entry does not count if a client lacks it only because its connection
+    /// is ending, and with it its interest.
+    fn unless_leaving(&self, entry: u64, finding: Finding) -> Finding {
+        let (Some(subscriber), Finding::Cause(cause)) = (self.subscriber, &finding) else {
+            return finding;
+        };
+        let is_of_last_connection = match &subscriber.login {
+            Some(login) => {
+                login.is_clean && self.session == &subscriber.account.session && login.entry < entry
+            }
+            None => subscriber.account.is_group(),
+        };
+        let is_leaving = matches!(subscriber.identity, Identity::Session(_))
+            && is_of_last_connection
+            && matches!(cause.reason, Reason::Miss(Miss::CleanSession | Miss::Qos0Offline));
+        if is_leaving { Finding::NotCounted } else { finding }
+    }
+}
+
 impl<'a> Search<'a> {
     pub(super) fn new(ledger: &'a Ledger, transit: Option<Transit<'a>>) -> Self {
         Self { ledger, transit, hop_states: OnceCell::new() }
@@ -96,6 +138,11 @@ impl<'a> Search<'a> {
             // This attempt is the resend that an earlier one has waited for.
             best.take_if(|earlier: &mut Finding| earlier.awaits_resend());
             best = best.into_iter().chain([finding]).min();
+        }
+        if item.is_in_chosen_gap && best.as_ref().is_some_and(|it| it.is(Outcome::Missed)) {
+            let broker = subscriber.account.session.broker.clone();
+            let reason = Reason::Miss(Miss::Left);
+            return Some(Finding::Cause(Cause { reason, broker, via: Via::Subscriber }));
         }
         best
     }
@@ -154,7 +201,8 @@ impl Walk<'_> {
         if stop == 0
             && let Some(will) = &record.will
         {
-            return Some(WillHop::new(search.ledger, record, will, to).finding());
+            let finding = WillHop::new(search.ledger, attempt.journey, record, will, to).finding();
+            return Some(to.unless_leaving(attempt.journey.0, finding));
         }
         let place = &attempt.reach.stops[stop];
         let messages = record.messages.iter().filter_map(|key| search.ledger.messages.get(*key));
@@ -238,9 +286,7 @@ impl Walk<'_> {
                 .get(&message.key)
                 .filter(|_| message.number.is_none() && !message.promised)
                 .copied();
-            if let Some(refusal) =
-                self.record.refusal_of(message).or(by_closing.map(Refusal::Reported))
-            {
+            if let Some(refusal) = self.record.refusal_of(message).or(by_closing) {
                 return self.refused(stop, message, refusal);
             }
             if !is_taken_over(ledger, message) {
@@ -262,8 +308,7 @@ impl Walk<'_> {
                 return here.into_iter().chain(with_sender).min();
             }
         }
-        let finding = hop.finding()?;
-        Some(if is_leaving(to, message, &finding) { Finding::NotCounted } else { finding })
+        Some(to.unless_leaving(message.first_entry(), hop.finding()?))
     }
 
     fn refused(&mut self, stop: usize, message: &Message, refusal: Refusal) -> Option<Finding> {
@@ -330,7 +375,7 @@ impl Walk<'_> {
             // A built-in program publishes again even without a session, but it has no disk.
             is_kept |=
                 !ledger.system.own_programs.contains(name) && !console::is_client(name.as_str());
-            is_kept &= ledger.book.program_ends.get(name).is_none_or(|at| *at < sent_at);
+            is_kept &= ledger.book.node_ends.get(name).is_none_or(|at| *at < sent_at);
         }
         let has_had_its_chance = ledger.tracker().connections().any(|later| {
             later.ends.dialer == *publish.sender()
@@ -368,21 +413,4 @@ fn is_taken_over(ledger: &Ledger, message: &Message) -> bool {
         // Other brokers forward it only after its PUBREL.
         QoS::ExactlyOnce => message.has_pubrel(),
     }
-}
-
-/// Whether a client lacks a message only because its connection is ending, and with it its
-/// interest.
-fn is_leaving(to: &Receiver<'_>, message: &Message, finding: &Finding) -> bool {
-    let (Some(subscriber), Finding::Cause(cause)) = (to.subscriber, finding) else { return false };
-    let is_of_last_connection = match &subscriber.login {
-        Some(login) => {
-            login.is_clean
-                && to.session == &subscriber.account.session
-                && login.entry < message.first_entry()
-        }
-        None => matches!(subscriber.account.name, SubscriberName::Group(_)),
-    };
-    matches!(subscriber.identity, Identity::Session(_))
-        && is_of_last_connection
-        && matches!(cause.reason, Reason::Miss(Miss::CleanSession | Miss::Qos0Offline))
 }

@@ -1,28 +1,33 @@
-//! Counts the will messages that a native broker reports. The ledger has no message for a will at
-//! its first broker, so that hop is read from its journey. Behind a bridge, it is like any message.
+//! Opens the items of will messages. A native broker reports each will that it publishes. At any
+//! other, a will is *inferred* when its connection ends without DISCONNECT. [MQTT-3.1.2-8]
 
 use std::sync::Arc;
 
-use twinboard_messaging::broker::event::DropReason;
-use twinboard_messaging::mqtt::QoS;
+use twinboard_configuration::system::{HostName, NodeName};
+use twinboard_messaging::broker::acl::Action;
 
 use super::is_counted;
 use super::items::Attempt;
-use super::search::{Finding, Receiver};
-use crate::trace::{Entry, Event, PacketOutcome};
-use crate::verdict::account::{Cause, Doubt, Miss, Reason, SubscriberName, Wait};
-use crate::verdict::journey::{HopState, JourneyKey, Loss};
-use crate::verdict::ledger::journey_log::{JourneyRecord, ReportedWill};
-use crate::verdict::ledger::{Ledger, Session, SessionKey};
+use super::receipts::Arrival;
+use super::subscribers::Login;
+use crate::trace::Entry;
+use crate::verdict::LOST_AFTER;
+use crate::verdict::account::{SubscriberId, Uncounted};
+use crate::verdict::journey::{JourneyKey, Origin};
+use crate::verdict::ledger::journey_log::Recorder;
+use crate::verdict::ledger::{Ledger, SessionKey};
+use crate::verdict::tracker::TrackedConnection;
+
+const MAX_EARLY_RECEIPTS: usize = 1_000;
 
 impl Ledger {
-    /// Opens the items of the will that this entry reports. It is meant for others than its `owner`.
+    /// Opens the items of the will with this journey. It is meant for others than its `owner`.
     pub(in crate::verdict::ledger) fn account_for_will(
         &mut self,
         owner: &SessionKey,
-        entry: &Entry,
+        journey: JourneyKey,
     ) {
-        let Some(record) = self.journeys.log().records.get(entry.number).cloned() else { return };
+        let Some(record) = self.journeys.log().records.get(journey.0).cloned() else { return };
         let Some(will) = &record.will else { return };
         if self.book.is_skipped || !is_counted(&record.topic) {
             return;
@@ -31,125 +36,91 @@ impl Ledger {
             self.book.retained.remove(&(record.topic.clone(), will.broker.clone()));
         }
         self.book.published += 1;
+        self.resume_forgotten_interests();
         let reach = self.reach(owner, &record.topic);
-        let journey = JourneyKey(entry.number);
         let attempt = Attempt { journey, publisher: owner.clone(), reach: Arc::clone(&reach) };
         self.book.items.add_attempt(attempt, (will.payload.clone(), record.topic.clone()), None);
         for target in &reach.targets {
-            let subscriber = self.book.subscribers.get(target.subscriber);
-            if subscriber.is_some_and(|it| it.account.session.client != owner.client) {
+            let Some(subscriber) = self.book.subscribers.get(target.subscriber) else { continue };
+            let session = &subscriber.account.session;
+            let is_group_of_owner_alone = subscriber.account.is_group()
+                && target.stop == 0
+                && will.deliveries.iter().all(|(it, _)| it.to.client != session.client);
+            if session != owner && !is_group_of_owner_alone {
                 self.book.items.add(journey, target.subscriber, &reach.stops[target.stop].topic);
             }
         }
     }
-}
 
-/// The way of a will from its first broker to a receiver that has not got it.
-pub(super) struct WillHop<'a> {
-    ledger: &'a Ledger,
-    record: &'a JourneyRecord,
-    will: &'a ReportedWill,
-    to: &'a Receiver<'a>,
-}
-
-impl<'a> WillHop<'a> {
-    pub(super) fn new(
-        ledger: &'a Ledger,
-        record: &'a JourneyRecord,
-        will: &'a ReportedWill,
-        to: &'a Receiver<'a>,
-    ) -> Self {
-        Self { ledger, record, will, to }
-    }
-
-    pub(super) fn finding(&self) -> Finding {
-        let Self { ledger, will, to, .. } = *self;
-        let reason = match to.subscriber.map(|subscriber| &subscriber.account.name) {
-            Some(SubscriberName::Group(filter)) => {
-                let broker = ledger.brokers.get(&will.broker);
-                let sessions = broker.into_iter().flat_map(|broker| broker.sessions.values());
-                let members = sessions.filter(|session| session.subscriptions.contains_key(filter));
-                let reasons = members.map(|member| self.reason(Some(member)));
-                reasons.min().unwrap_or(Reason::Miss(Miss::CleanSession))
+    /// A connection with a will has ended in this entry, without DISCONNECT.
+    pub(in crate::verdict::ledger) fn infer_will(
+        &mut self,
+        connection: &TrackedConnection,
+        entry: &Entry,
+    ) {
+        let owner = &*connection.session;
+        let Some(will) = &connection.connect.will else { return };
+        let message = &will.message;
+        if self.brokers.reports(&owner.broker)
+            || !connection.is_accepted
+            || !is_counted(&message.topic)
+            || !self.acl_allows(owner, Some(&Login::of(connection)), Action::Write, &message.topic)
+            || self.reach(owner, &message.topic).targets.is_empty()
+        {
+            return;
+        }
+        let deliveries = self.deliveries_for(owner, &message.topic, message.qos, message.retain);
+        // mosquitto clears the will if another connection takes a persistent session over.
+        let is_continued = connection.connect.keeps_session()
+            && (connection.replaced || self.tracker().connecting().any(|it| **it == *owner));
+        if will.delay_s == 0
+            && !is_continued
+            && self.has_broker_outlasted(connection)
+            && let Some(journey) = Recorder::of(self).infer_will(connection, deliveries, entry)
+        {
+            self.account_for_will(owner, journey);
+            for (client, arrival) in std::mem::take(&mut self.book.early_wills) {
+                self.count_receipt(client, &arrival);
             }
-            _ => self.reason(ledger.find_session(to.session)),
-        };
-        if reason == Reason::Miss(Miss::Dropped(DropReason::NotAllowed)) {
-            return Finding::Forbidden;
+        } else {
+            self.book.uncounted.insert(Uncounted::Wills);
         }
-        Finding::Cause(Cause { reason, broker: will.broker.clone(), via: to.via.clone() })
     }
 
-    /// `session` is the receiver's present one.
-    fn reason(&self, session: Option<&Session>) -> Reason {
-        let Self { ledger, record, will, to } = *self;
-        if to.subscriber.is_some_and(|subscriber| subscriber.inbox.has_unread()) {
-            return Reason::Wait(Wait::InFlight);
-        }
-        if ledger.is_diverged(&will.broker) {
-            return Reason::Doubt(Doubt::Diverged);
-        }
-        let is_overdue = session.is_some_and(|it| it.queue.is_late(record.at, ledger.now));
-        let has_stayed =
-            session.is_some_and(|it| it.is_online() && it.queue.connected_at() < record.at);
-        let reason = self.reason_of_delivery(session, has_stayed, is_overdue);
-        let place = (record.topic.clone(), will.broker.clone());
-        let is_retained =
-            will.retain && !will.payload.is_empty() && !ledger.book.retained.contains_key(&place);
-        if matches!(reason, Reason::Miss(_)) && is_retained && !has_stayed && !is_overdue {
-            return Reason::Wait(Wait::Retained);
-        }
-        reason
+    /// Whether the broker of a connection is known to be working at its end.
+    fn has_broker_outlasted(&self, connection: &TrackedConnection) -> bool {
+        let broker = &connection.session.broker;
+        let last_end = self.book.node_ends.get(&NodeName::new(broker.name()));
+        broker.as_board().is_some()
+            && !self.system.is_remote(broker)
+            && !self.protocol.is_frozen(broker.name())
+            && !self.has_ended_since(broker, connection.connect_entry)
+            && last_end.is_none_or(|at| *at < connection.began)
     }
 
-    /// `has_stayed` says that the receiver has been connected since the will, and `is_overdue` that
-    /// the broker has had the time and the room to send it.
-    fn reason_of_delivery(
-        &self,
-        session: Option<&Session>,
-        has_stayed: bool,
-        is_overdue: bool,
-    ) -> Reason {
-        let Self { ledger, record, will, to } = *self;
-        let Some((delivery, _)) = will.deliveries.iter().find(|(it, _)| it.to == *to.session)
-        else {
-            return Reason::Miss(match to.is_clean {
-                None => Miss::BeforeFirstConnection,
-                Some(true) => Miss::CleanSession,
-                Some(false) => Miss::NoSubscription,
-            });
-        };
-        let is_qos0 = delivery.qos == QoS::AtMostOnce;
-        let is_clean = to.is_clean == Some(true);
-        let connection = session.and_then(|it| ledger.tracker().connection(it.connection?));
-        let delay = record.last_delay(None, &to.session.client);
-        let is_kept = (!is_qos0 && !is_clean) || delay == Some(&HopState::Queued);
-        Reason::Miss(match delay {
-            Some(HopState::Dropped(DropReason::Away)) => Miss::Qos0Offline,
-            Some(HopState::Dropped(reason)) => Miss::Dropped(*reason),
-            Some(HopState::Lost(_)) if is_clean => Miss::CleanSession,
-            Some(HopState::Lost(Loss::SessionEnded)) => Miss::SessionEnded,
-            Some(HopState::Lost(Loss::SetAside)) => Miss::SetAside,
-            Some(HopState::Lost(_)) if ledger.saves_nothing(&will.broker) => Miss::NoPersistence,
-            Some(HopState::Lost(_)) => Miss::StateLost,
-            _ if is_qos0 && self.is_dropped() => Miss::Qos0Dropped,
-            _ if !is_qos0 && connection.is_some_and(|it| it.dropped) && (is_kept || has_stayed) => {
-                return Reason::Wait(Wait::Stalled);
+    /// A broker has ended. That may have closed the last connections, and published no will.
+    pub(in crate::verdict::ledger) fn withdraw_inferred_wills(&mut self, board: &HostName) {
+        for key in self.book.items.open().collect::<Vec<_>>() {
+            if let Some(record) = self.journeys.log().records.get(key.0)
+                && let Some(will) = &record.will
+                && will.broker.as_board() == Some(board)
+                && !self.brokers.reports(&will.broker)
+                && self.now < record.at + LOST_AFTER
+            {
+                self.book.items.withdraw(key, |_| true);
+                self.book.uncounted.insert(Uncounted::Wills);
             }
-            _ if has_stayed && !is_overdue => return Reason::Wait(Wait::InFlight),
-            _ if is_kept && !is_overdue => return Reason::Wait(Wait::Queued),
-            _ if has_stayed => Miss::NotSent,
-            _ if is_clean => Miss::CleanSession,
-            _ if is_qos0 => Miss::Qos0Offline,
-            _ => Miss::StateLost,
-        })
+        }
     }
 
-    /// Whether a cable has dropped its last PUBLISH.
-    fn is_dropped(&self) -> bool {
-        let copy = self.record.copies.iter().rfind(|copy| copy.to == *self.to.session);
-        copy.and_then(|copy| self.ledger.entries.get(copy.entry)).is_some_and(|entry| {
-            matches!(&entry.event, Event::Packet(it) if it.outcome == PacketOutcome::Dropped)
-        })
+    /// Keeps the receipt of a will that has no items yet, because its connection still seems open.
+    pub(super) fn keep_early_will(&mut self, client: SubscriberId, arrival: &Arrival) {
+        let record = self.journeys.log().records.get(arrival.journey.0);
+        if record.is_some_and(|record| record.origin == Origin::Will(None)) {
+            if self.book.early_wills.len() == MAX_EARLY_RECEIPTS {
+                self.book.early_wills.pop_front();
+            }
+            self.book.early_wills.push_back((client, arrival.clone()));
+        }
     }
 }

@@ -16,6 +16,7 @@ use super::session::ExpectedPublish;
 use super::{Ledger, SessionKey, is_brokers_own};
 use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::causes::Cause;
+use crate::verdict::journey::JourneyKey;
 
 impl Ledger {
     pub(super) fn record_broker_event(
@@ -99,7 +100,7 @@ impl Ledger {
                             .retain(|delivery| !self.is_at_other_machine(&delivery.to, board));
                     }
                     Recorder::of(self).follow_will(&owner, event, deliveries, entry);
-                    self.account_for_will(&owner, entry);
+                    self.account_for_will(&owner, JourneyKey(entry.number));
                 }
                 if let Some(key) =
                     self.record_number(board, *message, topic, packet.as_deref(), client.as_ref())
@@ -233,6 +234,7 @@ impl Ledger {
             message.deliveries[index].progress = DeliveryProgress::Refused(reason);
             message.deliveries[index].packets.push(Arc::clone(entry));
         }
+        self.wake_items_of(message);
         self.close_delivery(&key, (message, index));
     }
 }

@@ -50,6 +50,8 @@ pub(super) struct JourneyLog {
 struct Pending {
     /// The numbers of will messages at native brokers.
     wills: BTreeMap<(MessageId, Endpoint), JourneyKey>,
+    /// The newest journeys of will messages, oldest first; for packets that no event identifies.
+    recent_wills: VecDeque<JourneyKey>,
     /// When each native broker has finished its last commit. It is noted only while there are
     /// wills.
     last_commits: BTreeMap<Endpoint, Duration>,
@@ -91,7 +93,7 @@ pub(super) struct JourneyRecord {
     pub bridges: Arc<Bridges>,
     /// The ledger's message at each broker that the journey has reached.
     pub messages: Vec<MessageKey>,
-    pub will: Option<Box<ReportedWill>>,
+    pub will: Option<Box<PublishedWill>>,
     /// The entries of the publisher's PUBLISH packets that were lost.
     pub lost_attempts: Vec<u64>,
     /// Whether the publisher will repeat its lost PUBLISH.
@@ -141,9 +143,9 @@ impl JourneyRecord {
     }
 }
 
-/// A will message that a native broker has reported.
+/// A will message that a native broker has reported, or that was inferred at another one.
 #[derive(Debug, Clone)]
-pub(super) struct ReportedWill {
+pub(super) struct PublishedWill {
     pub broker: Endpoint,
     pub payload: Bytes,
     pub qos: QoS,

@@ -331,7 +331,8 @@ impl JourneyBuilder<'_> {
             Receiver::Bridge { to, .. } => Some(to),
             _ => None,
         });
-        let destinations: Vec<_> = destinations.chain(visits.iter().map(counted_broker)).collect();
+        let destinations: Vec<_> =
+            destinations.chain(visits.iter().map(Visit::counted_broker)).collect();
         let mut ends = Vec::new();
         for (index, visit) in visits.iter().enumerate() {
             let is_refused = self.journey.hops_from(index).any(|hop| hop.to == Receiver::Nobody);
@@ -371,7 +372,7 @@ impl JourneyBuilder<'_> {
         destinations: &[&Endpoint],
     ) -> Option<Hop> {
         let visit = &self.journey.visits[index];
-        let here = counted_broker(visit);
+        let here = visit.counted_broker();
         let (direction, to, session) = if *here == bridge.local {
             (Direction::Out, &bridge.remote, &bridge.local_session)
         } else if *here == bridge.remote {
@@ -391,9 +392,4 @@ impl JourneyBuilder<'_> {
         let state = HopState::NoRule { direction, local: bridge.local.clone() };
         Some(self.dead_end_at(index, to, state))
     }
-}
-
-/// The broker of a visit as the ledger knows it, where a primary and its standby count as one.
-fn counted_broker(visit: &Visit) -> &Endpoint {
-    visit.message.as_ref().map_or(&visit.broker, |message| &message.broker)
 }

@@ -175,8 +175,8 @@ impl HopStates {
             return HopState::Dropped(DropReason::Expired);
         }
         let came = message.came_at();
-        let index = message.deliveries.iter().position(|other| other.to == delivery.to);
-        let is_unsaved = index.is_some_and(|index| doubts.is_in_doubt((message.key, index)));
+        let mut in_doubt = doubts.deliveries_of(message.key).into_iter();
+        let is_unsaved = in_doubt.any(|(_, index)| message.deliveries[index].to == delivery.to);
         let has_reconnected = session.queue.connected_at() > came;
         // Its sender may repeat it, and then the present connection gets it.
         let may_come_again =

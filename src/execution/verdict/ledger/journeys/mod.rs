@@ -19,7 +19,7 @@ use super::journey_log::{JourneyLog, JourneyRecord};
 use super::message::RECENT;
 use super::{Ledger, Message, MessageKey, SessionKey};
 use crate::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
-use crate::verdict::account::Receipts;
+use crate::verdict::account::{Account, Exception, Receipts, SubscriberAccount};
 use crate::verdict::journey::{JourneyKey, Origin};
 use crate::verdict::shared_map::SharedMap;
 
@@ -113,6 +113,20 @@ impl Journeys {
     /// the account does not count, such as a fence.
     pub fn receipts(&self, key: JourneyKey) -> Vec<Receipts> {
         self.items.receipts(key)
+    }
+
+    /// The subscribers that have not got a message exactly once, each with the exception in which
+    /// the account counts it.
+    pub fn exceptions<'a>(
+        &'a self,
+        key: JourneyKey,
+        account: &'a Account,
+    ) -> impl Iterator<Item = (&'a SubscriberAccount, &'a Exception)> {
+        self.items.causes(key, account).filter_map(|(id, cause)| {
+            let index = account.subscribers.binary_search_by_key(&id, |it| it.id).ok()?;
+            let subscriber = &account.subscribers[index];
+            Some((subscriber, subscriber.exceptions.iter().find(|it| it.cause == *cause)?))
+        })
     }
 
     /// The cable through which a client waits for its CONNACK.

@@ -13,6 +13,7 @@ use super::PublishPacket;
 use super::matching::{ByContent, ByReport, KnownDelivery, PublishMatch, RetainFlag, SentBefore};
 use super::wrong_delivery::ReportedPublish;
 use crate::verdict::journey::HopState;
+use crate::verdict::ledger::journey_log::Recorder;
 use crate::verdict::ledger::session::{Content, DeliveryKey};
 use crate::verdict::ledger::{DeliveryProgress, Ledger, Message, MessageKey, Session, SessionKey};
 use crate::verdict::quirks::Quirk;
@@ -40,13 +41,47 @@ impl Ledger {
     ) -> (PublishMatch, bool) {
         let exact = report.and_then(|report| self.evidence_by_report(to, sent, report)?.decide());
         let found = exact.or_else(|| Some(self.evidence_by_content(to, sent)?.decide()));
-        let found = found.unwrap_or(PublishMatch::Unknown);
+        let found = match found {
+            Some(PublishMatch::Repeated(_))
+                if report.is_some_and(|it| it.cause == Cause::Subscribed) =>
+            {
+                PublishMatch::Retained
+            }
+            Some(PublishMatch::Pending(key))
+                if exact.is_none() && self.is_rather_will(to, sent, key) =>
+            {
+                PublishMatch::Unknown
+            }
+            found => found.unwrap_or(PublishMatch::Unknown),
+        };
         if matches!(found, PublishMatch::Unknown | PublishMatch::Retained)
             && let Some(delivery) = self.match_unknown_subscription(to, sent, report)
         {
             return (PublishMatch::Pending(delivery), exact.is_some());
         }
         (found, exact.is_some())
+    }
+
+    /// Whether a PUBLISH carries a will, and not this delivery with the same content. A will may be
+    /// only inferred, so it never takes the packet of an owed delivery.
+    fn is_rather_will(
+        &mut self,
+        to: &SessionKey,
+        sent: &PublishPacket<'_>,
+        (key, index): DeliveryKey,
+    ) -> bool {
+        let Some(message) = self.messages.get(key) else { return false };
+        let came = message.first_entry();
+        if message.deliveries[index].owed
+            || !self.journeys.log().will_topics.contains(&message.topic)
+        {
+            return false;
+        }
+        let is_gone = !message.retain
+            && self.find_session(to).is_some_and(|it| self.was_never_queued(it, (key, index)));
+        let recorder = Recorder::of(self);
+        recorder.awaited_will(to, sent).is_some_and(|will| will.0 < came)
+            || (is_gone && recorder.wills_like(to, sent).next().is_some())
     }
 
     /// The delivery whose unfinished handshake this PUBLISH repeats, with the same packet id.

@@ -81,7 +81,8 @@ impl Ledger {
             // Other brokers' bridges may have their own limits. A message without a PUBLISH, such
             // as a will, may equal another one.
             let message = self.messages.get(report?.message?)?;
-            if message.publisher.client == to.client {
+            // mosquitto's bridge sends all retained messages, also those that it has brought.
+            if message.publisher.client == to.client && report?.cause != Cause::Subscribed {
                 return Some(WrongDeliveryKind::Echo);
             }
             let exact = matches!(found, PublishMatch::Pending((key, _)) if *key == message.key);

@@ -87,6 +87,7 @@ impl Ledger {
         }
         let mut opening = Opening::of(inventory);
         for (listed, message) in queued_messages(broker, inventory, entry) {
+            self.note_earlier_message(&message.topic);
             let key = self.messages.add(message);
             self.messages.set_number(key, listed.number);
             self.queue_deliveries(key, 0);
@@ -480,6 +481,7 @@ impl Ledger {
         if let Some(message) = self.messages.get_mut(message_key) {
             message.deliveries[index].progress = end;
         }
+        self.wake_items_of(message_key);
         self.journeys.note_hop(message_key, &to.client, HopState::Lost(loss));
     }
 }

@@ -9,8 +9,8 @@ use twinboard_execution::world::reading::truth::Tile;
 use super::{Evidence, Verdict};
 use crate::gui::context::truth::lasts;
 use crate::gui::context::view::ViewContext;
-use crate::gui::lab::Lab;
 use crate::gui::lab::tabs::Tab;
+use crate::gui::lab::{Lab, lost_state};
 use crate::gui::map::Selection;
 use crate::gui::texts::account_text;
 use crate::gui::texts::event_text::Level;
@@ -70,13 +70,8 @@ impl Lab {
         let place = Align2::LEFT_CENTER.anchor_size(room.left_center(), badge.size(ui));
         if badge.show_at(ui, ui.scope_id().with("verdict"), place).clicked() {
             self.show_evidence(ui, evidence.clone(), cx);
-            if let Some(text) = account_text::sentences(
-                &cx.system,
-                &cx.lab.account,
-                &Outcome::ALL,
-                account_text::MANY,
-            ) {
-                self.line.add_to_explanation(&text);
+            for detail in account_text::details(&cx.system, &cx.lab.account) {
+                self.line.add_to_explanation(&detail);
             }
         }
         place
@@ -91,7 +86,12 @@ impl Lab {
             Evidence::Callout => return self.show_wrong_tile(ui, cx),
             Evidence::Node(name) => {
                 let part = names::part(&cx.system, name.as_str());
-                self.line.explain(ui, title, format!("The details show {part}."));
+                let losses = self.line.known_losses.undismissed(cx);
+                let of_loss =
+                    lost_state::notice(&cx.system, &losses).filter(|_| losses[0].program == name);
+                let text =
+                    of_loss.map_or_else(|| format!("The details show {part}."), |it| it.text);
+                self.line.explain(ui, title, text);
                 self.covers_map = true;
                 return self.select(Selection::Node(name));
             }
@@ -133,5 +133,6 @@ fn counts_text(snapshot: &Snapshot) -> String {
     let account = &snapshot.lab.account;
     let counts = account.counts_text(&Outcome::WARNINGS);
     let counts = counts.as_deref().unwrap_or("none missed or duplicated");
-    format!("{} published by all clients, {counts}.", account.published)
+    let rest = account.uncounted_text().map(|text| format!("; {text}")).unwrap_or_default();
+    format!("{} published by all clients, {counts}{rest}.", account.published)
 }

@@ -2,26 +2,33 @@
 
 use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_execution::verdict::Counts;
-use twinboard_execution::verdict::account::{Account, Outcome};
+use twinboard_execution::verdict::account::{Account, Outcome, Reason, Wait};
 use twinboard_execution::world::Snapshot;
-use twinboard_execution::world::snapshot::{CableState, ProgramView};
+use twinboard_execution::world::snapshot::{CableState, ProgramView, RunState};
 use twinboard_messaging::text::{capitalized, counted};
 
 use super::{Evidence, Verdict};
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 
+const UP_TO_DATE: &str = "The displays are up to date";
+
 impl Verdict {
-    /// `account` lacks what the user has dismissed. `has_tiles` says that there are displays, which
-    /// all show the truth.
-    pub(super) fn of_messages(snapshot: &Snapshot, account: &Account, has_tiles: bool) -> Self {
+    /// `account` has the warnings that the user has not dismissed. `has_tiles` says that there are
+    /// displays, which are all up to date. `pending` is from [`Self::of_pending`].
+    pub(super) fn of_messages(
+        snapshot: &Snapshot,
+        account: &Account,
+        has_tiles: bool,
+        pending: Option<Self>,
+    ) -> Self {
         if let Some(verdict) = Self::of_exceptions(snapshot, account, has_tiles) {
             return verdict;
         }
         if has_tiles && tallies(snapshot).next().is_none() {
-            return Self::new(Level::Good, "The displays show the truth", "Displays are right");
+            return Self::new(Level::Good, UP_TO_DATE, "Up to date");
         }
-        Self::of_pending(snapshot)
+        pending
             .or_else(|| Self::of_unpublished(snapshot))
             .unwrap_or_else(|| Self::without_loss(snapshot, account))
     }
@@ -45,20 +52,12 @@ impl Verdict {
         snapshot: &Snapshot,
         account: &Account,
     ) -> Self {
-        let counts = &snapshot.verdict.counts;
-        let told = match kind {
-            BreachKind::Lost => counts.lost,
-            BreachKind::Doubled => counts.doubled,
-            _ => 0,
-        };
-        if told == 0
-            || Outcome::WARNINGS.map(|outcome| account.count(outcome)).iter().sum::<u64>() > told
+        let whole = &snapshot.lab.account;
+        if !matches!(kind, BreachKind::Lost | BreachKind::Doubled)
+            || whole.published == 0
+            || !whole.exceptions(&Outcome::ALL).is_empty()
         {
             return self.with_counts(account);
-        }
-        let whole = &snapshot.lab.account;
-        if whole.published == 0 || !whole.exceptions(&Outcome::ALL).is_empty() {
-            return self;
         }
         Self { text: format!("{}; subscribers got each new message once", self.text), ..self }
     }
@@ -71,11 +70,12 @@ impl Verdict {
             }
             _ => None,
         };
-        let summary = if has_tiles { format!("Displays are right; {counts}") } else { counts };
+        let summary = if has_tiles { format!("Up to date; {counts}") } else { counts.clone() };
         let text = match statement {
-            Some(statement) if has_tiles => format!("The displays are right, but {statement}"),
+            Some(statement) if has_tiles => format!("{UP_TO_DATE}, but {statement}"),
             Some(statement) => capitalized(&statement),
-            None => summary.clone(),
+            None if has_tiles => format!("{UP_TO_DATE}; {counts}"),
+            None => counts,
         };
         let short = match account.exceptions(&Outcome::WARNINGS)[..] {
             [_] => account.each_count_text(&Outcome::WARNINGS).concat(),
@@ -88,22 +88,32 @@ impl Verdict {
     }
 
     /// The verdict while messages are on their way. The brokers' queues may also have messages from
-    /// an earlier start, which the account does not count.
-    fn of_pending(snapshot: &Snapshot) -> Option<Self> {
+    /// an earlier start, which the account does not count. It is a warning only if they are held up.
+    pub(super) fn of_pending(snapshot: &Snapshot) -> Option<Self> {
         let counts = &snapshot.verdict.counts;
         let mut bridges = snapshot.brokers().flat_map(|(_, broker)| &broker.bridges);
         let cut = bridges.find(|bridge| bridge.cable != CableState::Whole && bridge.queued > 0);
-        let (text, short) = if let Some(words) = unfinished(counts) {
-            (words, format!("{} pending", counts.under_way + counts.waiting + counts.stalled))
+        let account = &snapshot.lab.account;
+        let text = if let Some(words) = unfinished(counts, account) {
+            words
         } else if let Some(cut) = cut {
-            let messages = counted(cut.queued, "message");
-            (format!("{} is cut: {messages} queued", cut.name), format!("{} queued", cut.queued))
-        } else if let count @ 1.. = snapshot.lab.account.count(Outcome::OnItsWay) {
-            (messages_are(count, "on the way"), format!("{count} pending"))
+            format!("{} is cut: {} queued", cut.name, counted(cut.queued, "message"))
+        } else if let count @ 1.. = account.count(Outcome::OnItsWay) {
+            messages_are(count, "on the way", account)
         } else {
             return None;
         };
-        Some(Self::new(Level::Warn, text, short).leading_to(Evidence::Account))
+        let waits = account.exceptions(&[Outcome::OnItsWay]);
+        let mut nodes = snapshot.hosts.iter().flat_map(|host| &host.nodes);
+        let is_held_up = counts.waiting + counts.stalled > 0
+            || waits.iter().any(|(_, it)| it.cause.reason != Reason::Wait(Wait::InFlight))
+            || snapshot
+                .cables
+                .iter()
+                .any(|it| it.state != CableState::Whole || !it.held.is_empty())
+            || nodes.any(|node| *node.run() == RunState::Frozen);
+        let level = if is_held_up { Level::Warn } else { Level::Normal };
+        Some(Self::new(level, text, "Messages pending").leading_to(Evidence::Account))
     }
 
     fn of_unpublished(snapshot: &Snapshot) -> Option<Self> {
@@ -114,18 +124,24 @@ impl Verdict {
     }
 
     fn without_loss(snapshot: &Snapshot, account: &Account) -> Self {
-        if !snapshot.lab.account.exceptions(&Outcome::WARNINGS).is_empty() {
+        let whole = &snapshot.lab.account;
+        if !whole.warnings().subscribers.is_empty() {
             return Self::new(Level::Good, "No further miss or duplicate", "No new miss");
+        }
+        if let Some(counts) = whole.counts_text(&[Outcome::Missed]) {
+            let text = format!("No failure; {counts} after a DISCONNECT");
+            return Self::new(Level::Good, text, "No failure");
         }
         if account.published == 0 {
             if snapshot.lab.history.has_messages {
-                return Self::new(Level::Good, "None lost or duplicated", "None lost");
+                return Self::new(Level::Good, "No new messages yet", "No new messages");
             }
             return Self::default();
         }
         let text = format!("{}, none lost or duplicated", counted(account.published, "message"));
-        let late = late_start(snapshot).map(|late| format!("; {late}")).unwrap_or_default();
-        let verdict = Self::new(Level::Good, format!("{text}{late}"), "None lost");
+        let clauses = [Some(text.clone()), late_start(snapshot), whole.uncounted_text()];
+        let clauses: Vec<_> = clauses.into_iter().flatten().collect();
+        let verdict = Self::new(Level::Good, clauses.join("; "), "None lost");
         Self { without_reason: Some(text), ..verdict }
     }
 }
@@ -143,13 +159,18 @@ fn late_start(snapshot: &Snapshot) -> Option<String> {
 }
 
 /// "1 message is queued"; none if all deliveries are finished.
-pub(super) fn unfinished(counts: &Counts) -> Option<String> {
+pub(super) fn unfinished(counts: &Counts, account: &Account) -> Option<String> {
     let all =
         [(counts.stalled, "stalled"), (counts.waiting, "queued"), (counts.under_way, "in flight")];
     let (count, what) = all.into_iter().find(|(count, _)| *count > 0)?;
-    Some(messages_are(count, what))
+    Some(messages_are(count, what, account))
 }
 
-fn messages_are(count: u64, what: &str) -> String {
+/// `count` is a sum over the receivers, so it is a number of messages only for one subscriber.
+fn messages_are(count: u64, what: &str, account: &Account) -> String {
+    let waiting = account.of(|it| it.count(Outcome::OnItsWay) > 0).subscribers.len();
+    if count > 1 && waiting > 1 {
+        return format!("{waiting} subscribers have messages {what}");
+    }
     format!("{} {} {what}", counted(count, "message"), if count == 1 { "is" } else { "are" })
 }

@@ -5,6 +5,7 @@
 //! `snapshot.verdict` is not this file's [`Verdict`], but one of its inputs.
 
 mod badge;
+mod breach;
 mod messages;
 mod settings;
 
@@ -15,10 +16,10 @@ use twinboard_configuration::system::CableName;
 use twinboard_configuration::system::NodeName;
 use twinboard_configuration::system::Target;
 use twinboard_execution::run::story::Subject;
+use twinboard_execution::trace::Endpoint;
 use twinboard_execution::verdict::Breach;
-use twinboard_execution::verdict::RumqttdLimit;
+use twinboard_execution::verdict::Cause;
 use twinboard_execution::verdict::account::{Account, Doubt, Outcome, Reason, Wait};
-use twinboard_execution::verdict::{Cause, Counts};
 use twinboard_execution::world::reading::loss_text;
 use twinboard_execution::world::reading::lost_states::LostState;
 use twinboard_execution::world::reading::pending;
@@ -104,6 +105,11 @@ impl Verdict {
         lasts: impl Fn(&str, bool) -> bool,
     ) -> Self {
         let tiles = cx.tiles();
+        let account = &account.warnings();
+        // In healthy traffic, some message is often in flight.
+        let pending = Self::of_pending(cx);
+        let stays_pending = lasts("pending", pending.is_some());
+        let pending = pending.filter(|verdict| verdict.level == Level::Warn || stays_pending);
         // A wrong tile is final when no message is under way, and none is held back in a cable.
         let is_held = is_held_in_cable(cx);
         let stays_wrong = lasts("wrong", !wrong.is_empty() && is_at_rest(cx) && !is_held);
@@ -144,7 +150,7 @@ impl Verdict {
         if !wrong.iter().all(is_of_lost_state) {
             // An earlier breach says nothing about a message that can still arrive.
             let may_arrive = is_held
-                || unfinished(&counts_for_displays(cx)).is_some()
+                || unfinished_for_displays(cx).is_some()
                 || cx
                     .brokers()
                     .any(|(_, broker)| broker.bridges.iter().any(|bridge| bridge.queued > 0));
@@ -168,12 +174,13 @@ impl Verdict {
             return Self::of_missing_disk(cx, breach).with_effect(breach.kind, cx, account);
         }
         Self::of_lost_states(losses)
+            .or_else(|| Self::of_isolated_node(cx))
             .or_else(|| Self::of_dropped_lines(cx))
             .or_else(|| Self::of_unprocessed(cx))
             .or_else(|| Self::of_remote(cx, tiles))
             .or_else(|| Self::of_unknown_tiles(cx, tiles))
             .map_or_else(
-                || Self::of_messages(cx, account, !tiles.is_empty()).unless_down(cx),
+                || Self::of_messages(cx, account, !tiles.is_empty(), pending).unless_down(cx),
                 |verdict| verdict.with_counts(account),
             )
     }
@@ -241,6 +248,34 @@ impl Verdict {
         let verdict = Self::new(level, text, "Not connected")
             .leading_to(Evidence::Breach(part.sentence, None));
         Some(Self { without_reason: Some(format!("{name} is not connected")), ..verdict })
+    }
+
+    /// The verdict if all cables between a running node and the rest of its cluster are cut.
+    fn of_isolated_node(snapshot: &Snapshot) -> Option<Self> {
+        let brokers = snapshot.brokers().zip(snapshot.system.brokers());
+        let nodes: Vec<_> = brokers
+            .filter(|((_, view), (.., broker))| {
+                view.run.is_alive() && broker.settings.cluster.is_some()
+            })
+            .map(|((host, _), _)| host)
+            .collect();
+        let is_node = |end: &Endpoint| nodes.iter().any(|it| end.as_board() == Some(&it.name));
+        let isolated = nodes.iter().find(|node| {
+            let mut links = snapshot
+                .cables
+                .iter()
+                .filter(|cable| {
+                    let Some(dialer) = &cable.dialer else { return false };
+                    let ends = [dialer, &cable.target];
+                    ends.into_iter().all(is_node)
+                        && ends.map(Endpoint::as_board).contains(&Some(&node.name))
+                })
+                .peekable();
+            links.peek().is_some() && links.all(|cable| cable.state != CableState::Whole)
+        })?;
+        let text = format!("{} is cut off from the cluster", isolated.title);
+        let node = NodeName::new(isolated.name.as_str());
+        Some(Self::new(Level::Warn, text, "Node cut off").leading_to(Evidence::Node(node)))
     }
 
     /// The verdict if a worker was ended before it had processed all that it had received.
@@ -363,7 +398,7 @@ impl Verdict {
             } else if snapshot.lab.account.has_reason(Reason::Doubt(Doubt::FullQueue)) {
                 ": a queue is full".to_owned()
             } else {
-                unfinished(&counts_for_displays(snapshot))
+                unfinished_for_displays(snapshot)
                     .map(|words| format!(": {words}"))
                     .unwrap_or_default()
             };
@@ -372,60 +407,6 @@ impl Verdict {
             Self { without_reason: Some(behind), ..verdict }
         };
         verdict.leading_to(Evidence::Callout)
-    }
-
-    /// The verdict about a broken promise. Its evidence adds the causes that lie in a broker, and
-    /// their fixes.
-    fn of_breach(snapshot: &Snapshot, breach: &Breach) -> Self {
-        let counts = &snapshot.verdict.counts;
-        let messages = |count: u64, what| {
-            (
-                format!("{} {what}", counted(count.max(1), "message")),
-                format!("{} {what}", count.max(1)),
-            )
-        };
-        let words = |text: &str, short: &str| (text.to_owned(), short.to_owned());
-        let has_cause = |cause| snapshot.lab.causes.iter().any(|it| it.cause == cause);
-        let (text, short) = match breach.kind {
-            BreachKind::Lost => messages(counts.lost, "lost"),
-            BreachKind::Doubled => messages(counts.doubled, "duplicated"),
-            BreachKind::Reordered => messages(counts.reordered, "out of order"),
-            BreachKind::Forgot => words("A broker has lost a session", "Session lost"),
-            BreachKind::Loop => words("Messages have circulated in a loop", "Loop"),
-            BreachKind::Disagree => {
-                words("The brokers retain different messages", "Brokers differ")
-            }
-            BreachKind::Shows => words("A program shows a wrong state", "Wrong state"),
-            BreachKind::Claims => words("A program claims an acknowledgement", "False claim"),
-            // Beside the count of a duplicate that QoS 1 allows, the general words would blame that.
-            BreachKind::Conduct if has_cause(Cause::Rumqttd(RumqttdLimit::DupFlag)) => {
-                words("rumqttd has sent a wrong DUP flag", "Wrong DUP flag")
-            }
-            BreachKind::Conduct => words("The MQTT standard is violated", "Violation"),
-        };
-        let causes =
-            || snapshot.lab.causes.iter().filter(|diagnosis| diagnosis.cause.is_of_broker());
-        let mut more = String::new();
-        for diagnosis in causes() {
-            more += &format!(". {}", text::capitalized(&diagnosis.what));
-        }
-        let fixes: BTreeSet<_> = causes().filter_map(|diagnosis| diagnosis.fix).collect();
-        for fix in fixes {
-            more += &format!(". Fix: {fix}");
-        }
-        let evidence = Evidence::Breach(
-            breach.description.clone() + &more,
-            breach.entries.first().map(|entry| entry.number),
-        );
-        let is_loss = matches!(breach.kind, BreachKind::Lost | BreachKind::Forgot);
-        let why = match causes().map(|diagnosis| diagnosis.cause).collect::<Vec<_>>()[..] {
-            [Cause::NoDisk] if is_loss => WITHOUT_PERSISTENCE,
-            [Cause::NoDisk, ..] if breach.kind == BreachKind::Forgot => WITHOUT_PERSISTENCE,
-            [Cause::CutHandshake] => ": a handshake of rumqttd was cut",
-            _ => "",
-        };
-        let verdict = Self::new(Level::Bad, format!("{text}{why}"), short);
-        Self { without_reason: Some(text), ..verdict }.leading_to(evidence)
     }
 
     /// The verdict if no tile is wrong, but one cannot be seen or compared.
@@ -487,9 +468,9 @@ fn has_lost_all(snapshot: &Snapshot, broker: &NodeName) -> bool {
         && snapshot.node(broker).is_some_and(|(_, node)| !node.run().is_alive())
 }
 
-/// The counts without the messages for clients from outside and from the console, which keep no
-/// display waiting.
-fn counts_for_displays(snapshot: &Snapshot) -> Counts {
+/// What is [`unfinished`], without the messages for clients from outside and from the console,
+/// which keep no display waiting.
+fn unfinished_for_displays(snapshot: &Snapshot) -> Option<String> {
     let is_guest = |id: &str| {
         let mut programs = snapshot.programs().map(|(_, program)| &program.setup);
         snapshot.bridge_of(&CableName::new(id)).is_none()
@@ -507,7 +488,7 @@ fn counts_for_displays(snapshot: &Snapshot) -> Counts {
         counts.waiting = counts.waiting.min(total(false));
         counts.under_way = counts.under_way.min(total(true));
     }
-    counts
+    unfinished(&counts, &snapshot.lab.account.of(|it| !is_guest(it.session.client.as_str())))
 }
 
 #[cfg(test)]
@@ -547,7 +528,7 @@ mod tests {
         };
         let crashes = &mut Arc::make_mut(&mut snapshot.lab.totals).crashes;
         crashes.insert(snapshot.hosts[0].name.clone(), "a panic".to_owned());
-        assert_eq!(text(&snapshot), "The displays show the truth");
+        assert_eq!(text(&snapshot), "The displays are up to date");
         for node in &mut snapshot.hosts[0].nodes {
             if let NodeView::Broker(broker) = node {
                 broker.run = RunState::Failed("a panic".to_owned());

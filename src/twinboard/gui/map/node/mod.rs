@@ -275,7 +275,7 @@ impl NodeCard {
             (words.to_owned(), level)
         };
         let account = sources.cx.lab.account.of(|subscriber| subscriber.is_program(&program.name));
-        self.exceptions = account.each_count_text(&Outcome::WARNINGS);
+        self.exceptions = account.warnings().each_count_text(&Outcome::WARNINGS);
         if let count @ 1.. = sources.cx.unprocessed(&program.name) {
             self.exceptions.push(format!("{count} never processed"));
         }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use twinboard_execution::verdict::account::{
     Cause, Doubt, Miss, Outcome, Reason, Repeat, Via, Wait,
 };
+use twinboard_execution::verdict::judge;
 use twinboard_execution::world::sim::World;
 use twinboard_messaging::mqtt::Topic;
 
@@ -110,4 +111,15 @@ pub(super) fn check_at_rest(world: &World, truth: &Truth) -> Result<(), Falsehoo
         }
     }
     Ok(())
+}
+
+/// A search of all queues finds what the ledger says of those that rest.
+pub(super) fn check_resting(world: &World) -> Result<(), Falsehood> {
+    let mut awake = world.ledger().clone();
+    awake.wake_all_queues();
+    let [said, found] = [world.ledger(), &awake].map(|it| BTreeSet::from_iter(it.items()));
+    let different: Vec<_> = said.symmetric_difference(&found).collect();
+    ensure(different.is_empty(), "a resting item has changed", different)?;
+    let counts = [world.ledger(), &awake].map(|it| judge(it, false).counts);
+    ensure(counts[0] == counts[1], "a resting delivery has changed", counts)
 }

@@ -2,6 +2,7 @@
 //! each breach is true and has its cause, and each missing or doubled message is accounted for.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use bytes::Bytes;
 use twinboard_configuration::system::{Command, HostName, NodeName};
@@ -281,15 +282,23 @@ impl<'a> FinalVerdict<'a> {
         if *is_clean && times.clone().any(|at| !clients.is_subscribed_since(client, at)) {
             return true;
         }
-        let was_unsubscribed = times.any(|at| match clients.standing(client, at) {
-            Standing::Subscribed => false,
-            Standing::New | Standing::Ended => true,
-            // It came between the CONNACK of a lost session, which must be counted, and its SUBACK.
-            Standing::Forgotten => {
-                let mut forgotten = self.world.ledger().anomalies().forgotten_sessions.kept.iter();
-                forgotten.any(|anomaly| anomaly.session.client == *client)
-            }
+        // A broker can read a message and then a SUBSCRIBE in the same instant.
+        let came_first = way.iter().any(|(session, topic)| {
+            session.1 == *client
+                && self.truth.was_unsubscribed(session, topic, &publication.payload)
         });
+        let lead = Duration::from_nanos(came_first.into());
+        let was_unsubscribed =
+            times.any(|at| match clients.standing(client, at.saturating_sub(lead)) {
+                Standing::Subscribed => false,
+                Standing::New | Standing::Ended => true,
+                // It came between the CONNACK of a lost session, which must be counted, and its SUBACK.
+                Standing::Forgotten => {
+                    let mut forgotten =
+                        self.world.ledger().anomalies().forgotten_sessions.kept.iter();
+                    forgotten.any(|anomaly| anomaly.session.client == *client)
+                }
+            });
         was_unsubscribed
             || clients.discarded.contains(&(client.clone(), publication.payload.clone()))
             || self.is_replaced(promise)

@@ -198,6 +198,7 @@ impl Run {
         cards::check_cards(&cx, &self.world)?;
         screen::check(&cx)?;
         self.states.check(&cx)?;
+        account::check_resting(&self.world)?;
         account::check(&self.world, &self.truth, &mut self.claims.called_missed)?;
         self.comparisons.hops += self.claims.check(snapshot, &self.truth)?;
         self.comparisons.snapshots += 1;

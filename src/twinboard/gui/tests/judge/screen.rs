@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use twinboard_execution::run::story::{Fate, Subject, Tone};
+use twinboard_execution::verdict::account::Outcome;
 use twinboard_execution::verdict::journey::{HopState, Loss, Refusal};
 use twinboard_execution::world::history::ChangeKind;
 use twinboard_execution::world::reading::truth::{Tile, tiles};
@@ -15,9 +16,15 @@ use super::claims::{Falsehood, ensure};
 use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
 use crate::gui::map::statements::{Statement, statements};
+use crate::gui::tests::agreement::{self, denies_loss};
 use crate::gui::texts::event_text::Level;
 
 pub(super) fn check(cx: &ViewContext) -> Result<(), Falsehood> {
+    // `account.rs` compares these messages with what the programs have got.
+    let counts = cx.lab.account.subscribers.iter().map(|it| it.count(Outcome::Missed));
+    let missed: Vec<_> = counts.filter(|count| *count > 0).collect();
+    agreement::check_numbers(cx, &missed)
+        .map_err(|details| Falsehood { kind: "two numbers for one miss", details })?;
     let cards = statements(cx);
     let wrong: Vec<_> = tiles(cx).into_iter().filter(Tile::is_wrong).collect();
     let losses: Vec<_> = cx.lost_states().iter().collect();
@@ -25,7 +32,7 @@ pub(super) fn check(cx: &ViewContext) -> Result<(), Falsehood> {
     let is_green = header.level == Level::Good;
     ensure(wrong.is_empty() || !is_green, "a wrong tile under a green header", &header)?;
     let short_card = cards.iter().find(|card| says(card, "missing") || says(card, "missed"));
-    let agree = short_card.is_none() || !denies_loss(&header);
+    let agree = short_card.is_none() || !denies_loss(&header.text);
     ensure(agree, "a card misses what the header does not", (&header.text, short_card))?;
 
     for subject in subjects(cx) {
@@ -40,7 +47,7 @@ pub(super) fn check(cx: &ViewContext) -> Result<(), Falsehood> {
                         | HopState::Lost(Loss::NoSession { is_clean: false })
                 )
             );
-        let agree = fate.caption.tone != Tone::Lost || is_no_miss || !denies_loss(&header);
+        let agree = fate.caption.tone != Tone::Lost || is_no_miss || !denies_loss(&header.text);
         ensure(agree, "a callout has a loss that the header denies", (&header.text, &fate))?;
         let has_wrong_tile = wrong.iter().any(|tile| Subject::of(tile) == subject);
         let agree = fate.caption.tone != Tone::Delivered || !has_wrong_tile;
@@ -49,6 +56,8 @@ pub(super) fn check(cx: &ViewContext) -> Result<(), Falsehood> {
             fate.caption.words != ": not delivered" || has_wrong_tile || !is_read(cx, &fate);
         ensure(agree, "a reader shows what is not delivered", &fate)?;
         check_queue(&fate, &cards)?;
+        agreement::check_cause(cx, &fate)
+            .map_err(|details| Falsehood { kind: "two causes for one miss", details })?;
     }
     Ok(())
 }
@@ -69,10 +78,6 @@ fn has_later_subscriber(cx: &ViewContext, fate: &Fate) -> bool {
                 matches!(it.what, ChangeKind::Connected(_)) && it.at + SUBSCRIBING < fate.began
             })
         })
-}
-
-fn denies_loss(header: &Header) -> bool {
-    ["none lost", "nothing is lost"].iter().any(|words| header.text.to_lowercase().contains(words))
 }
 
 /// All that the user may have clicked or published last.

@@ -2,6 +2,7 @@
 //! What the Lab says is compared with what the subscribing programs have really got.
 
 pub(super) mod cell;
+mod guests;
 pub(super) mod other_engines;
 mod screen;
 

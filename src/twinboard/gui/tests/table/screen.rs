@@ -15,6 +15,7 @@ use super::cell::{Cell, Example, Failure, Source};
 use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
 use crate::gui::map::statements::statements;
+use crate::gui::tests::agreement::sum;
 use crate::gui::texts::event_text::Level;
 
 /// What one subscriber has really got.
@@ -25,25 +26,10 @@ pub(super) struct Received {
     pub extra: u64,
 }
 
-const MISSED: [&str; 4] = ["# missed", "missed #", "# missing", "# messages lost"];
+const MISSED: [&str; 4] = ["# missed", "missed #", "# missing", "# messages missed"];
 const DUPLICATED: [&str; 4] =
     ["# duplicated", "# message twice", "# messages twice", "# message duplicated"];
 const RETAINED_AGAIN: [&str; 2] = ["# retained message again", "# retained messages again"];
-
-/// The sum of the numbers that a text has in the place of `#` in these phrases.
-fn sum(text: &str, phrases: &[&str]) -> u64 {
-    let words: Vec<_> = text.split([' ', ',', ';', ':', '.', '<', '>']).collect();
-    let mut sum = 0;
-    for phrase in phrases {
-        let phrase: Vec<_> = phrase.split(' ').collect();
-        for found in words.windows(phrase.len()) {
-            if phrase.iter().zip(found).all(|(wanted, word)| *wanted == "#" || wanted == word) {
-                sum += found.iter().filter_map(|word| word.parse::<u64>().ok()).sum::<u64>();
-            }
-        }
-    }
-    sum
-}
 
 fn counts(text: &str) -> (u64, u64) {
     (sum(text, &MISSED), sum(text, &DUPLICATED))

@@ -1,13 +1,15 @@
 //! Assigns each PUBLISH and each event of a native broker to its journey, and notes there why a
 //! message has to wait or is refused.
 
+mod wills;
+
 use std::sync::Arc;
 
 use twinboard_messaging::broker::event::{DropReason, WaitReason};
 use twinboard_messaging::broker::{Event as BrokerEvent, MessageId};
 use twinboard_messaging::mqtt::{ClientId, QoS, Topic};
 
-use super::{Delay, JourneyLog, JourneyRecord, MAX_WAITING, Pending, ReportedWill, SentCopy};
+use super::{Delay, JourneyLog, JourneyRecord, MAX_WAITING, Pending, SentCopy};
 use crate::trace::fact::SystemFacts;
 use crate::trace::{Endpoint, Entry, EntryLog, Event};
 use crate::verdict::journey::{HopState, JourneyKey, Loss, Origin, Refusal};
@@ -242,9 +244,15 @@ impl<'a> Recorder<'a> {
             }),
             None => self.message_like(to, packet),
         };
-        let journey = message
-            .and_then(|key| self.tag_with_message(entry, key))
-            .unwrap_or_else(|| self.tag_without_message(to, packet, number));
+        let will = if number.is_none() { self.will_in(to, packet, message) } else { None };
+        let message = message.filter(|_| will.is_none());
+        let journey = if let Some(will) = will {
+            self.log.tag(entry, will, will.0);
+            will
+        } else {
+            let of_message = message.and_then(|key| self.tag_with_message(entry, key));
+            of_message.unwrap_or_else(|| self.tag_without_message(to, packet, number))
+        };
         let copy =
             SentCopy { entry: entry.number, message, to: to.clone(), is_exact: number.is_some() };
         if let Some(record) = self.log.record_mut(journey) {
@@ -295,7 +303,7 @@ impl<'a> Recorder<'a> {
         Some(self.messages.iter().rev().take(RECENT).find(fits)?.key)
     }
 
-    /// The journey of a PUBLISH that no event explains. All subscribers get the same will message.
+    /// The journey of a PUBLISH that no event explains.
     fn journey_by_content(
         &mut self,
         to: &SessionKey,
@@ -308,25 +316,12 @@ impl<'a> Recorder<'a> {
         {
             return self.begin_loose_journey(packet.entry, Origin::Restored, packet.topic);
         }
-        let content = (packet.topic.clone(), packet.publish.payload.clone());
-        let is_will = number.is_none()
-            && self
-                .brokers
-                .get(&to.broker)
-                .is_some_and(|broker| broker.wills.contains_key(&content));
-        if !is_will {
-            return self.begin_loose_journey(packet.entry, Origin::Broker, packet.topic);
-        }
-        // The broker may just have sent the same will message to other subscribers.
-        if let Some(&last) = self.pending.loose.back()
-            && let Some(record) = self.log.records.get(last.0)
-            && record.origin == Origin::Will(None)
-            && record.topic == *packet.topic
-            && record.copies.iter().all(|copy| copy.to.broker == to.broker && copy.to != *to)
+        if number.is_none()
+            && let Some(will) = self.ownerless_will_in(to, packet)
         {
-            return last;
+            return will;
         }
-        self.begin_loose_journey(packet.entry, Origin::Will(None), packet.topic)
+        self.begin_loose_journey(packet.entry, Origin::Broker, packet.topic)
     }
 
     /// Follows what a native broker does with a message. The ledger has not recorded this event
@@ -375,60 +370,6 @@ impl<'a> Recorder<'a> {
             }
             _ => {}
         }
-    }
-
-    /// A native broker reports that it publishes the will of `owner`, for which these deliveries
-    /// are expected.
-    pub(crate) fn follow_will(
-        &mut self,
-        owner: &SessionKey,
-        event: &BrokerEvent,
-        mut deliveries: Vec<Delivery>,
-        entry: &Entry,
-    ) {
-        let BrokerEvent::Published { message, topic, qos, retain, size_bytes, .. } = event else {
-            return;
-        };
-        if is_brokers_own(topic) {
-            return;
-        }
-        // The event has no payload.
-        let mut wills = self.brokers.wills_of(owner).iter();
-        let fitting =
-            wills.find(|(will_topic, payload)| will_topic == topic && payload.len() == *size_bytes);
-        let Some((_, payload)) = fitting else { return };
-
-        // The broker may report the will before the cable reports the end of that connection.
-        if self.brokers.find_session(owner).is_some_and(|session| !session.persistent) {
-            deliveries.retain(|delivery| delivery.to != *owner);
-        }
-        let delays = self.delays(None, &deliveries).collect();
-        let deliveries = deliveries
-            .into_iter()
-            .map(|delivery| {
-                let connection =
-                    self.brokers.find_session(&delivery.to).and_then(|session| session.connection);
-                (delivery, connection)
-            })
-            .collect();
-        let will = ReportedWill {
-            broker: owner.broker.clone(),
-            payload: payload.clone(),
-            qos: *qos,
-            retain: *retain,
-            deliveries,
-        };
-        let journey =
-            self.begin_loose_journey(entry, Origin::Will(Some(owner.client.clone())), topic);
-        self.log.tag(entry, journey, entry.number);
-        if let Some(record) = self.log.record_mut(journey) {
-            record.will = Some(Box::new(will));
-            record.delays = delays;
-        }
-        if self.pending.wills.len() >= MAX_WAITING {
-            self.pending.wills.pop_first();
-        }
-        self.pending.wills.insert((*message, owner.broker.clone()), journey);
     }
 
     /// Notes why a client does not get the message or the will with this number at once.
