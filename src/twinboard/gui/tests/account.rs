@@ -398,6 +398,7 @@ fn the_details_of_the_header_are_a_list_with_the_worst_first() {
     let mut app = window(publish(lab.act("tally1", Action::Stop), 5));
     app.click("Tally 2 missed 3 of 8 messages");
     app.expect(&["\n• Tally 2 missed 3 of 8", "clean session.\n• Tally 1 still waits for 5"]);
+    app.expect(&["Tally 2 did not get it"]);
 }
 
 #[test]

@@ -166,13 +166,14 @@ pub(crate) fn outcome(
     });
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (name, receipts) in &told.receipts {
-        groups.entry((receipts.live, receipts.retained)).or_default().push(name);
+        let is_missed = told.missed_by.contains(&receipts.subscriber);
+        groups.entry(((receipts.live, receipts.retained), is_missed)).or_default().push(name);
     }
     let mut sentences = Vec::new();
-    for (counts, group) in &groups {
+    for ((counts, is_missed), group) in &groups {
         let has = if group.len() == 1 { "has" } else { "have" };
         let got = match *counts {
-            (0, 0) if may_deliver => format!("{has} not got it so far"),
+            (0, 0) if may_deliver && !is_missed => format!("{has} not got it so far"),
             (0, 0) => "did not get it".to_owned(),
             (0, copies) => format!("got it only as a retained copy, {}", times(copies)),
             (live, 0) => format!("got it {}", times(live)),
@@ -185,10 +186,10 @@ pub(crate) fn outcome(
         let sentence = capitalized(&format!("{who} {got}."));
         sentences.push(visible(names::unquoted(system, &sentence)));
     }
-    let is_missing = groups.contains_key(&(0, 0));
+    let is_missing = groups.keys().any(|(counts, _)| *counts == (0, 0));
     let level = if is_missing && !may_deliver {
         Level::Bad
-    } else if groups.keys().any(|(live, retained)| *live > 1 || *live == 0 && *retained > 0) {
+    } else if groups.keys().any(|((live, retained), _)| *live > 1 || *live == 0 && *retained > 0) {
         Level::Warn
     } else if is_missing || groups.is_empty() || handshake.is_open() {
         Level::Normal

@@ -245,7 +245,11 @@ impl Ledger {
         }
         self.resume_forgotten_interests();
         let reach = self.reach(publisher, topic);
-        let mut suspended = self.book.suspended.values().flatten();
+        // An edited program publishes its state, and does not need that back.
+        let others = self.book.suspended.iter().filter(|(id, _)| {
+            self.book.subscribers.get(**id).is_some_and(|it| it.account.session != *publisher)
+        });
+        let mut suspended = others.flat_map(|(_, filters)| filters);
         if suspended.any(|filter| reach.stops.iter().any(|stop| filter.matches(&stop.topic))) {
             self.book.uncounted.insert(Uncounted::DuringEdit);
         }

@@ -5,7 +5,7 @@ use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::{PacketKind, QoS};
 
 use super::{Handshake, Passage, ReceiverAction, Step, Stop};
-use crate::verdict::account::{Receipts, SubscriberAccount, SubscriberName};
+use crate::verdict::account::{Outcome, Receipts, SubscriberAccount, SubscriberId, SubscriberName};
 use crate::verdict::journey::{Hop, HopState, Journey};
 use crate::world::Snapshot;
 
@@ -15,6 +15,8 @@ pub struct Explanation {
     pub steps: Vec<Step>,
     /// Empty if nobody subscribes, and for a message that the account does not count.
     pub receipts: Vec<(SubscriberName, Receipts)>,
+    /// The subscribers that have missed the message.
+    pub missed_by: Vec<SubscriberId>,
     pub summary: Summary,
     /// Whether the sender sends the message because it retains it.
     pub is_retained_copy: bool,
@@ -56,7 +58,12 @@ impl Handshake {
             Some(journey) if is_counted => self.receipts(snapshot, journey),
             _ => Vec::new(),
         };
+        let lab = &snapshot.lab;
+        let exceptions =
+            journey.iter().flat_map(|it| lab.journeys.exceptions(it.key, &lab.account));
+        let misses = exceptions.filter(|(_, it)| it.outcome() == Outcome::Missed);
         Explanation {
+            missed_by: misses.map(|(subscriber, _)| subscriber.id).collect(),
             summary: self.summary(&steps),
             steps,
             receipts,
