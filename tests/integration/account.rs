@@ -4,9 +4,9 @@ use serde_json::Value;
 use tempfile::TempDir;
 use twinboard::cable::CableCommand;
 use twinboard::mqtt::packet::{Notice, ProtocolLevel};
-use twinboard::mqtt::{Packet, QoS};
+use twinboard::mqtt::{Message, Packet, QoS, Topic};
 use twinboard::system::{CableName, Command};
-use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::verdict::account::{Outcome, SubscriberName};
 
 use crate::common::answer::{answer_in, assert_says, with_script};
 use crate::common::client::Client;
@@ -282,6 +282,7 @@ fn the_old_retained_copies_of_a_simulated_mosquitto_break_no_promise() {
             &publish(first),
             "wait = 1",
             CUT_LINK[0],
+            "wait = 2",
             &publish(second),
             "wait = 2",
             "mend = 'link'",
@@ -367,4 +368,30 @@ fn nothing_is_claimed_of_what_mosquitto_does_not_show() {
         &["unknown", "pending", "older sessions"],
     );
     assert_says(&run(), &["messages for older sessions"], &[]);
+}
+
+/// The broker's events name such a client by an id that no packet has.
+#[test]
+fn clients_without_an_id_get_each_will_for_themselves_and_for_their_group() {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::start(dual_board(), data.path());
+    world.wait_until_agreed();
+    let broker = address(&world, "board1");
+    let _subscribers = ["status", "$share/g/status", "$share/g/status"].map(|filter| {
+        let mut client = Client::new("", true);
+        client.connect(broker).expect("it connects");
+        client.subscribe(filter, QoS::AtMostOnce).expect("granted");
+        client
+    });
+    for _ in 0..4 {
+        let mut device = Client::new("", true);
+        let topic = Topic::parse("status").expect("a topic");
+        device.will = Some(Message::new(topic, "gone", QoS::AtMostOnce, false));
+        device.connect(broker).expect("it connects");
+    }
+    world.wait_until("the client and the group have all wills", |snapshot| {
+        let guests = snapshot.lab.account.of(|it| !matches!(it.name, SubscriberName::Program(_)));
+        guests.subscribers.iter().map(|it| it.once).eq([4, 4])
+    });
+    world.end();
 }

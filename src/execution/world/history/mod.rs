@@ -132,7 +132,7 @@ pub struct History {
     pub readings: Arc<Readings>,
     /// The subscriptions that bridges would still have if mosquitto ran them.
     pub old_subscriptions: Arc<OldSubscriptions>,
-    /// The number of the entry with which an edit has last set the bridges, or restarted a program.
+    /// The number of the entry with which a program has last restarted for an edit.
     pub last_edit: u64,
     /// Whether the brokers have retained the last states of the programs.
     pub retention: retention::Retention,
@@ -239,7 +239,6 @@ impl History {
             Event::ConnectionEnded { connection, .. } => {
                 self.record_connection_end(entry, connection);
             }
-            Event::Bridges(_) => self.last_edit = entry.number,
             // In slow motion, each packet is released by a command.
             Event::Cable { command: CableCommand::Release { .. }, .. } => {}
             event if event.is_command() => {

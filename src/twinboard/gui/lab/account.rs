@@ -23,8 +23,8 @@ pub(super) struct Dismissed {
     pub knows_retained: bool,
     /// How many such copies have come.
     retained_copies: u64,
-    /// The last entry of the trace when that count changed.
-    last_copy_entry: u64,
+    /// How many commands were done when that count changed.
+    commands_at_last_copy: u64,
 }
 
 impl Dismissed {
@@ -69,18 +69,16 @@ impl Dismissed {
         Some(Notice::new(Level::Warn, text).closable("Dismiss the count", Action::DismissAccount))
     }
 
-    /// The notice about retained messages that a bridge has sent again since the last command or
-    /// edit. Call it in each frame.
+    /// The notice about retained messages that a bridge has sent again since the last command, edit
+    /// or click. Call it in each frame.
     pub(super) fn retained_notice(&mut self, snapshot: &Snapshot) -> Option<Notice> {
         let again = snapshot.lab.account.exceptions(&[Outcome::RetainedAgain]);
         let copies = again.iter().map(|(_, it)| it.retained_copies).sum();
         if copies != self.retained_copies {
             self.retained_copies = copies;
-            self.last_copy_entry = snapshot.entries.last_number();
+            self.commands_at_last_copy = snapshot.commands_done;
         }
-        let history = &snapshot.lab.history;
-        let command = history.last_command.as_ref().map_or(0, |entry| entry.number);
-        if self.knows_retained || command.max(history.last_edit) > self.last_copy_entry {
+        if self.knows_retained || snapshot.commands_done != self.commands_at_last_copy {
             return None;
         }
         let text =

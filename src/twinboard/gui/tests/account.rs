@@ -2,13 +2,12 @@
 //! `table` has the failures of a bridge.
 
 use twinboard_configuration::conf::node_switch::NodeSwitch;
-use twinboard_configuration::system::System;
 use twinboard_configuration::system::command::to_command;
 use twinboard_execution::run::story::{Fate, Subject};
 use twinboard_execution::verdict::account::Outcome;
 use twinboard_execution::verdict::journey::text::summary;
 use twinboard_execution::world::reading::truth::tiles;
-use twinboard_execution::world::sim::World;
+use twinboard_messaging::cable::CableCommand;
 
 use super::*;
 use crate::gui::texts::event_text::Level;
@@ -455,41 +454,33 @@ fn a_switch_does_not_explain_the_loss_of_another_message() {
 }
 
 #[test]
-fn the_note_about_retained_copies_ends_with_an_edit() {
-    let with = |rule| {
-        let folder = changed("dual-board", &[("card1 in 2", rule)]);
-        let opened = folder.open_with("host", &["mosquitto".parse().expect("an engine")]);
-        (Arc::new(System::build("lab", opened.expect("valid files")).expect("a system")), folder)
-    };
+fn the_note_about_the_retained_copies_of_an_edit_ends_with_the_next_click() {
     let mut lab = SimLab::builtin("dual-board");
-    lab.0 = World::new(with("card1 in 2").0, 1).expect("a world");
-    lab.wait(Duration::from_secs(5)).cut("bridge_to_broker1").mend("bridge_to_broker1");
+    let folder = changed("dual-board", &[("card1 in 2", "card1 in 1")]);
+    lab.execute(Command::ChangeSystem(SimLab::of(&folder).snapshot().system, Arc::new(folder)));
     let mut app = window(&mut lab);
+    app.click("Close what came back");
     app.expect(&["retained message again"]);
-    let (system, folder) = with("card1 in 1");
-    lab.0.execute(Command::ChangeSystem(system, Arc::new(folder)));
-    app.update(&lab.snapshot());
+    app.update(&lab.click("card1_monitor", 1).snapshot());
     assert!(!app.shows_part("retained message again"));
 }
 
-const DEVICE: &str = "mosquitto_sub -h board1 -t other --will-topic count --will-payload gone";
-
 #[test]
-fn clients_without_an_id_get_each_will() {
-    for filters in ["-t count", "-t '$share/g/count'", "-t count -t '$share/g/count'"] {
+fn a_queue_wakes_when_its_session_connects() {
+    for cable in ["tally2", "bridge_to_broker2"] {
         let mut lab = SimLab::builtin("counting");
-        let subscribe = format!("mosquitto_sub -h board1 {filters}");
-        lab.console(&subscribe).console(&subscribe).console(DEVICE).console(DEVICE).console(DEVICE);
-        for number in 3..=5 {
-            lab.0.execute(Command::Node {
-                node: program(&format!("mosquitto_sub {number}")),
-                action: Action::Kill,
-            });
-        }
-        assert_eq!(told(lab.wait(Duration::from_secs(5))), NOTHING, "{filters}");
-        assert!(lab.snapshot().lab.account.subscribers.iter().all(|it| it.once == 3));
+        publish(lab.cut(cable), 100).wait(Duration::from_mins(1)).snapshot();
+        lab.0.execute(Command::Cable { cable: CableName::new(cable), command: CableCommand::Mend });
+        let delivered = lab.0.ledger().counts().delivered;
+        let until = lab.0.now() + Duration::from_mins(1);
+        while lab.0.ledger().counts().delivered == delivered && lab.0.step_until(until) {}
+        let said = sentences(&mut lab).concat();
+        assert!(said.contains("in flight") && !said.contains("queued"), "{said}");
+        assert_eq!(lab.snapshot().verdict.counts.waiting, 0);
     }
 }
+
+const DEVICE: &str = "mosquitto_sub -h board1 -t other --will-topic count --will-payload gone";
 
 #[test]
 fn a_queued_will_is_not_taken_for_an_equal_message() {

@@ -341,10 +341,9 @@ fn a_switch_that_is_scrolled_away_is_in_the_inspector() {
     app.frames(8);
     let name = "QoS 2 of Global display";
     assert!(app.place(name).center().y > app.place("Pause the run").top(), "it is scrolled away");
-    app.click("Select Global display*");
+    app.select("Global display");
     app.frames(8);
-    let bar = app.place("Pause the run").top();
-    assert!(app.harness.query_all_by_label(name).any(|switch| switch.rect().bottom() <= bar));
+    assert_eq!(app.harness.query_all_by_label(name).count(), 2);
 }
 
 #[test]

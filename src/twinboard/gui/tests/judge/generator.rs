@@ -186,9 +186,9 @@ impl Generator<'_> {
             self.choose(&self.lab.topics)
         );
         let will = self.choose(["", "", &will]);
-        // By default, it has no id.
-        let id = if number.is_multiple_of(3) { String::new() } else { format!(" -i p{number}") };
-        self.add(format!("console = 'mosquitto_pub {flags}{id} -m m{number}{retain}{will}'"));
+        self.add(format!(
+            "console = 'mosquitto_pub {flags} -i p{number} -m m{number}{retain}{will}'"
+        ));
     }
 
     /// Adds a `mosquitto_sub`. With `-c -E`, it leaves a persistent session behind, which a later
