@@ -142,12 +142,8 @@ impl Verdict {
 /// Judges a ledger. `settled` says that no more packets are expected: an owed delivery to a
 /// connected session is then lost.
 pub fn judge(ledger: &Ledger, settled: bool) -> Verdict {
-    judge_deliveries(ledger, settled, |message, delivery| {
-        if settled {
-            ledger.final_delivery_status(message, delivery)
-        } else {
-            ledger.delivery_status(message, delivery)
-        }
+    judge_deliveries(ledger, settled, |message, delivery, present| {
+        if settled { ledger.final_delivery_status(message, delivery) } else { present }
     })
 }
 
@@ -155,7 +151,7 @@ pub fn judge(ledger: &Ledger, settled: bool) -> Verdict {
 /// still be on its way. `settled` says that no cable holds a packet.
 fn conclude(ledger: &Ledger, settled: bool) -> Verdict {
     let transit = Transit::of(ledger, !settled);
-    let mut verdict = judge_deliveries(ledger, settled, |message, delivery| {
+    let mut verdict = judge_deliveries(ledger, settled, |message, delivery, _| {
         transit.final_status(message, delivery)
     });
     if verdict.counts.under_way > 0 {
@@ -184,11 +180,12 @@ pub fn counted_deliveries(
     counted
 }
 
-/// Judges a ledger in which each owed delivery has the status that `status_of` gives it.
+/// Judges a ledger in which each owed delivery has the status that `status_of` makes of its present
+/// one.
 fn judge_deliveries(
     ledger: &Ledger,
     settled: bool,
-    status_of: impl Fn(&Message, &Delivery) -> DeliveryStatus,
+    status_of: impl Fn(&Message, &Delivery, DeliveryStatus) -> DeliveryStatus,
 ) -> Verdict {
     let mut verdict = Verdict { counts: initial_counts(ledger), ..Verdict::default() };
     let mut dropped: BTreeMap<DropReason, u64> = BTreeMap::new();
@@ -198,9 +195,10 @@ fn judge_deliveries(
         });
     }
     verdict.counts.waiting += ledger.resting_deliveries();
+    let mut sessions = Vec::new();
     for message in ledger.awake() {
-        for delivery in message.deliveries.iter().filter(|delivery| delivery.owed) {
-            match status_of(message, delivery) {
+        for (delivery, present) in ledger.statuses(message, &mut sessions) {
+            match status_of(message, delivery, present) {
                 DeliveryStatus::Fulfilled => {}
                 DeliveryStatus::Waiting => verdict.counts.waiting += 1,
                 DeliveryStatus::UnderWay => verdict.counts.under_way += 1,

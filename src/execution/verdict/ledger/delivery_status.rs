@@ -11,7 +11,9 @@ use twinboard_messaging::broker::event::DropReason;
 
 use super::doubts::Doubts;
 use super::message::{Delivery, DeliveryProgress, Message};
-use super::{Ledger, Session};
+use super::{Ledger, Session, SessionKey};
+
+type LastSessions<'a> = Vec<(&'a SessionKey, Option<&'a Session>)>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DeliveryStatus {
@@ -35,6 +37,31 @@ impl Ledger {
         // Most deliveries are finished, and need no look at their session.
         let session =
             if delivery.progress.is_open() { self.find_session(&delivery.to) } else { None };
+        self.status_in(session, message, delivery)
+    }
+
+    /// The [status](Self::delivery_status) of each delivery of a message that may still be owed.
+    /// The messages of a queue have the same receivers, so `last` keeps the sessions of the one before.
+    pub(in crate::verdict) fn statuses<'a>(
+        &'a self,
+        message: &'a Message,
+        last: &mut LastSessions<'a>,
+    ) -> impl Iterator<Item = (&'a Delivery, DeliveryStatus)> {
+        message.unfulfilled_deliveries().enumerate().map(move |(index, delivery)| {
+            if last.get(index).is_none_or(|(key, _)| **key != delivery.to) {
+                last.truncate(index);
+                last.push((&delivery.to, self.find_session(&delivery.to)));
+            }
+            (delivery, self.status_in(last[index].1, message, delivery))
+        })
+    }
+
+    fn status_in(
+        &self,
+        session: Option<&Session>,
+        message: &Message,
+        delivery: &Delivery,
+    ) -> DeliveryStatus {
         let is_stalled =
             |number| self.tracker().connection(number).is_some_and(|connection| connection.dropped);
         self.doubts.status(message, delivery, session, is_stalled, self.now)

@@ -43,7 +43,7 @@ use self::reach::Reaches;
 use self::receipts::Arrival;
 use self::resting::Resting;
 use self::search::{Finding, Search};
-use self::subscribers::Subscribers;
+use self::subscribers::{Identity, Subscribers};
 use super::message::RECENT;
 use super::{Ledger, MessageKey, SessionKey, Transit, is_brokers_own};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
@@ -164,7 +164,12 @@ impl Ledger {
         // These change the state of sessions, from which the cause of an earlier miss is read.
         let is_change = entry.event.is_command()
             || matches!(entry.event, Event::Bridges(_) | Event::Missed { .. });
-        if is_change || self.book.items.needs_pruning() {
+        if let Event::Cable { cable, .. } = &entry.event
+            && let Some(id) =
+                self.book.subscribers.find(&Identity::Program(NodeName::new(cable.as_str())))
+        {
+            self.settle_items_of(id);
+        } else if is_change || self.book.items.needs_pruning() {
             self.settle_all();
         }
         let is_traffic = matches!(&entry.event, Event::Packet(event)
@@ -326,6 +331,19 @@ impl Ledger {
         self.settle(&self.book.items.open().collect::<Vec<_>>());
         let records = &self.journeys.log().records;
         self.book.items.prune(|journey| records.get(journey.0).is_some());
+    }
+
+    /// Settles the messages that depend on the connection of one subscriber.
+    fn settle_items_of(&mut self, id: SubscriberId) {
+        let Book { items, subscribers, .. } = &self.book;
+        let Some(subscriber) = subscribers.get(id) else { return };
+        let keys = items.open().filter(|key| {
+            items.get(*key).is_some_and(|message| {
+                message.items.iter().any(|item| item.subscriber == id && item.is_open())
+                    || message.attempts.iter().any(|it| it.publisher == subscriber.account.session)
+            })
+        });
+        self.settle(&keys.collect::<Vec<_>>());
     }
 
     /// Settles those items of these messages that cannot change any more, except by an arrival.

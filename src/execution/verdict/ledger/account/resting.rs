@@ -132,11 +132,12 @@ impl Ledger {
         connecting.retain(|key| {
             self.is_diverged(&key.broker) || !self.find_session(key).is_some_and(Session::is_online)
         });
+        let mut sessions = Vec::new();
         let resting = self.messages.awake().filter(|message| {
-            message.unfulfilled_deliveries().all(|delivery| {
+            self.statuses(message, &mut sessions).all(|(delivery, status)| {
                 message.expires_at.is_none()
                     && !connecting.contains(&delivery.to)
-                    && self.delivery_status(message, delivery) == DeliveryStatus::Waiting
+                    && status == DeliveryStatus::Waiting
             })
         });
         for key in resting.map(|message| message.key).collect::<Vec<_>>() {
