@@ -383,15 +383,27 @@ fn clients_without_an_id_get_each_will_for_themselves_and_for_their_group() {
         client.subscribe(filter, QoS::AtMostOnce).expect("granted");
         client
     });
-    for _ in 0..4 {
+    let devices = ["a", "b", "b", "c"].map(|payload| {
         let mut device = Client::new("", true);
         let topic = Topic::parse("status").expect("a topic");
-        device.will = Some(Message::new(topic, "gone", QoS::AtMostOnce, false));
+        device.will = Some(Message::new(topic, payload, QoS::AtMostOnce, false));
         device.connect(broker).expect("it connects");
-    }
+        device
+    });
+    drop(devices);
     world.wait_until("the client and the group have all wills", |snapshot| {
         let guests = snapshot.lab.account.of(|it| !matches!(it.name, SubscriberName::Program(_)));
         guests.subscribers.iter().map(|it| it.once).eq([4, 4])
     });
     world.end();
+}
+
+#[test]
+fn a_will_on_rumqttd_is_missed_by_its_only_subscriber_while_that_is_away() {
+    let visit = "console = 'mosquitto_sub -h near -t status -q 1 -i guest -E'";
+    // No condition says that a cable has seen the end of a connection.
+    let steps = [visit, "wait = 2", "kill = { program = 'device' }", "wait = 2", visit];
+    let folder = near_and_far("", "qos = 1, retain = false", &steps);
+    replace(&folder, "scenario.toml", "['#']", "['twinboard/ready']");
+    assert_says(&on_rumqttd(&folder, &[]), &["missed 1 of 1 message"], &[]);
 }

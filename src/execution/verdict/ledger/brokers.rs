@@ -135,7 +135,7 @@ impl Brokers {
         acl.allows(action, topic, &client.client, user)
     }
 
-    /// Notes the will in a CONNECT. All clients without an id count as one.
+    /// Notes the will in a CONNECT. The empty id stands for all clients without one.
     pub(super) fn add_will_of(&mut self, owner: SessionKey, will: Content) {
         if self.wills.len() >= MAX_WILL_OWNERS {
             self.wills.pop_last();

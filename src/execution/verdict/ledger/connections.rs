@@ -263,6 +263,9 @@ impl Ledger {
         }
         if let Some(will) = will_of(connect) {
             let owner = SessionKey { broker: broker.clone(), client: connect.client_id.clone() };
+            if owner != *key {
+                self.brokers.add_will_of(key.clone(), will.clone());
+            }
             self.brokers.add_will_of(owner, will.clone());
             let broker = self.brokers.get_or_add(&key.broker);
             if broker.add_will(will, connection.number) {

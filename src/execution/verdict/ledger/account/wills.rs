@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use twinboard_configuration::system::{HostName, NodeName};
 use twinboard_messaging::broker::acl::Action;
+use twinboard_messaging::mqtt::Topic;
 
 use super::is_counted;
 use super::items::Attempt;
@@ -65,7 +66,6 @@ impl Ledger {
             || !connection.is_accepted
             || !is_counted(&message.topic)
             || !self.acl_allows(owner, Some(&Login::of(connection)), Action::Write, &message.topic)
-            || self.reach(owner, &message.topic).targets.is_empty()
         {
             return;
         }
@@ -83,6 +83,13 @@ impl Ledger {
                 self.count_receipt(client, &arrival);
             }
         } else {
+            self.leave_will_out(&message.topic);
+        }
+    }
+
+    /// Notes a will of which the trace shows too little.
+    pub(in crate::verdict::ledger) fn leave_will_out(&mut self, topic: &Topic) {
+        if is_counted(topic) && self.book.subscribers.iter().next().is_some() {
             self.book.uncounted.insert(Uncounted::Wills);
         }
     }

@@ -13,7 +13,11 @@ use crate::verdict::tracker::{SessionKey, Tracker};
 /// The ledger's name of each connected client without an id, by the broker's name for it. Two that
 /// connect at the same moment may be swapped, so no violation may follow from this table.
 #[derive(Debug, Clone, Default)]
-pub(in crate::verdict::ledger) struct AssignedIds(BTreeMap<SessionKey, ClientId>);
+pub(in crate::verdict::ledger) struct AssignedIds {
+    names: BTreeMap<SessionKey, ClientId>,
+    /// The last one that has disconnected. Its will is reported after that.
+    last_ended: Option<(SessionKey, ClientId)>,
+}
 
 impl AssignedIds {
     pub(in crate::verdict::ledger) fn follow(
@@ -34,15 +38,24 @@ impl AssignedIds {
                     connection.session.broker == *broker
                         && connection.ends.client.is_none()
                         && connection.connect.level != ProtocolLevel::V5
-                        && self.0.values().all(|known| *known != connection.session.client)
+                        && self.names.values().all(|known| *known != connection.session.client)
                 });
                 if let Some(connection) = unnamed {
-                    self.0.insert(key, connection.session.client.clone());
+                    self.names.insert(key, connection.session.client.clone());
                 }
             }
-            BrokerEvent::Disconnected { client, .. } => drop(self.0.remove(&key_of(client))),
+            BrokerEvent::Disconnected { client, .. } => {
+                self.last_ended =
+                    self.names.remove_entry(&key_of(client)).or(self.last_ended.take());
+            }
             _ => {}
         }
+    }
+
+    /// The ledger's name of the client that has just disconnected with this id.
+    pub(super) fn of_last_ended(&self, broker: &Endpoint, client: &ClientId) -> Option<&ClientId> {
+        let (key, name) = self.last_ended.as_ref()?;
+        (key.broker == *broker && key.client == *client).then_some(name)
     }
 
     /// The ledger's name of the client to which a broker has given this id.
@@ -51,9 +64,9 @@ impl AssignedIds {
         broker: &Endpoint,
         client: &ClientId,
     ) -> Option<&ClientId> {
-        if self.0.is_empty() {
+        if self.names.is_empty() {
             return None;
         }
-        self.0.get(&SessionKey { broker: broker.clone(), client: client.clone() })
+        self.names.get(&SessionKey { broker: broker.clone(), client: client.clone() })
     }
 }

@@ -16,7 +16,6 @@ use super::session::ExpectedPublish;
 use super::{Ledger, SessionKey, is_brokers_own};
 use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::causes::Cause;
-use crate::verdict::journey::JourneyKey;
 
 impl Ledger {
     pub(super) fn record_broker_event(
@@ -93,14 +92,18 @@ impl Ledger {
                 broker.first_number.get_or_insert(*message);
                 // A message of a client that has come without a packet is its will.
                 if let (None, Some(client)) = (packet, client) {
-                    let owner = key_of(client);
+                    let owner =
+                        key_of(self.assigned_ids.of_last_ended(board, client).unwrap_or(client));
                     let mut deliveries = self.deliveries_for(&owner, topic, *qos, *retain);
                     if let Event::Broker { board, .. } = &entry.event {
                         deliveries
                             .retain(|delivery| !self.is_at_other_machine(&delivery.to, board));
                     }
                     Recorder::of(self).follow_will(&owner, event, deliveries, entry);
-                    self.account_for_will(&owner, JourneyKey(entry.number));
+                    match self.journey_of(entry) {
+                        Some(journey) => self.account_for_will(&owner, journey),
+                        None => self.leave_will_out(topic),
+                    }
                 }
                 if let Some(key) =
                     self.record_number(board, *message, topic, packet.as_deref(), client.as_ref())
