@@ -95,7 +95,7 @@ sleep 1
 # The two files of the tutorial, with their bridge cut.
 mkdir "$work/site"
 for name in edge hub; do
-    sed -n "/^# site\/$name.conf/,/^\`\`\`/p" assets/manual/own-config.md | sed '$d' >"$work/site/$name.conf"
+    sed -n "/^# site\/$name.conf/,/^\`\`\`/p" assets/manual/check-config-files.md | sed '$d' >"$work/site/$name.conf"
 done
 "$program" check "$work/site" --fix >/dev/null || true
 start "$program" "$work/site" --data "$work/files" --one-window

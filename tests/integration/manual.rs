@@ -75,14 +75,14 @@ fn an_ellipsis_hides_only_its_own_place() {
 
 #[test]
 fn the_examples_of_the_reference_are_real_output() {
-    for page in ["check.md", "conf-folders.md", "verdict.md"] {
+    for page in ["check-command.md", "finding-config-files.md", "verdict.md"] {
         follow(page, &root().join("tests"));
     }
 }
 
 #[test]
 fn the_examples_of_the_guide_are_real_output() {
-    for page in ["dual-board.md", "own-config.md", "building.md"] {
+    for page in ["dual-board.md", "check-config-files.md", "change-a-system.md"] {
         follow(page, tempfile::tempdir().expect("a folder").path());
     }
 }
@@ -118,7 +118,7 @@ fn each_page_of_the_guide_leads_to_the_next_one_and_the_readme_to_all() {
 #[test]
 #[ignore = "needs paho-mqtt"]
 fn the_exercise_fails_with_its_mistake_and_passes_when_it_is_corrected() {
-    follow("own-program.md", tempfile::tempdir().expect("a folder").path());
+    follow("test-a-client.md", tempfile::tempdir().expect("a folder").path());
 }
 
 /// The name that a link has for a heading.

@@ -453,7 +453,7 @@ mod tests {
 
     #[test]
     fn the_example_in_the_documentation_is_a_correct_lesson() {
-        let page = include_str!("../../../assets/manual/lessons.md");
+        let page = include_str!("../../../assets/manual/writing-lessons.md");
         let part = |begin: &str, end: &str| {
             let from = page.find(begin).expect("an example") + begin.len();
             page[from..].split(end).next().expect("a text").to_owned()

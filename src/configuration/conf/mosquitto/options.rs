@@ -517,7 +517,7 @@ mod tests {
              ## Where mosquitto 2.0 differs from 2.1\n\n\
              | options | mosquitto 2.0 |\n| --- | --- |\n{rows}\n| {once} | does not start if it is given twice |\n"
         );
-        crate::testing::manual::assert_ends_with("options.md", &text);
+        crate::testing::manual::assert_ends_with("broker-options.md", &text);
     }
 
     /// The integration tests give each of these options to the real mosquitto.

@@ -1,5 +1,5 @@
 //! Reads `lesson.md`: an exercise about the MQTT system of the `scenario.toml` in the same folder.
-//! `assets/manual/lessons.md` describes the format.
+//! `assets/manual/writing-lessons.md` describes the format.
 //!
 //! Each part of a lesson can have one [`Task`]. That is either a *question*, where the learner
 //! predicts what some steps will do, or a *goal*, which the learner reaches by changing a file or

@@ -241,7 +241,7 @@ fn the_manual_has_the_table() {
         };
         text += &format!("| {version}{mosquitto} | {twinboard} |\n");
     }
-    crate::testing::manual::assert_ends_with("conf-files.md", &text);
+    crate::testing::manual::assert_ends_with("mosquitto-differences.md", &text);
 }
 
 #[test]

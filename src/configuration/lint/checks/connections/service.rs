@@ -393,7 +393,7 @@ mod tests {
     /// The page for users has a bridge to each service.
     #[test]
     fn the_bridges_of_the_page_are_accepted() {
-        let page = include_str!("../../../../../assets/manual/services.md");
+        let page = include_str!("../../../../../assets/manual/cloud-services.md");
         let bridges = page.split("```conf\n").skip(1).filter_map(|rest| rest.split("```").next());
         let mut documented = BTreeSet::new();
         for text in bridges {
