@@ -70,12 +70,17 @@ check_tools() {
     "$is_ready"
 }
 
-# Copies the README with its examples, the manual and the licences, into a folder.
+# Copies the README, the manual with its examples, and the licences, into a folder.
 copy_documents() {
     mkdir -p "$1"
     tar -cf - README.md LICENSE-* broker-configs/*/ assets/{manual,systems} assets/*.{png,gif,svg} \
         src/messaging/broker/access/services tests/plant tests/programs/lamp.py |
         (cd "$1" && tar -xf -)
+    # A package has no source code, so the links to it become plain text.
+    local page
+    for page in assets/manual/{architecture,contributing}.md; do
+        sed -E 's#\[([^]]*)\]\(\.\./\.\./(src|tests)/[^)]*\)#\1#g' "$page" >"$1/$page"
+    done
     cp "$out/THIRD-PARTY-LICENSES" "$1"
 }
 
