@@ -29,10 +29,11 @@ drag() {
         mousemove "$3" "$4" sleep 0.3 mouseup 1 sleep 2
 }
 
+# picture FILE [OPTIONS OF CONVERT]
 picture() {
-    xdotool mousemove 450 8
+    xdotool mousemove 450 8 sleep 0.3
     import -window root "$work/picture.png"
-    convert "$work/picture.png" +dither -colors 255 "$1"
+    convert "$work/picture.png" "${@:2}" +repage +dither -colors 255 "$1"
 }
 
 export XDG_DATA_HOME=$work WINIT_X11_SCALE_FACTOR=1 DISPLAY=:$((200 + RANDOM % 200))
@@ -104,6 +105,47 @@ click 832 110
 click 130 232
 click 880 599 3
 picture assets/own-config.png
+kill "${processes[-1]}"
+sleep 1
+
+# The page about the Lab. First sensor 2 and the broker's details, with a number on each region of the window.
+start "$program" dual-board --data "$work/lab"
+sleep 8
+click 172 243 12
+click 85 132 1
+marks=()
+number=0
+for place in 360,44 200,390 370,487 760,487 700,722; do
+    marks+=(-fill '#b0188c' -draw "translate $place circle 0,0 15,0"
+        -fill white -draw "translate $place text -6,7 '$((++number))'")
+done
+picture assets/lab.png -pointsize 20 "${marks[@]}" -crop 1026x724+2+20
+# "Topics" and "Packets".
+click 103 487 1
+click 1003 487 1
+picture assets/lab-topics.png -crop 1026x225+2+68
+click 1003 88 1
+click 163 487 2
+picture assets/lab-packets.png -crop 1026x232+2+468
+# "Restart" in the window of the card 2 monitor, and "Why?".
+click 1326 238 3
+click 955 722 5
+picture assets/lab-why.png -crop 960x278+35+32
+# "Cut", and sensor 1.
+xdotool key Escape sleep 1
+click 620 104 1
+click 84 243 4
+picture assets/lab-header.png -crop 1026x48+2+20
+picture assets/lab-map.png -crop 1026x400+2+68
+kill "${processes[-1]}"
+sleep 1
+
+# "both" on the first rule, and "Add that bridge".
+start "$program" dual-board --data "$work/loop"
+sleep 8
+click 444 183 4
+click 925 722 7
+picture assets/loop.png -crop 1026x485+2+20
 kill "${processes[-1]}"
 sleep 1
 

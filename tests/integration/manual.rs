@@ -97,8 +97,8 @@ fn the_example_of_a_scenario_passes_when_it_is_copied_whole() {
 
 #[test]
 #[ignore = "needs paho-mqtt"]
-fn the_examples_of_the_readme_are_real_output() {
-    follow("../../README.md", root());
+fn the_example_of_a_failed_trial_is_real_output() {
+    follow("test-command.md", root());
 }
 
 #[test]

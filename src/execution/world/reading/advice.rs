@@ -18,7 +18,8 @@ use crate::world::Snapshot;
 const RECENT_MESSAGES: usize = 200;
 
 /// Sets `missing_rule` and `in_mosquitto` of the hops that have stopped at a bridge. A rule is
-/// advised only if the message would then reach a subscriber.
+/// advised only if the message would then reach a subscriber, no client beyond the bridge publishes
+/// its topic, and the rule makes no loop.
 pub(super) fn add_advice(snapshot: &Snapshot, journey: &mut Journey) {
     let crossings = LazyCell::new(|| snapshot.crossings());
     for (index, hop) in journey.hops.iter_mut().enumerate() {

@@ -1,6 +1,6 @@
 //! Remembers the positions and sizes of the windows, saves them for the next start, and moves the
 //! windows when the user switches between one window and several. The default places come from
-//! `arrangement`.
+//! `arrangement`. A saved place that is on no monitor is not used.
 
 use std::collections::{BTreeMap, BTreeSet};
 

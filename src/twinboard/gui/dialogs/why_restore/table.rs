@@ -1,5 +1,6 @@
 //! Shows what a restart would have lost without each [`Support`], in one row for each. A job
-//! simulates that and puts it into words, so a frame only paints them.
+//! simulates that and puts it into words, so a frame only paints them. If no single feature matters,
+//! a sentence names those that matter together.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -226,6 +226,7 @@ impl NodeCard {
         if canvas.has_buttons && Self::has_button(look) {
             let (square, rest) = canvas.square_at_right(room.with_max_x(room.right() + space::XS));
             room = rest;
+            // On a touch screen, the title has only *Restart*.
             if self.can_stop && !look.sizes.is_touch() {
                 let (square, rest) = canvas.square_at_right(room);
                 if self.runs {

@@ -2,7 +2,8 @@
 //! what a program received last, and what a cable lost.
 //!
 //! A packet gets a dot if it is lost, or follows a command or a new connection. Steady traffic only
-//! lights its line, because dots would keep the window busy.
+//! lights its line, because dots would keep the window busy. The Lab then paints about two frames a
+//! second.
 //!
 //! There are two clocks. A `Duration` is a time of the world, as in the trace. An `f64` is in
 //! seconds of egui's time, without the pauses of replays, and moves the dots.

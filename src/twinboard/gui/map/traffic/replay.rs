@@ -1,5 +1,6 @@
 //! Shows earlier packets again, slowly and one after the other. While a replayed message is on its
-//! way, the sensors that it is about show their earlier states.
+//! way, the sensors that it is about show their earlier states. The last click or restart can be
+//! replayed until the user breaks or repairs a part.
 
 use std::sync::Arc;
 
