@@ -10,7 +10,7 @@ use twinboard_execution::verdict::account::{Outcome, SubscriberName};
 
 use crate::common::answer::{answer_in, assert_says, with_script};
 use crate::common::client::Client;
-use crate::common::world::{BRIDGE, World, broker, dual_board};
+use crate::common::world::{BRIDGE, World, broker, dual_board, dual_board_on};
 use crate::rumqttd::at_rest;
 use crate::rumqttd_limits::address;
 
@@ -114,7 +114,9 @@ fn a_loss_at_a_cut_is_counted_once_and_called_rumqttds_fault() {
     // The verdict calls a message lost two seconds after the broker could have sent it.
     let steps = [AGREE, QUIET, &fault, CLICK, BRIDGE_IS_DOWN, BRIDGE_IS_UP, "wait = 4"];
     let said = on_rumqttd(&without_persistence(&steps), &[]);
-    assert_says(&said, &["broken  1 delivery lost", "rumqttd then forgets the message"], &["disk"]);
+    let expected = ["broken  a broker lost", "missed 1 of", "rumqttd then forgets the message"];
+    assert_says(&said, &expected, &["disk", "more of the kind"]);
+    assert_eq!(said.matches("\n  lost: ").count(), 1, "{said}");
 }
 
 #[test]
@@ -373,37 +375,58 @@ fn nothing_is_claimed_of_what_mosquitto_does_not_show() {
 /// The broker's events name such a client by an id that no packet has.
 #[test]
 fn clients_without_an_id_get_each_will_for_themselves_and_for_their_group() {
-    let data = tempfile::tempdir().expect("a folder");
-    let mut world = World::start(dual_board(), data.path());
-    world.wait_until_agreed();
-    let broker = address(&world, "board1");
-    let _subscribers = ["status", "$share/g/status", "$share/g/status"].map(|filter| {
-        let mut client = Client::new("", true);
-        client.connect(broker).expect("it connects");
-        client.subscribe(filter, QoS::AtMostOnce).expect("granted");
-        client
-    });
-    let devices = ["a", "b", "b", "c"].map(|payload| {
-        let mut device = Client::new("", true);
-        let topic = Topic::parse("status").expect("a topic");
-        device.will = Some(Message::new(topic, payload, QoS::AtMostOnce, false));
-        device.connect(broker).expect("it connects");
-        device
-    });
-    drop(devices);
-    world.wait_until("the client and the group have all wills", |snapshot| {
-        let guests = snapshot.lab.account.of(|it| !matches!(it.name, SubscriberName::Program(_)));
-        guests.subscribers.iter().map(|it| it.once).eq([4, 4])
-    });
-    world.end();
+    for level in [ProtocolLevel::V311, ProtocolLevel::V5] {
+        let data = tempfile::tempdir().expect("a folder");
+        let mut world = World::start(dual_board(), data.path());
+        let broker = address(&world, "board1");
+        let _subscribers = ["status", "$share/g/status", "$share/g/status"].map(|filter| {
+            let mut client = Client::new("", true).with_version(level);
+            client.connect(broker).expect("it connects");
+            client.subscribe(filter, QoS::AtMostOnce).expect("granted");
+            client
+        });
+        drop(["a", "b", "b", "c"].map(|payload| {
+            let mut device = with_will(Client::new("", true).with_version(level), payload);
+            device.connect(broker).expect("it connects");
+            device
+        }));
+        world.wait_until("the client and the group have all wills", |snapshot| {
+            let guests =
+                snapshot.lab.account.of(|it| !matches!(it.name, SubscriberName::Program(_)));
+            guests.subscribers.iter().map(|it| it.once).eq([4, 4])
+        });
+        world.end();
+    }
+}
+
+fn with_will(mut client: Client, payload: &'static str) -> Client {
+    let topic = Topic::parse("status").expect("a topic");
+    client.will = Some(Message::new(topic, payload, QoS::AtMostOnce, false));
+    client
 }
 
 #[test]
 fn a_will_on_rumqttd_is_missed_by_its_only_subscriber_while_that_is_away() {
-    let visit = "console = 'mosquitto_sub -h near -t status -q 1 -i guest -E'";
-    // No condition says that a cable has seen the end of a connection.
-    let steps = [visit, "wait = 2", "kill = { program = 'device' }", "wait = 2", visit];
-    let folder = near_and_far("", "qos = 1, retain = false", &steps);
-    replace(&folder, "scenario.toml", "['#']", "['twinboard/ready']");
-    assert_says(&on_rumqttd(&folder, &[]), &["missed 1 of 1 message"], &[]);
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::start(dual_board_on(&["rumqttd"]), data.path());
+    let broker = address(&world, "board1");
+    let visit = || {
+        let mut guest = Client::new("guest", true);
+        guest.connect(broker).expect("it connects");
+        guest.subscribe("status", QoS::AtLeastOnce).expect("granted");
+        guest
+    };
+    let mut device = with_will(Client::new("device", true), "gone");
+    device.connect(broker).expect("it connects");
+    for (client, connected) in [(visit(), 1), (device, 0)] {
+        drop(client);
+        world.wait_until("the cable has seen the end", |snapshot| {
+            let clients = &snapshot.lab.clients;
+            clients.len() == 2
+                && clients.iter().filter(|it| it.connection.is_some()).count() == connected
+        });
+    }
+    let _guest = visit();
+    world.wait_until("the will is missed", |it| it.lab.account.count(Outcome::Missed) == 1);
+    world.end();
 }

@@ -35,7 +35,7 @@ fn the_path_of_a_lost_message_does_not_say_that_it_waits() {
     ];
     let said = answer(&files, &["sim", "--paths"]);
     assert_eq!(said.matches("to t (QoS 2): lost").count(), 10, "{said}");
-    assert_says(&said, &["10 deliveries lost"], &["waits"]);
+    assert_says(&said, &["a broker lost", "`t` missed 10 of 30"], &["waits"]);
 }
 
 #[test]

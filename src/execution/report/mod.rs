@@ -185,7 +185,8 @@ impl Report {
         let seconds = self.seconds;
         let mut more = supplement.in_short();
         if !self.verdict.as_expected {
-            more = format!("; a promise is broken: {}{more}", self.verdict.summary());
+            let breaches = self.verdict.summary(&supplement.account);
+            more = format!("; a promise is broken: {breaches}{more}");
         }
         text += &format!(
             "{verdict}: {name}, {steps}, {kept} of {all} expectations kept, {seconds:.1} s{more}\n"

@@ -7,7 +7,7 @@ use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_messaging::text::{counted, visible};
 
 use super::{ExpectationReport, counts_text, ladder};
-use crate::verdict::account::{Account, Outcome, Uncounted};
+use crate::verdict::account::{Account, Outcome};
 use crate::verdict::ladder::Ladder;
 use crate::verdict::{Counts, Ruling, Verdict};
 
@@ -117,7 +117,7 @@ impl VerdictReport {
             }
             Ruling::Kept => format!("kept    every promise: {sum}"),
             Ruling::Broken => {
-                format!("broken  {}{}: {sum}", self.summary(), as_expected(self.as_expected))
+                format!("broken  {}{}: {sum}", self.summary(account), as_expected(self.as_expected))
             }
             Ruling::Incomplete => format!("incomplete  not every packet was seen: {sum}"),
         };
@@ -160,23 +160,23 @@ impl VerdictReport {
         let how = if account.published < published {
             "without internal ones and repeats"
         } else {
-            "with wills and lost ones"
+            "counting wills, and those that reached no broker"
         };
         format!("{sum} ({}, {how})", counted(account.published, "message"))
     }
 
     /// The notes, without the counts of single hops if the account covers their messages.
     pub(super) fn notes_beside(&self, account: &Account) -> impl Iterator<Item = String> {
-        let is_covered =
-            !account.subscribers.is_empty() && !account.uncounted.contains(&Uncounted::Earlier);
+        let is_covered = account.covers_all_hops();
         let notes = self.notes.iter().filter(move |note| !(is_covered && is_hop_note(note)));
         notes
             .cloned()
             .chain(account.uncounted_text().map(|text| format!("for subscribers, {text}")))
     }
 
-    /// The breaches, counted by kind: `2 deliveries lost, 1 session lost`.
-    pub(super) fn summary(&self) -> String {
+    /// The breaches, counted by kind: `2 deliveries lost, 1 session lost`. Losses and duplicates
+    /// have no number if the account counts them, because this one is a sum over all receivers.
+    pub(super) fn summary(&self, account: &Account) -> String {
         let Counts { lost, doubled, reordered, forgot, looped, .. } = self.counts;
         // Some breaches are found at the end, and are in no count of messages.
         let of_kind = |kind, counted: u64, [singular, plural]: [&'static str; 2]| {
@@ -184,9 +184,21 @@ impl VerdictReport {
             let count = counted.max(u64::try_from(listed).unwrap_or(u64::MAX));
             (count, if count == 1 { singular } else { plural })
         };
-        counts_text(&[
-            of_kind(BreachKind::Lost, lost, ["delivery lost", "deliveries lost"]),
-            of_kind(BreachKind::Doubled, doubled, ["delivery duplicated", "deliveries duplicated"]),
+        let mut lost = of_kind(BreachKind::Lost, lost, ["delivery lost", "deliveries lost"]);
+        let mut doubled =
+            of_kind(BreachKind::Doubled, doubled, ["delivery duplicated", "deliveries duplicated"]);
+        let mut clauses = Vec::new();
+        for ((count, _), words) in [
+            (&mut lost, "a broker lost what it had accepted"),
+            (&mut doubled, "a duplicate violates the QoS"),
+        ] {
+            if account.covers_all_hops() && std::mem::take(count) > 0 {
+                clauses.push(words.to_owned());
+            }
+        }
+        let counts = [
+            lost,
+            doubled,
             of_kind(
                 BreachKind::Reordered,
                 reordered,
@@ -206,7 +218,11 @@ impl VerdictReport {
             of_kind(BreachKind::Shows, 0, ["wrong state shown", "wrong states shown"]),
             of_kind(BreachKind::Claims, 0, ["wrong count shown", "wrong counts shown"]),
             of_kind(BreachKind::Conduct, 0, ["packet violates MQTT", "packets violate MQTT"]),
-        ])
+        ];
+        if counts.iter().any(|(count, _)| *count > 0) {
+            clauses.push(counts_text(&counts));
+        }
+        clauses.join(", ")
     }
 }
 
@@ -224,7 +240,7 @@ mod tests {
         for kind in BreachKind::ALL {
             let breaches = vec![Breach::without_entries(kind, "what".to_owned())];
             let report = VerdictReport::from(&Verdict { breaches, ..Verdict::default() });
-            assert!(report.summary().starts_with("1 "), "{kind:?}");
+            assert!(report.summary(&Account::default()).starts_with("1 "), "{kind:?}");
         }
     }
 

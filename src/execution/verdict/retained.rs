@@ -19,6 +19,7 @@ use twinboard_messaging::mqtt::{
     BridgeRule, ClientId, Direction, QoS, Topic, TopicIndex, TopicSet,
 };
 
+use super::LOST_AFTER;
 use super::breach::Breach;
 use super::ledger::DeliveryStatus;
 use super::ledger::{BrokerState, DeliveryProgress, Ledger, Message, Transit};
@@ -67,6 +68,13 @@ pub fn disagreements(ledger: &Ledger, inspection: &RetainedTopics) -> (Vec<Breac
             if local_payload == remote_payload || is_unknown {
                 continue;
             }
+            let at_local = messages_on(&messages, &bridge.local, &local);
+            let at_remote = messages_on(&messages, &bridge.remote, &remote);
+            let after_expiry = match (local_payload, remote_payload) {
+                (None, Some(kept)) => Kept::of(ledger.now(), at_local, at_remote, kept),
+                (Some(kept), None) => Kept::of(ledger.now(), at_remote, at_local, kept),
+                _ => None,
+            };
             let [local_payload, remote_payload] = from_difference([local_payload, remote_payload]);
             let difference = format!(
                 "`{}` retains {}, but `{}` retains {}",
@@ -75,8 +83,11 @@ pub fn disagreements(ledger: &Ledger, inspection: &RetainedTopics) -> (Vec<Breac
                 bridge.remote,
                 describe(&remote, remote_payload.as_ref()),
             );
-            let why =
-                harmless_reason(ledger, &messages, bridge, rule, &local, &remote).or_else(|| {
+            let why = after_expiry
+                .and_then(|kept| kept.excuse(ledger.now()))
+                .map(str::to_owned)
+                .or_else(|| harmless_reason(ledger, &messages, bridge, rule, &local, &remote))
+                .or_else(|| {
                     reason_in_transit(ledger, &transit, &messages, bridge, &local, &remote)
                 });
             if let Some(why) = why {
@@ -136,6 +147,57 @@ fn shared_topics<'a>(
     all
 }
 
+/// What a broker still retains on a topic, on which the message of another broker has expired.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kept {
+    /// The same message, which expires here at this time.
+    Twin(Option<Duration>),
+    /// An older message, because the expired one has never come.
+    Older,
+    Other,
+}
+
+impl Kept {
+    /// `at_empty` and `at_keeper` are the messages that the broker without a retained message and
+    /// the one with `payload` have got. Returns `None` unless the newest of `at_empty` has expired.
+    fn of(
+        now: Duration,
+        at_empty: &[&Message],
+        at_keeper: &[&Message],
+        payload: &Bytes,
+    ) -> Option<Self> {
+        let expired = at_empty.iter().rfind(|message| message.retain)?;
+        if expired.expires_at.is_none_or(|at| at > now + RECENT) {
+            return None;
+        }
+        let newest = at_keeper.iter().rfind(|message| message.retain);
+        if let Some(twin) = newest.filter(|it| it.payload == expired.payload) {
+            return Some(if twin.payload == payload {
+                Self::Twin(twin.expires_at)
+            } else {
+                Self::Other
+            });
+        }
+        let is_older = newest.is_none_or(|it| it.first_entry() < expired.first_entry());
+        Some(if is_older && expired.parent.is_none() { Self::Older } else { Self::Other })
+    }
+
+    /// Why the expiry allows that; none if it does not.
+    fn excuse(self, now: Duration) -> Option<&'static str> {
+        match self {
+            Self::Twin(None) => Some(
+                "the message has expired at one broker; only a bridge with MQTT 5 passes its expiry on",
+            ),
+            // The interval is passed on in whole seconds.
+            Self::Twin(Some(at)) if at + LOST_AFTER > now => {
+                Some("the message has expired at one broker, and is about to expire at the other")
+            }
+            Self::Older => Some("the newest message has expired before it crossed the bridge"),
+            Self::Twin(Some(_)) | Self::Other => None,
+        }
+    }
+}
+
 /// Why a difference is no breach; none if it is one.
 fn harmless_reason(
     ledger: &Ledger,
@@ -151,16 +213,6 @@ fn harmless_reason(
     }
     let at_local = messages_on(messages, &bridge.local, local);
     let at_remote = messages_on(messages, &bridge.remote, remote);
-    let has_expired = |messages: &[&Message]| {
-        let newest = messages.iter().rfind(|message| message.retain);
-        newest.and_then(|message| message.expires_at).is_some_and(|at| at <= ledger.now() + RECENT)
-    };
-    if has_expired(at_local) || has_expired(at_remote) {
-        return Some(
-            "the message has expired at one broker; only a bridge with MQTT 5 passes its expiry on"
-                .to_owned(),
-        );
-    }
     if !session.peer && (has_retained_qos0(at_local) || has_retained_qos0(at_remote)) {
         return Some(
             "some messages were published with QoS 0, which does not guarantee delivery".to_owned(),
@@ -452,6 +504,20 @@ fn allowed_payloads(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_expiry_excuses_only_the_difference_that_it_has_caused() {
+        let second = Duration::from_secs;
+        for (kept, is_excused) in [
+            (Kept::Twin(None), true),
+            (Kept::Twin(Some(second(10))), true),
+            (Kept::Twin(Some(second(3))), false),
+            (Kept::Older, true),
+            (Kept::Other, false),
+        ] {
+            assert_eq!(kept.excuse(second(10)).is_some(), is_excused, "{kept:?}");
+        }
+    }
 
     #[test]
     fn two_long_payloads_are_shown_where_they_differ() {

@@ -1,7 +1,7 @@
 //! Why a broker refuses or closes a connection, and why a bridge cannot connect.
 //!
-//! Events, inputs and traces carry a reason as a `String`. Only this file writes the text of these reasons and reads
-//! it back, so other code decides by the type, and a text can be reworded here.
+//! Events, inputs and traces carry a reason as a `String`. This file has the texts of these reasons and reads
+//! them back, so other code decides by the type, and a text can be reworded here.
 
 use std::fmt::{self, Display};
 

@@ -116,15 +116,20 @@ impl Page {
     /// show the losses and duplicates that MQTT allows.
     fn counts(&mut self, verdict: &VerdictReport, account: Option<&Account>) {
         let counts = &verdict.counts;
+        // The section about violations has them. Their number would be a sum over all receivers.
+        let unless_in_account = |count, name| {
+            let is_in_account = count > 0 && account.is_some_and(Account::covers_all_hops);
+            (!is_in_account).then_some((count, name, "bad"))
+        };
         let always = [
-            (account.map_or(counts.published, |it| it.published), "published", ""),
-            (counts.bridged, "bridged", ""),
-            (counts.delivered, "delivered", ""),
-            (counts.lost, "deliveries lost against a promise", "bad"),
-            (counts.doubled, "deliveries duplicated against a promise", "bad"),
-            (counts.reordered, "reordered", "bad"),
-            (counts.forgot, "sessions forgotten", "bad"),
-            (counts.looped, "in a loop", "bad"),
+            Some((account.map_or(counts.published, |it| it.published), "published", "")),
+            Some((counts.bridged, "bridged", "")),
+            Some((counts.delivered, "delivered", "")),
+            unless_in_account(counts.lost, "deliveries lost against a promise"),
+            unless_in_account(counts.doubled, "deliveries duplicated against a promise"),
+            Some((counts.reordered, "reordered", "bad")),
+            Some((counts.forgot, "sessions forgotten", "bad")),
+            Some((counts.looped, "in a loop", "bad")),
         ];
         let warnings = account.map(Account::warnings).unwrap_or_default();
         let headlines =
@@ -150,7 +155,7 @@ impl Page {
         let if_any = if_any.into_iter().filter(|(count, ..)| *count > 0);
         // Beside a miss, "0 lost" would read as a denial.
         let shows_zeros = account.is_none_or(|it| it.exceptions(&Outcome::WARNINGS).is_empty());
-        let always = always.into_iter().filter(|(count, ..)| *count > 0 || shows_zeros);
+        let always = always.into_iter().flatten().filter(|(count, ..)| *count > 0 || shows_zeros);
         for (count, name, class) in always.chain(if_any) {
             let class = if class == "bad" && count == 0 { "good" } else { class };
             self.text += &format!("<li class=\"{class}\"><b>{count}</b> {name}</li>\n");

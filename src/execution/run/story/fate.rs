@@ -15,13 +15,13 @@ use twinboard_messaging::text::capitalized;
 use super::scene::{self, Caption, Tone};
 use super::way::{Position, Way, next_message};
 use crate::trace::{Endpoint, Event, names};
-use crate::verdict::journey::{self, HopState, JourneyKey};
+use crate::verdict::journey::{self, HopState, Journey, JourneyKey};
 use crate::world::Snapshot;
 use crate::world::history::{Change, ChangeKind};
 use crate::world::reading::advice::is_resent_by_mosquitto;
 use crate::world::reading::follower::Follower;
 use crate::world::reading::lost_states::{
-    REORDERED_ENTRIES, REORDERED_TIME, source_without_retain,
+    REORDERED_ENTRIES, REORDERED_TIME, is_unretained_by_choice,
 };
 use crate::world::reading::truth::{Owner, Tile};
 use crate::world::snapshot::ProgramView;
@@ -194,9 +194,8 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<Positi
     let name = names::part(&snapshot.system, id.as_str());
     let shown = tile.shown.words();
     let shown_at = shown_at(snapshot, tile, change)?;
-    let is_of_switch = source_without_retain(snapshot, tile).is_some();
     let Some((_, at)) = tile.shown.origin else {
-        let caption = if tile.viewer.state.restored {
+        let mut caption = if tile.viewer.state.restored {
             Caption::at(id, Tone::Lost, ": delivered, and lost again").because(format!(
                 "{name} has restarted since, and no retained or queued message has brought the state back."
             ))
@@ -204,26 +203,15 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<Positi
             Caption::at(id, Tone::Waits, ": not restored yet")
                 .because(format!("{name} has restarted, and waits for its broker."))
         };
-        let caption = Caption { is_of_switch, ..caption };
+        caption.is_of_switch = is_unretained_by_choice(snapshot, tile, snapshot.now);
         return Some(Position { caption, since: shown_at, state: None });
     };
     if at < shown_at {
         return None;
     }
-    // The last PUBLISH to the viewer on the tile's topic has brought the wrong state.
-    let receiver = Endpoint::Program(id.clone());
-    let entries = snapshot.entries.since(change.number);
-    let deliveries = entries.take_while(|entry| entry.at <= at + REORDERED_TIME).filter(|entry| {
-        let Event::Packet(packet) = &entry.event else { return false };
-        packet.message().is_some()
-            && *packet.receiver() == receiver
-            && packet.topic() == tile.shown.topic.as_ref()
-    });
-    let last = deliveries.last().and_then(|entry| way.follower.journey_with(entry));
-    let caption = if let Some(journey) = &last
-        && journey.began >= change.at
-        && let journey::Origin::Client(client) = &journey.origin
-        && way.owner.is_some_and(|owner| client.name() != owner.name.as_str())
+    let last = last_delivery(way.follower, tile, change);
+    let caption = if let Some(client) =
+        last.as_ref().and_then(|it| rival(snapshot, it, tile, change))
     {
         let client = names::endpoint(&snapshot.system, client);
         Caption::at(id, Tone::Lost, ": overwritten by another client")
@@ -235,7 +223,10 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<Positi
         );
         let mut hops = last.iter().flat_map(|journey| &journey.hops);
         let mut caption = Caption::at(id, Tone::Lost, ": overwritten by an older message");
-        caption.is_of_switch = is_of_switch;
+        // An old retained message stays only if the change has not replaced it.
+        let is_retained_copy = matches!(tile.shown.origin, Some((Origin::Restored, _)))
+            || hops.clone().any(|hop| hop.is_retained);
+        caption.is_of_switch = is_retained_copy && is_unretained_by_choice(snapshot, tile, at);
         if hops.any(|hop| is_resent_by_mosquitto(snapshot, hop)) {
             caption.about_mosquitto = Some(super::AboutMosquitto::HasResentOldMessage);
             why += " Mosquitto's bridge sends old retained messages again when it connects, also \
@@ -244,6 +235,46 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<Positi
         caption.because(why)
     };
     Some(Position { caption, since: at, state: None })
+}
+
+/// Whether the message of another client has replaced the last state of a tile's sensor.
+pub fn is_overwritten_by_rival(follower: &Follower<'_>, tile: &Tile<'_>) -> bool {
+    let snapshot = follower.snapshot;
+    let Some(change) = tile.owner.lane(snapshot, &tile.truth.name).back() else { return false };
+    let last = last_delivery(follower, tile, change);
+    last.is_some_and(|last| rival(snapshot, &last, tile, change).is_some())
+}
+
+/// The message that has brought a tile its present state, if that came after a change.
+fn last_delivery(follower: &Follower<'_>, tile: &Tile<'_>, change: &Change) -> Option<Journey> {
+    let (_, at) = tile.shown.origin?;
+    let receiver = Endpoint::Program(tile.viewer.name.clone());
+    let entries = follower.snapshot.entries.since(change.number);
+    let deliveries = entries.take_while(|entry| entry.at <= at + REORDERED_TIME).filter(|entry| {
+        let Event::Packet(packet) = &entry.event else { return false };
+        packet.message().is_some()
+            && *packet.receiver() == receiver
+            && packet.topic() == tile.shown.topic.as_ref()
+    });
+    follower.journey_with(deliveries.last()?)
+}
+
+/// The publisher of a message that is newer than a change, unless that is the sensor's owner, or a
+/// program that only passes its states on.
+fn rival<'a>(
+    snapshot: &Snapshot,
+    message: &'a Journey,
+    tile: &Tile<'_>,
+    change: &Change,
+) -> Option<&'a Endpoint> {
+    let journey::Origin::Client(client) = &message.origin else { return None };
+    let passes_on = snapshot.programs().any(|(_, program)| {
+        program.name.as_str() == client.name()
+            && program.state.remote_sensors.iter().any(|sensor| sensor.name == tile.truth.name)
+            && program.state.own_sensors.iter().any(|it| it.topic.as_ref() == Some(&message.topic))
+    });
+    let is_owner = client.name() == tile.owner.program()?.name.as_str();
+    (message.began >= change.at && !is_owner && !passes_on).then_some(client)
 }
 
 /// Explains a message that has reached the viewer with a payload that it could not use.

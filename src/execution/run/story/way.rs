@@ -389,7 +389,7 @@ impl<'a> Way<'a> {
     ) -> impl Iterator<Item = (&'a SubscriberAccount, &'a Exception)> {
         let lab = &self.snapshot().lab;
         let all = self.journeys.iter().flat_map(|it| lab.journeys.exceptions(it.key, &lab.account));
-        all.filter(move |(_, it)| it.outcome() == outcome && !it.is_chosen())
+        all.filter(move |(_, it)| it.outcome() == outcome && !it.is_voluntary())
     }
 
     /// Whether switches explain why the viewers have missed the change.
@@ -446,8 +446,6 @@ impl<'a> Way<'a> {
         };
         let caption = &mut position.caption;
         if exception.outcome() == Outcome::Missed && !is_shown {
-            // Any other loss is in the viewer, such as a state that was overwritten.
-            let is_about_miss = caption.tone != Tone::Lost || position.state.is_some();
             if caption.tone != Tone::Lost {
                 let about_mosquitto = caption.about_mosquitto;
                 *caption = self.caption_of(subscriber, exception);
@@ -455,8 +453,10 @@ impl<'a> Way<'a> {
                     caption.why += reason.sentence();
                     caption.about_mosquitto = about_mosquitto;
                 }
+            } else if position.state.is_some() {
+                // A loss without a hop is in the viewer, such as a state that was overwritten.
+                caption.is_of_switch = self.is_missed_by_switches();
             }
-            caption.is_of_switch |= is_about_miss && self.is_missed_by_switches();
         } else if caption.tone == Tone::Delivered {
             caption.why = self.sentence(subscriber, exception);
             if exception.outcome() == Outcome::Missed {

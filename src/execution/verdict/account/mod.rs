@@ -100,8 +100,8 @@ impl Exception {
         self.cause.reason.outcome()
     }
 
-    /// Whether the subscriber has chosen to miss them. That is listed, but is no warning.
-    pub fn is_chosen(&self) -> bool {
+    /// Whether the subscriber has missed them by leaving properly. That is listed, but is no warning.
+    pub fn is_voluntary(&self) -> bool {
         self.cause.reason == Reason::Miss(Miss::Left)
     }
 }
@@ -165,6 +165,11 @@ impl Account {
         found
     }
 
+    /// Whether it speaks for the messages of all hops, so that a report needs no counts of those.
+    pub(crate) fn covers_all_hops(&self) -> bool {
+        !self.subscribers.is_empty() && !self.uncounted.contains(&Uncounted::Earlier)
+    }
+
     pub fn has_reason(&self, reason: Reason) -> bool {
         let mut all = self.subscribers.iter().flat_map(|subscriber| &subscriber.exceptions);
         all.any(|exception| exception.cause.reason == reason)
@@ -186,7 +191,7 @@ impl Account {
     #[must_use]
     pub fn warnings(&self) -> Self {
         let is_warning =
-            |it: &Exception| Outcome::WARNINGS.contains(&it.outcome()) && !it.is_chosen();
+            |it: &Exception| Outcome::WARNINGS.contains(&it.outcome()) && !it.is_voluntary();
         self.of(|subscriber| subscriber.exceptions.iter().any(is_warning))
     }
 

@@ -375,6 +375,16 @@ impl Clients {
         }
     }
 
+    /// A broker has published a will, which its subscribers can miss like any other message.
+    pub(super) fn will(&mut self, at: Duration, will: &Accepted<'_>) {
+        for followed in self.all.values_mut() {
+            let session = &followed.client.session;
+            if session.broker == will.publisher.broker && session != will.publisher {
+                followed.subscribing.message(&followed.client, at, will);
+            }
+        }
+    }
+
     /// A broker has accepted a message, from any client or bridge.
     pub(super) fn message(&mut self, entry: &Entry, message: &Accepted<'_>, system: &SystemFacts) {
         if self.all.is_empty() {

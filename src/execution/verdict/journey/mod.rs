@@ -237,7 +237,8 @@ impl Journey {
 
     /// Gives the cause of each miss to the hop that it names.
     pub(crate) fn add_misses(&mut self, journeys: &Journeys, account: &Account) {
-        for (subscriber, exception) in journeys.exceptions(self.key, account) {
+        let all = journeys.exceptions(self.key, account);
+        for (subscriber, exception) in all.filter(|(_, it)| it.outcome() == Outcome::Missed) {
             let cause = &exception.cause;
             for hop in &mut self.hops {
                 let is_its_way = match (&cause.via, &hop.to) {
@@ -250,7 +251,6 @@ impl Journey {
                     _ => false,
                 };
                 if is_its_way
-                    && exception.outcome() == Outcome::Missed
                     && hop.state != HopState::Delivered
                     && !hop.state.is_unwanted()
                     && hop.visit.is_none_or(|at| *self.visits[at].counted_broker() == cause.broker)

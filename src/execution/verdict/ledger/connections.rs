@@ -291,6 +291,12 @@ impl Ledger {
         let may_be_resumed = connection.may_be_resumed();
         let ends = Arc::clone(&connection.ends);
         let early_requests = connection.requests.clone();
+        // With MQTT 5, this packet tells the id that the broker has assigned.
+        if ends.client.as_ref().is_some_and(|id| *id != connect.client_id)
+            && let Some(will) = will_of(&connect)
+        {
+            self.brokers.add_will_of(key.clone(), will);
+        }
         let lost_messages = self.restarts.take_lost_session(key);
         // The broker's other machine may have the session. A session that the broker has lost is
         // new, even if an unanswered CONNECT has begun it.

@@ -335,6 +335,26 @@ pub fn source_without_retain<'a>(
     })
 }
 
+/// Whether no broker retained the last state for a tile just before a time, because of the user's
+/// settings at that time, or because the user had deleted it.
+pub(crate) fn is_unretained_by_choice(
+    snapshot: &Snapshot,
+    tile: &Tile<'_>,
+    before: Duration,
+) -> bool {
+    let retention = &snapshot.lab.history.retention;
+    [&tile.truth.topic, &tile.shown.topic].into_iter().flatten().any(|topic| {
+        snapshot.programs().any(|(_, program)| {
+            matches!(
+                retention.why_missing(&program.name, topic, before),
+                Some(
+                    LossReason::NotRetained | LossReason::NoPersistence(_) | LossReason::Deleted(_)
+                )
+            )
+        })
+    })
+}
+
 /// Why a state from the lab's previous start was not saved; `None` if no reason is known.
 fn earlier_reason(last: &LastState) -> Option<LossReason> {
     if last.disk_was_full {

@@ -495,8 +495,14 @@ mod tests {
                     counts(&snapshot),
                     "The publishers sent 250 messages, and no subscriber lacks one."
                 );
+                assert_eq!(received(&snapshot), 250);
             }
         }
+    }
+
+    /// What the programs themselves have counted.
+    fn received(snapshot: &Snapshot) -> u64 {
+        snapshot.programs().filter_map(|(_, it)| it.state.shown.number("received")).sum()
     }
 
     #[test]
@@ -522,11 +528,12 @@ mod tests {
                       connection up\naddress localhost:1883\ntopic a/# out 1\n";
         let files = [("edge.conf", bridge), ("hub.conf", "listener 1883\nallow_anonymous true\n")];
         let files = files.map(|(name, text)| (name.to_owned(), text.to_owned())).into();
-        let (notice, _) = play(Folder::from_files("site", &files, &[]).expect("a folder"));
+        let (notice, snapshot) = play(Folder::from_files("site", &files, &[]).expect("a folder"));
         assert_eq!(notice.title, "The demo is over.");
         assert_eq!(
             notice.text,
             "The publishers sent 5 messages, and no subscriber lacks one. Result: fine."
         );
+        assert_eq!(received(&snapshot), 5);
     }
 }

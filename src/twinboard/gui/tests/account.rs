@@ -2,10 +2,13 @@
 //! `table` has the failures of a bridge.
 
 use twinboard_configuration::conf::node_switch::NodeSwitch;
+use twinboard_configuration::system::HostName;
 use twinboard_configuration::system::command::to_command;
 use twinboard_execution::run::story::{Fate, Subject};
-use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::trace::Endpoint;
+use twinboard_execution::verdict::account::{Outcome, Uncounted};
 use twinboard_execution::verdict::journey::text::summary;
+use twinboard_execution::verdict::{Cause, Diagnosis};
 use twinboard_execution::world::reading::truth::tiles;
 use twinboard_messaging::cable::CableCommand;
 
@@ -503,4 +506,104 @@ fn a_client_that_returns_has_not_missed_its_own_will() {
             NOTHING
         );
     }
+}
+
+fn switched(switches: &[(&str, NodeSwitch)]) -> Folder {
+    let mut folder = changed("dual-board", &[]);
+    for (node, switch) in switches {
+        folder.set_switch(node, *switch).expect("switched");
+    }
+    folder
+}
+
+const CARD1_WITHOUT_RETAIN: (&str, NodeSwitch) = ("card1_monitor", NodeSwitch::Retain(false));
+
+#[test]
+fn a_missing_retain_flag_explains_an_old_retained_message() {
+    let mut lab = SimLab::builtin("dual-board");
+    let folder = switched(&[CARD1_WITHOUT_RETAIN]);
+    lab.execute(Command::ChangeSystem(SimLab::of(&folder).snapshot().system, Arc::new(folder)));
+    let fate = click_fate(lab.click("card1_monitor", 1).act("card2_monitor", Action::Restart));
+    assert!(fate.caption.words.contains("older message") && fate.caption.is_of_switch, "{fate:?}");
+    assert_eq!(window(&mut lab).verdict_level(), Level::Warn);
+}
+
+#[test]
+fn a_missing_retain_flag_does_not_explain_the_message_of_another_client() {
+    let mut lab = SimLab::of(&switched(&[CARD1_WITHOUT_RETAIN]));
+    lab.click("card1_monitor", 1)
+        .console(r#"mosquitto_pub -h board2 -t sensors/card1 -q 2 -m '{"sensor_1":true}'"#);
+    let fate = click_fate(&mut lab);
+    assert!(
+        fate.caption.words.contains("another client") && !fate.caption.is_of_switch,
+        "{fate:?}"
+    );
+    let app = window(&mut lab);
+    assert!(app.verdict_level() == Level::Bad && !app.shows_part("is off"), "{:?}", app.names());
+}
+
+/// The other client's message is published first, and waits in a second bridge.
+#[test]
+fn a_missing_retain_flag_does_not_explain_a_late_live_message() {
+    let mut folder = switched(&[CARD1_WITHOUT_RETAIN]);
+    folder.files.get_mut("board2.conf").expect("a file").push_str(
+        "connection second\naddress localhost:1883\nrestart_timeout 1\n\
+         topic card1 in 2 sensors/ old/\n",
+    );
+    let mut lab = SimLab::of(&folder);
+    lab.cut("second")
+        .console(r#"mosquitto_pub -h board1 -t old/card1 -q 2 -m '{"sensor_1":true}'"#);
+    let fate = click_fate(lab.click("card1_monitor", 1).mend("second"));
+    assert!(fate.caption.words.contains("older message") && !fate.caption.is_of_switch, "{fate:?}");
+}
+
+#[test]
+fn the_header_names_only_the_subscribers_whose_messages_are_queued() {
+    let mut lab = SimLab::builtin("counting");
+    let step = Folder::builtin("counting").expect("built in").open("host").expect("valid files");
+    let hold = step.step("cut_silently = 'tally1'").expect("a step");
+    publish(lab.act("tally2", Action::Stop).execute(to_command(&hold.action)), 3);
+    window(&mut lab).expect(&["3 messages are queued"]);
+}
+
+#[test]
+fn a_short_header_does_not_claim_what_is_not_counted() {
+    let mut snapshot = publish(&mut SimLab::builtin("counting"), 3).snapshot();
+    Arc::make_mut(&mut snapshot.lab.account).uncounted.insert(Uncounted::Wills);
+    let mut claims = Vec::new();
+    for width in (400..1400_u16).step_by(100) {
+        let mut app = TestApp::sized(&snapshot, vec2(width.into(), 724.0));
+        app.frames(3);
+        let painted = app.painted().into_iter().map(str::to_lowercase);
+        claims.extend(painted.filter(|it| it.contains("none lost") || it.contains(" loss")));
+    }
+    assert!(claims.len() == 10 && claims.iter().all(|it| it.contains("counted")), "{claims:?}");
+}
+
+#[test]
+fn a_violation_has_the_cause_of_its_own_broker() {
+    let mut folder = changed("counting", &[]);
+    let conf = folder.files.get_mut("board2.conf").expect("a file");
+    *conf = conf.replace("persistence true", "persistence false");
+    let mut lab = SimLab::of(&folder);
+    let mut snapshot = lab.act("board2", Action::Restart).snapshot();
+    let own = snapshot.lab.causes.first().expect("a cause").clone();
+    let mut other = Diagnosis { what: "of another broker".to_owned(), ..own.clone() };
+    other.session.broker = Endpoint::Board(HostName::new("board1"));
+    snapshot.lab.causes = [other, own].into();
+    let mut app = TestApp::new(&snapshot);
+    app.frames(30);
+    app.click("A broker has lost a session*");
+    assert!(app.shows_part("Fix: write") && !app.shows_part("another broker"), "{:?}", app.names());
+}
+
+#[test]
+fn a_client_that_misses_only_a_will_gets_a_fix() {
+    let mut lab = SimLab::builtin("counting");
+    lab.console(&format!("{DEVICE} --will-qos 1").replace("topic count", "topic status"));
+    let logger = "mosquitto_sub -h board1 -t status -q 1 -i logger";
+    lab.console(logger).act("mosquitto_sub 2", Action::Kill).act("mosquitto_sub 1", Action::Kill);
+    assert_eq!(told(lab.console(logger)).len(), 1);
+    let causes: Vec<_> = lab.snapshot().lab.mistakes.iter().map(|it| it.cause).collect();
+    assert_eq!(causes, [Cause::CleanSession]);
 }

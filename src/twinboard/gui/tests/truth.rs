@@ -154,7 +154,7 @@ fn a_lower_qos_and_a_clean_session_queue_nothing() {
     for (change, expected) in [
         (
             "QoS 0 for sensors/card1",
-            "A broker does not queue QoS 0 messages, and the bridge was offline. The retained message is sent",
+            "Sensor 2 = KO: not queued for the bridge, for 1 s. A broker does not queue QoS 0 messages, and the bridge was offline. The retained message is sent",
         ),
         (
             "Persistent session",

@@ -41,7 +41,7 @@ pub(crate) fn details(system: &System, account: &Account) -> Vec<String> {
     if all.iter().any(|(_, it)| Outcome::WARNINGS.contains(&it.outcome())) {
         all.retain(|(_, it)| it.cause.reason != Reason::Wait(Wait::InFlight));
     }
-    all.sort_by_key(|(_, it)| (it.is_chosen(), it.outcome(), Reverse(it.messages)));
+    all.sort_by_key(|(_, it)| (it.is_voluntary(), it.outcome(), Reverse(it.messages)));
     by_cause(system, all, MAX_DETAILS, "The exported report shows more.")
 }
 

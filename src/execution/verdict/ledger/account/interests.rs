@@ -10,7 +10,6 @@ use twinboard_messaging::broker::http;
 use twinboard_messaging::broker::inventory::SessionInventory;
 use twinboard_messaging::mqtt::{ClientId, Filter, QoS};
 
-use super::items::Item;
 use super::subscribers::{Gap, Identity, Login, Subscriber};
 use crate::trace::Endpoint;
 use crate::trace::fact::SystemFacts;
@@ -176,10 +175,10 @@ impl Ledger {
         }
         let group = filter.group().map(|_| self.group_identity(&session.broker, filter));
         let owner = group.and_then(|group| self.book.subscribers.find(&group)).unwrap_or(id);
-        let is_chosen = gap.as_ref().is_some_and(|gap| gap.is_chosen);
+        let is_voluntary = gap.as_ref().is_some_and(|gap| gap.is_voluntary);
         for (key, topic) in wanted {
             if let Some(item) = self.book.items.add(key, owner, &topic) {
-                item.is_in_chosen_gap = is_chosen;
+                item.is_in_voluntary_gap = is_voluntary;
             }
         }
     }
@@ -253,7 +252,7 @@ impl Ledger {
         let Some(subscriber) = subscribers.get(id) else { return };
         let filters: Vec<_> = subscriber.filters.keys().cloned().collect();
         let has_gap = !subscriber.inbox.has_only_fetched_a_state();
-        let is_chosen = subscriber.inbox.has_sent_disconnect
+        let is_voluntary = subscriber.inbox.has_sent_disconnect
             && self.find_session(session).is_some_and(|ended| {
                 let mut subscriptions = ended.subscriptions.values();
                 !ended.persistent && subscriptions.all(|it| it.options.qos == QoS::AtMostOnce)
@@ -262,7 +261,7 @@ impl Ledger {
             let oldest = self.remove_interests(id, &filters);
             let gap = Gap {
                 filters: filters.into_iter().collect(),
-                is_chosen,
+                is_voluntary,
                 first_message: oldest.unwrap_or(JourneyKey(self.entries.last_number())),
             };
             if let Some(subscriber) = self.book.subscribers.get_mut(id) {
@@ -337,12 +336,9 @@ impl Ledger {
         self.book.reaches.invalidate();
         self.wake_items(|_, waiting| waiting == id);
         let items = &self.book.items;
-        let is_awaited = |item: &Item| item.subscriber == id && item.is_open();
-        let awaited: Vec<_> = items
-            .open()
-            .filter(|key| items.get(*key).is_some_and(|open| open.items.iter().any(is_awaited)))
-            .collect();
-        self.settle(&awaited);
+        let is_awaited = |key: &JourneyKey| items.get(*key).is_some_and(|it| it.is_awaited_by(id));
+        let awaited: Vec<_> = items.open().filter(is_awaited).collect();
+        self.settle(&awaited, Some(id));
         let remaining = &mut self.book.subscribers.get_mut(id)?.filters;
         for filter in filters {
             remaining.remove(filter);

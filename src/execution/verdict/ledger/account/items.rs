@@ -60,8 +60,8 @@ pub(super) struct Item {
     pub subscriber: SubscriberId,
     /// The topic at the subscriber's broker. Bridges can bring one message under two topics.
     pub topic: Topic,
-    /// See [`Gap::is_chosen`](super::subscribers::Gap::is_chosen).
-    pub is_in_chosen_gap: bool,
+    /// See [`Gap::is_voluntary`](super::subscribers::Gap::is_voluntary).
+    pub is_in_voluntary_gap: bool,
     pub has_arrived: bool,
     /// Whether it has arrived other than as a retained copy.
     pub has_arrived_live: bool,
@@ -92,6 +92,18 @@ impl Item {
 impl Published {
     fn position(&self, subscriber: SubscriberId, topic: &Topic) -> Result<usize, usize> {
         self.items.binary_search_by(|item| (item.subscriber, &item.topic).cmp(&(subscriber, topic)))
+    }
+
+    /// The indexes of all items, or of those of `only` one subscriber.
+    pub(super) fn range_of(&self, only: Option<SubscriberId>) -> Range<usize> {
+        let Some(id) = only else { return 0..self.items.len() };
+        self.items.partition_point(|item| item.subscriber < id)
+            ..self.items.partition_point(|item| item.subscriber <= id)
+    }
+
+    /// Whether it has an open item for this subscriber.
+    pub(super) fn is_awaited_by(&self, id: SubscriberId) -> bool {
+        self.items[self.range_of(Some(id))].iter().any(Item::is_open)
     }
 
     pub(super) fn item(&self, subscriber: SubscriberId, topic: &Topic) -> Option<&Item> {
@@ -211,7 +223,7 @@ impl Items {
         let item = Item {
             subscriber,
             topic: topic.clone(),
-            is_in_chosen_gap: false,
+            is_in_voluntary_gap: false,
             has_arrived: false,
             has_arrived_live: false,
             began_retained: false,
@@ -255,11 +267,9 @@ impl Items {
         subscribers: &mut Subscribers,
     ) -> bool {
         let Some(message) = self.messages.get_mut(key.0).map(Arc::make_mut) else { return false };
-        let first = message.items.partition_point(|item| Some(item.subscriber) < only);
-        let chosen = message.items[first..].iter_mut();
-        let chosen = chosen.take_while(|item| only.is_none_or(|id| item.subscriber == id));
+        let chosen = message.range_of(only);
         let mut has_woken = false;
-        for item in chosen.filter(|item| item.is_resting()) {
+        for item in message.items[chosen].iter_mut().filter(|item| item.is_resting()) {
             if let Some(subscriber) = subscribers.get_mut(item.subscriber)
                 && let Some(exception) = item.exception(key)
             {

@@ -8,6 +8,7 @@
 //!
 //! An item is *open* until its message arrives, or is found to be missed. Then it is *settled*, and
 //! counted in its subscriber's account, which outlasts the message. A late arrival corrects a miss.
+//! An item in the queue of an offline session is counted in the same way while it [rests](resting).
 //! Only entries of the trace settle items, so a saved trace gives the same account. Nothing here
 //! changes the verdict.
 
@@ -314,7 +315,7 @@ impl Ledger {
         if let Some(first) = journey.map(|journey| self.book.items.key_of(*journey))
             && self.book.items.is_open(first)
         {
-            self.settle(&[first]);
+            self.settle(&[first], None);
         }
         self.book.refused.remove(&key);
         if let Some(message) = self.messages.get(key)
@@ -328,31 +329,32 @@ impl Ledger {
     }
 
     fn settle_all(&mut self) {
-        self.settle(&self.book.items.open().collect::<Vec<_>>());
+        self.settle(&self.book.items.open().collect::<Vec<_>>(), None);
         let records = &self.journeys.log().records;
         self.book.items.prune(|journey| records.get(journey.0).is_some());
     }
 
-    /// Settles the messages that depend on the connection of one subscriber.
+    /// Settles what depends on the connection of one subscriber: its own items, and all those of
+    /// the messages that it has published.
     fn settle_items_of(&mut self, id: SubscriberId) {
         let Book { items, subscribers, .. } = &self.book;
         let Some(subscriber) = subscribers.get(id) else { return };
-        let keys = items.open().filter(|key| {
-            items.get(*key).is_some_and(|message| {
-                message.items.iter().any(|item| item.subscriber == id && item.is_open())
-                    || message.attempts.iter().any(|it| it.publisher == subscriber.account.session)
-            })
+        let (published, others): (Vec<_>, Vec<_>) = items.open().partition(|key| {
+            let mut attempts = items.get(*key).into_iter().flat_map(|message| &message.attempts);
+            attempts.any(|attempt| attempt.publisher == subscriber.account.session)
         });
-        self.settle(&keys.collect::<Vec<_>>());
+        self.settle(&published, None);
+        self.settle(&others, Some(id));
     }
 
     /// Settles those items of these messages that cannot change any more, except by an arrival.
-    fn settle(&mut self, keys: &[JourneyKey]) {
+    /// With `only`, that concerns the items of one subscriber.
+    fn settle(&mut self, keys: &[JourneyKey], only: Option<SubscriberId>) {
         let search = Search::new(self, None);
         let mut found = Vec::new();
         for key in keys {
             let is_unknowable = !self.saw_all_packets() || search.is_forgotten(*key);
-            for (item, finding) in search.open_items(*key) {
+            for (item, finding) in search.open_items_of(*key, only) {
                 let is_final = match &finding {
                     Finding::Received | Finding::Forbidden => true,
                     Finding::Cause(cause) => cause.reason.outcome() == Outcome::Missed,

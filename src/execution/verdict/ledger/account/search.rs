@@ -14,7 +14,7 @@ use super::subscribers::{Identity, Subscriber};
 use super::will_hop::WillHop;
 use crate::trace::{Endpoint, Event, PacketEvent, PacketOutcome};
 use crate::verdict::LOST_AFTER;
-use crate::verdict::account::{Cause, Doubt, Miss, Outcome, Reason, Via, Wait};
+use crate::verdict::account::{Cause, Doubt, Miss, Outcome, Reason, SubscriberId, Via, Wait};
 use crate::verdict::journey::{JourneyKey, Refusal};
 use crate::verdict::ledger::journey_log::JourneyRecord;
 use crate::verdict::ledger::journeys::HopStates;
@@ -124,8 +124,17 @@ impl<'a> Search<'a> {
 
     /// The open items of a message, and what has become of each.
     pub(super) fn open_items(&self, key: JourneyKey) -> impl Iterator<Item = (&'a Item, Finding)> {
+        self.open_items_of(key, None)
+    }
+
+    /// The same for all subscribers, or for `only` one.
+    pub(super) fn open_items_of(
+        &self,
+        key: JourneyKey,
+        only: Option<SubscriberId>,
+    ) -> impl Iterator<Item = (&'a Item, Finding)> {
         self.ledger.book.items.get(key).into_iter().flat_map(move |message| {
-            let open = message.items.iter().filter(|item| item.is_open());
+            let open = message.items[message.range_of(only)].iter().filter(|item| item.is_open());
             open.map(move |item| (item, self.find(message, item).unwrap_or(Finding::NotCounted)))
         })
     }
@@ -139,7 +148,7 @@ impl<'a> Search<'a> {
             best.take_if(|earlier: &mut Finding| earlier.awaits_resend());
             best = best.into_iter().chain([finding]).min();
         }
-        if item.is_in_chosen_gap && best.as_ref().is_some_and(|it| it.is(Outcome::Missed)) {
+        if item.is_in_voluntary_gap && best.as_ref().is_some_and(|it| it.is(Outcome::Missed)) {
             let broker = subscriber.account.session.broker.clone();
             let reason = Reason::Miss(Miss::Left);
             return Some(Finding::Cause(Cause { reason, broker, via: Via::Subscriber }));

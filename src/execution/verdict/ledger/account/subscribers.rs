@@ -76,7 +76,7 @@ pub(super) struct Gap {
     pub filters: BTreeSet<Filter>,
     pub first_message: JourneyKey,
     /// Whether the client has left with DISCONNECT, and had a clean session and QoS 0.
-    pub is_chosen: bool,
+    pub is_voluntary: bool,
 }
 
 #[derive(Debug, Clone, Default)]

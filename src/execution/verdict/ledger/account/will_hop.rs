@@ -94,14 +94,14 @@ impl<'a> WillHop<'a> {
         let delay = record.last_delay(None, &to.session.client);
         let is_kept = (!is_qos0 && !is_clean) || delay == Some(&HopState::Queued);
         let has_no_disk = to.has_lost_session_without_disk(ledger, key.0);
-        let with_state = if has_no_disk { Miss::NoPersistence } else { Miss::StateLost };
+        let lost_with_session = if has_no_disk { Miss::NoPersistence } else { Miss::StateLost };
         Reason::Miss(match delay {
             Some(HopState::Dropped(DropReason::Away)) => Miss::Qos0Offline,
             Some(HopState::Dropped(reason)) => Miss::Dropped(*reason),
             Some(HopState::Lost(_)) if is_clean => Miss::CleanSession,
             Some(HopState::Lost(Loss::SessionEnded)) => Miss::SessionEnded,
             Some(HopState::Lost(Loss::SetAside)) => Miss::SetAside,
-            Some(HopState::Lost(_)) => with_state,
+            Some(HopState::Lost(_)) => lost_with_session,
             _ if is_qos0 && self.is_dropped() => Miss::Qos0Dropped,
             _ if !is_qos0 && connection.is_some_and(|it| it.dropped) && (is_kept || has_stayed) => {
                 return Reason::Wait(Wait::Stalled);
@@ -114,7 +114,7 @@ impl<'a> WillHop<'a> {
             _ if has_stayed => Miss::NotSent,
             _ if is_clean => Miss::CleanSession,
             _ if is_qos0 => Miss::Qos0Offline,
-            _ => with_state,
+            _ => lost_with_session,
         })
     }
 

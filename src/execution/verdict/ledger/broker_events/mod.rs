@@ -8,6 +8,7 @@ use std::sync::Arc;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::broker::reasons::Ending;
 use twinboard_messaging::broker::{Event as BrokerEvent, MessageId};
+use twinboard_messaging::mqtt::packet::Publish;
 use twinboard_messaging::mqtt::{ClientId, Reason, Topic};
 
 use super::journey_log::Recorder;
@@ -16,6 +17,7 @@ use super::session::ExpectedPublish;
 use super::{Ledger, SessionKey, is_brokers_own};
 use crate::trace::{Endpoint, Entry, Event};
 use crate::verdict::causes::Cause;
+use crate::verdict::clients::Accepted;
 
 impl Ledger {
     pub(super) fn record_broker_event(
@@ -88,22 +90,13 @@ impl Ledger {
                     session.expected.clear();
                 }
             }
-            BrokerEvent::Published { message, packet, client, topic, qos, retain, .. } => {
+            BrokerEvent::Published { message, packet, client, topic, .. } => {
                 broker.first_number.get_or_insert(*message);
                 // A message of a client that has come without a packet is its will.
                 if let (None, Some(client)) = (packet, client) {
                     let owner =
                         key_of(self.assigned_ids.of_last_ended(board, client).unwrap_or(client));
-                    let mut deliveries = self.deliveries_for(&owner, topic, *qos, *retain);
-                    if let Event::Broker { board, .. } = &entry.event {
-                        deliveries
-                            .retain(|delivery| !self.is_at_other_machine(&delivery.to, board));
-                    }
-                    Recorder::of(self).follow_will(&owner, event, deliveries, entry);
-                    match self.journey_of(entry) {
-                        Some(journey) => self.account_for_will(&owner, journey),
-                        None => self.leave_will_out(topic),
-                    }
+                    self.record_will(&owner, event, entry);
                 }
                 if let Some(key) =
                     self.record_number(board, *message, topic, packet.as_deref(), client.as_ref())
@@ -118,6 +111,21 @@ impl Ledger {
             BrokerEvent::SessionExpired { client } => self.session_expired(board, client, entry),
             _ => {}
         }
+    }
+
+    fn record_will(&mut self, owner: &SessionKey, event: &BrokerEvent, entry: &Entry) {
+        let BrokerEvent::Published { topic, qos, retain, .. } = event else { return };
+        let mut deliveries = self.deliveries_for(owner, topic, *qos, *retain);
+        if let Event::Broker { board, .. } = &entry.event {
+            deliveries.retain(|delivery| !self.is_at_other_machine(&delivery.to, board));
+        }
+        let Some((journey, will)) = Recorder::of(self).follow_will(owner, event, deliveries, entry)
+        else {
+            return self.leave_will_out(topic);
+        };
+        self.account_for_will(owner, journey);
+        let publish = &Publish::of(&will, None);
+        self.clients.will(entry.at, &Accepted { publisher: owner, topic, publish });
     }
 
     /// Records that a native broker has not accepted a message (then the event has no message

@@ -1,15 +1,16 @@
 //! The header's verdict about a broken promise. It has no number, because breaches are counted for
 //! each hop. The account adds what they have meant for the subscribers.
 
-use twinboard_execution::verdict::{Breach, Cause, RumqttdLimit};
+use twinboard_execution::trace::{Endpoint, Event};
+use twinboard_execution::verdict::{Breach, Cause, Diagnosis, RumqttdLimit};
 use twinboard_messaging::text::capitalized;
 
 use super::{BreachKind, Evidence, Level, Snapshot, Verdict, WITHOUT_PERSISTENCE};
 
 impl Verdict {
-    /// Its evidence adds the first cause in a broker that can explain it, and the fix.
+    /// Its evidence adds the cause that explains it, and the fix.
     pub(super) fn of_breach(snapshot: &Snapshot, breach: &Breach) -> Self {
-        let diagnosis = snapshot.lab.causes.iter().find(|it| can_explain(it.cause, breach.kind));
+        let diagnosis = diagnosis_of(snapshot, breach);
         let cause = diagnosis.map(|diagnosis| diagnosis.cause);
         let (text, short) = match breach.kind {
             BreachKind::Lost => ("A broker has lost what it had accepted", "Loss"),
@@ -41,6 +42,27 @@ impl Verdict {
         Self { without_reason: Some(text.to_owned()), ..verdict }
             .leading_to(Evidence::Breach(description, entry))
     }
+}
+
+/// The cause that can explain a breach, in the broker that comes first in its packets. The receiver
+/// of a packet comes before its sender. Any broker can explain a breach that has no packets.
+fn diagnosis_of<'a>(snapshot: &'a Snapshot, breach: &Breach) -> Option<&'a Diagnosis> {
+    let mut fitting = snapshot.lab.causes.iter().filter(|it| can_explain(it.cause, breach.kind));
+    let packets = breach.entries.iter().filter_map(|entry| match &entry.event {
+        Event::Packet(packet) => Some([packet.receiver(), packet.sender()]),
+        _ => None,
+    });
+    let mut ends = packets.flatten().peekable();
+    if ends.peek().is_none() {
+        return fitting.next();
+    }
+    // A standby counts as its primary.
+    let pairs = snapshot.system.same_brokers();
+    let broker_of = |end: &Endpoint| {
+        let pair = pairs.iter().find(|(machine, _)| end.as_board() == Some(machine));
+        pair.map_or_else(|| end.clone(), |(_, primary)| Endpoint::Board(primary.clone()))
+    };
+    ends.find_map(|end| fitting.clone().find(|it| broker_of(&it.session.broker) == broker_of(end)))
 }
 
 fn can_explain(cause: Cause, kind: BreachKind) -> bool {

@@ -2,7 +2,7 @@
 
 use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_execution::verdict::Counts;
-use twinboard_execution::verdict::account::{Account, Outcome, Reason, Wait};
+use twinboard_execution::verdict::account::{Account, Exception, Outcome, Reason, Wait};
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::{CableState, ProgramView, RunState};
 use twinboard_messaging::text::{capitalized, counted};
@@ -78,7 +78,7 @@ impl Verdict {
             None => counts,
         };
         let short = match account.exceptions(&Outcome::WARNINGS)[..] {
-            [_] => account.each_count_text(&Outcome::WARNINGS).concat(),
+            [_] => account.counts_text(&Outcome::WARNINGS)?,
             _ if account.count(Outcome::Missed) > 0 => "Messages missed".to_owned(),
             _ if account.count(Outcome::Duplicated) > 0 => "Duplicates".to_owned(),
             _ => "Messages in doubt".to_owned(),
@@ -99,7 +99,7 @@ impl Verdict {
         } else if let Some(cut) = cut {
             format!("{} is cut: {} queued", cut.name, counted(cut.queued, "message"))
         } else if let count @ 1.. = account.count(Outcome::OnItsWay) {
-            messages_are(count, "on the way", account)
+            messages_are(count, "on the way", account, |it| it.outcome() == Outcome::OnItsWay)
         } else {
             return None;
         };
@@ -141,8 +141,14 @@ impl Verdict {
         let text = format!("{}, none lost or duplicated", counted(account.published, "message"));
         let clauses = [Some(text.clone()), late_start(snapshot), whole.uncounted_text()];
         let clauses: Vec<_> = clauses.into_iter().flatten().collect();
-        let verdict = Self::new(Level::Good, clauses.join("; "), "None lost");
-        Self { without_reason: Some(text), ..verdict }
+        // The shorter texts have no room for what is left out.
+        let (text, short) = if whole.uncounted.is_empty() {
+            (text, "None lost")
+        } else {
+            let messages = counted(account.published, "counted message");
+            (format!("{messages}, none lost or duplicated"), "No counted loss")
+        };
+        Self { without_reason: Some(text), ..Self::new(Level::Good, clauses.join("; "), short) }
     }
 }
 
@@ -160,15 +166,24 @@ fn late_start(snapshot: &Snapshot) -> Option<String> {
 
 /// "1 message is queued"; none if all deliveries are finished.
 pub(super) fn unfinished(counts: &Counts, account: &Account) -> Option<String> {
-    let all =
-        [(counts.stalled, "stalled"), (counts.waiting, "queued"), (counts.under_way, "in flight")];
-    let (count, what) = all.into_iter().find(|(count, _)| *count > 0)?;
-    Some(messages_are(count, what, account))
+    let all = [
+        (counts.stalled, "stalled", Wait::Stalled),
+        (counts.waiting, "queued", Wait::Queued),
+        (counts.under_way, "in flight", Wait::InFlight),
+    ];
+    let (count, what, wait) = all.into_iter().find(|(count, ..)| *count > 0)?;
+    Some(messages_are(count, what, account, |it| it.cause.reason == Reason::Wait(wait)))
 }
 
 /// `count` is a sum over the receivers, so it is a number of messages only for one subscriber.
-fn messages_are(count: u64, what: &str, account: &Account) -> String {
-    let waiting = account.of(|it| it.count(Outcome::OnItsWay) > 0).subscribers.len();
+/// `is_meant` chooses the messages in the account that `what` describes.
+fn messages_are(
+    count: u64,
+    what: &str,
+    account: &Account,
+    is_meant: impl Fn(&Exception) -> bool,
+) -> String {
+    let waiting = account.of(|it| it.exceptions.iter().any(&is_meant)).subscribers.len();
     if count > 1 && waiting > 1 {
         return format!("{waiting} subscribers have messages {what}");
     }

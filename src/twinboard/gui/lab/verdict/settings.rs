@@ -1,6 +1,7 @@
 //! The verdicts about losses that the user's own settings explain. They are yellow, and name the
 //! switch. In a report, the same losses are violations.
 
+use twinboard_execution::run::story::is_overwritten_by_rival;
 use twinboard_execution::trace::Event;
 use twinboard_execution::verdict::account::{Miss, Reason};
 use twinboard_execution::verdict::{Breach, Cause};
@@ -55,7 +56,8 @@ impl Verdict {
             let from = cx.broker_of(tile.owner.program()?)?;
             let to = cx.broker_of(tile.viewer)?;
             let is_open = from == to || cx.crossings().brings(from, to, tile.truth.topic.as_ref()?);
-            source_without_retain(cx, tile).filter(|_| is_open)
+            source_without_retain(cx, tile)
+                .filter(|_| is_open && !is_overwritten_by_rival(cx.follower(), tile))
         });
         let source = &sources.collect::<Option<Vec<_>>>()?.first()?.name;
         let what = "A display lacks the last state";

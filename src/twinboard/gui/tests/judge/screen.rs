@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use twinboard_execution::run::story::{Fate, Subject, Tone};
-use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::verdict::account::{Outcome, SubscriberName};
 use twinboard_execution::verdict::journey::{HopState, Loss, Refusal};
 use twinboard_execution::world::history::ChangeKind;
 use twinboard_execution::world::reading::truth::{Tile, tiles};
@@ -21,8 +21,11 @@ use crate::gui::texts::event_text::Level;
 
 pub(super) fn check(cx: &ViewContext) -> Result<(), Falsehood> {
     // `account.rs` compares these messages with what the programs have got.
-    let counts = cx.lab.account.subscribers.iter().map(|it| it.count(Outcome::Missed));
-    let missed: Vec<_> = counts.filter(|count| *count > 0).collect();
+    let counts = cx.lab.account.subscribers.iter().map(|it| match &it.name {
+        SubscriberName::Program(name) => (Some(name.clone()), it.count(Outcome::Missed)),
+        _ => (None, it.count(Outcome::Missed)),
+    });
+    let missed = counts.filter(|(_, count)| *count > 0).collect();
     agreement::check_numbers(cx, &missed)
         .map_err(|details| Falsehood { kind: "two numbers for one miss", details })?;
     let cards = statements(cx);

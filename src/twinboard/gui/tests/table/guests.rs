@@ -46,9 +46,13 @@ fn play(cell: Cell) -> Vec<String> {
         }
     }
     assert_eq!(got.len(), 3, "two tallies and the guest subscribe");
-    let counts = got.values().map(|payloads| MESSAGES + 3 - payloads.len() as u64);
-    let missed: Vec<_> = counts.filter(|count| *count > 0).collect();
+    let counts = got.iter().map(|(client, payloads)| {
+        let tally = ["tally1", "tally2"].into_iter().find(|name| client.as_str() == *name);
+        (tally.map(NodeName::new), MESSAGES + 3 - payloads.len() as u64)
+    });
+    let missed = counts.filter(|(_, count)| *count > 0).collect();
     faults.extend(agreement::check_numbers(&cx, &missed).err());
+    faults.extend(agreement::check_html(&cx, &missed).err());
     faults
 }
 

@@ -15,26 +15,25 @@ use crate::verdict::tracker::{SessionKey, TrackedConnection};
 
 impl Recorder<'_> {
     /// A native broker reports that it publishes the will of `owner`, for which these deliveries
-    /// are expected.
+    /// are expected. Returns its journey and its content, if those are known.
     pub(crate) fn follow_will(
         &mut self,
         owner: &SessionKey,
         event: &BrokerEvent,
         mut deliveries: Vec<Delivery>,
         entry: &Entry,
-    ) {
+    ) -> Option<(JourneyKey, Message)> {
         let BrokerEvent::Published { message: number, topic, qos, retain, size_bytes, .. } = event
         else {
-            return;
+            return None;
         };
         if is_brokers_own(topic) {
-            return;
+            return None;
         }
         // The event has no payload.
         let mut wills = self.brokers.wills_of(owner).iter();
-        let fitting =
-            wills.find(|(will_topic, payload)| will_topic == topic && payload.len() == *size_bytes);
-        let Some((_, payload)) = fitting else { return };
+        let (_, payload) = wills
+            .find(|(will_topic, payload)| will_topic == topic && payload.len() == *size_bytes)?;
 
         // The broker may report the will before the cable reports the end of that connection.
         if self.brokers.find_session(owner).is_some_and(|session| !session.persistent) {
@@ -48,6 +47,7 @@ impl Recorder<'_> {
             self.pending.wills.pop_first();
         }
         self.pending.wills.insert((*number, owner.broker.clone()), journey);
+        Some((journey, message))
     }
 
     /// The journey of the will of a connection that ends with this entry. Returns `None` if the
