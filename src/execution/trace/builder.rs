@@ -230,12 +230,22 @@ impl TraceBuilder {
         direction: Direction,
         waiting: &[Bytes],
     ) -> Vec<PacketEvent> {
+        let waiting = waiting.iter().map(|bytes| (Duration::ZERO, bytes.clone()));
+        self.decode_waiting(number, direction, waiting)
+    }
+
+    /// As [`Self::waiting_packets`], for packets with the time at which they came to the cable.
+    pub(crate) fn decode_waiting(
+        &self,
+        number: u64,
+        direction: Direction,
+        waiting: impl IntoIterator<Item = (Duration, Bytes)>,
+    ) -> Vec<PacketEvent> {
         let Some(tracked) = self.connections.get(&number) else { return Vec::new() };
         let connections = BTreeMap::from([(number, tracked.clone())]);
         let mut ahead = Self { connections, by_cable: BTreeMap::new() };
-        let packets = waiting.iter().filter_map(|bytes| {
-            let observed = ObservedPacket::arrived(direction, Duration::ZERO, bytes.clone());
-            ahead.decode(number, observed)
+        let packets = waiting.into_iter().filter_map(|(since, bytes)| {
+            ahead.decode(number, ObservedPacket::arrived(direction, since, bytes))
         });
         packets.collect()
     }

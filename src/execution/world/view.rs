@@ -6,6 +6,7 @@
 //! views use what the packets on their cables show.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bytes::Bytes;
 use twinboard_configuration::conf::Engine;
@@ -66,7 +67,7 @@ pub(super) struct BrokerInfo {
 }
 
 /// The packets that wait at a cable, by connection number and direction.
-pub(super) type HeldPackets = Vec<((u64, Direction), Vec<Bytes>)>;
+pub(super) type HeldPackets = Vec<((u64, Direction), Vec<(Duration, Bytes)>)>;
 
 /// Finds the parts of a system that the views name. It is made once for each snapshot, so that the
 /// time for a snapshot does not grow with the square of the system.
@@ -218,7 +219,7 @@ pub(super) fn cables<'a>(
         let mut unfinished = unfinished.remove(&ends.cable).unwrap_or_default();
         let mut held = Vec::new();
         for ((connection, direction), waiting) in packets {
-            let packets = record.trace_builder.waiting_packets(connection, direction, &waiting);
+            let packets = record.trace_builder.decode_waiting(connection, direction, waiting);
             first_held.extend(packets.iter().take(MAX_HELD).cloned());
             for packet in packets {
                 // The trace does not have it yet, but its sender waits already.

@@ -16,6 +16,7 @@ use crate::mqtt::{ClientId, Packet, PacketId, Topic};
 pub struct ConnectionTracker {
     level: ProtocolLevel,
     client: Option<ClientId>,
+    is_retained_query: bool,
     directions: [DirectionState; 2],
 }
 
@@ -47,12 +48,17 @@ impl ConnectionTracker {
         self.client.as_ref()
     }
 
+    pub(super) fn is_retained_query(&self) -> bool {
+        self.is_retained_query
+    }
+
     /// Decodes the next packet. `bytes` must be one complete packet.
     pub fn decode(&mut self, direction: Direction, bytes: &Bytes) -> DecodedPacket {
         let packet = codec::decode(bytes, self.level);
         let topic = match &packet {
             Ok(Packet::Connect(connect)) => {
                 self.level = connect.level;
+                self.is_retained_query = connect.is_of_retained_query();
                 self.client = Some(connect.client_id.clone());
                 None
             }

@@ -95,6 +95,12 @@ impl PacketQueue {
         self.waiting.iter().map(|packet| &packet.bytes)
     }
 
+    /// The packets that wait, in order, each with the time at which it came to the cable.
+    #[doc(hidden)]
+    pub fn waiting_since(&self) -> impl Iterator<Item = (Duration, Bytes)> {
+        self.waiting.iter().map(|packet| (packet.arrived, packet.bytes.clone()))
+    }
+
     /// Removes the next packet, or says when to poll again.
     pub fn poll(
         &mut self,
@@ -137,7 +143,8 @@ impl PacketQueue {
         })
     }
 
-    /// Such a packet needs no release, and uses none up. It still overtakes no other packet.
+    /// Such a packet needs no release, and uses none up. It still overtakes no other packet. The
+    /// second connection on which retained messages are read counts as part of subscribing.
     fn is_exempt_from_hold(
         &self,
         packet: &QueuedPacket,
@@ -146,7 +153,7 @@ impl PacketQueue {
     ) -> bool {
         cable.holds_only_messages(self.direction)
             && as_frame(&packet.bytes).is_some_and(|frame| {
-                !is_of_message(frame.kind(), packet.topic.as_ref(), tracker.client())
+                tracker.is_retained_query() || !is_of_message(frame.kind(), packet.topic.as_ref())
             })
     }
 

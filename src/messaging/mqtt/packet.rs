@@ -183,6 +183,19 @@ impl Connect {
         Self { level, clean_start: true, ..Self::default() }
     }
 
+    /// The CONNECT with which Twinboard reads retained messages. Its unusual keep-alive tells it
+    /// from that of a user's client with a similar id.
+    pub(crate) fn of_retained_query(client_id: ClientId) -> Self {
+        Self { client_id, keep_alive_s: 61, ..Self::unknown(ProtocolLevel::V311) }
+    }
+
+    /// Whether Twinboard reads retained messages on this connection, on behalf of another client.
+    #[doc(hidden)]
+    pub fn is_of_retained_query(&self) -> bool {
+        self.client_id.as_str().ends_with(ClientId::RETAINED_SUFFIX)
+            && *self == Self::of_retained_query(self.client_id.clone())
+    }
+
     /// Whether the session outlives the connection.
     pub fn keeps_session(&self) -> bool {
         match self.level {

@@ -349,7 +349,7 @@ impl World {
     fn cable_views(&self) -> view::Cables {
         let cables = self.hosts.iter().flat_map(Host::cables).map(|named| {
             let cable = named.cable.now();
-            let held = named.cable.held();
+            let held = named.cable.held_since();
             (&*named.cable_ends, cable, held.into_iter().collect())
         });
         view::cables(&self.record, cables)

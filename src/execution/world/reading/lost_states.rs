@@ -364,7 +364,7 @@ fn earlier_reason(last: &LastState) -> Option<LossReason> {
 }
 
 /// The value of a sensor after a change, as [`SensorState::words`].
-fn words(change: &Change) -> String {
+pub(super) fn words(change: &Change) -> String {
     let ChangeKind::Value(state, text) = &change.what else { return String::new() };
     SensorState { state: *state, text: text.clone(), ..SensorState::default() }.words().to_owned()
 }

@@ -267,7 +267,7 @@ impl World {
             .into_values()
             .flatten()
             .flat_map(|((connection, _), packets)| {
-                packets.into_iter().map(move |packet| (connection, packet))
+                packets.into_iter().map(move |(_, packet)| (connection, packet))
             })
             .collect()
     }

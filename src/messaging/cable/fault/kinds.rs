@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::cable::effect::{Direction, FaultEffect, PacketAction, PacketContext};
 use crate::cable::frame::Frame;
 use crate::cable::selector::PacketSelector;
-use crate::mqtt::{ClientId, PacketKind, Topic};
+use crate::mqtt::{PacketKind, Topic};
 use crate::random::Random;
 
 /// For how many connections and directions packets are remembered. The newest connections count.
@@ -163,12 +163,10 @@ pub struct Hold {
 }
 
 /// Whether a packet is a PUBLISH or one of its acknowledgements, and not on a broker's own `$` topic.
-/// The second connection on which a relay reads retained messages counts as part of its subscribing.
 #[doc(hidden)]
-pub fn is_of_message(kind: PacketKind, topic: Option<&Topic>, client: Option<&ClientId>) -> bool {
+pub fn is_of_message(kind: PacketKind, topic: Option<&Topic>) -> bool {
     (PacketKind::PUBLISH..=PacketKind::PUBCOMP).contains(&kind)
         && !topic.is_some_and(Topic::is_dollar)
-        && !client.is_some_and(|id| id.as_str().ends_with(ClientId::RETAINED_SUFFIX))
 }
 
 impl Hold {
@@ -178,13 +176,8 @@ impl Hold {
 
     /// Whether this packet passes only when it is released.
     #[doc(hidden)]
-    pub fn needs_release(
-        self,
-        kind: PacketKind,
-        topic: Option<&Topic>,
-        client: Option<&ClientId>,
-    ) -> bool {
-        if self.only_messages { is_of_message(kind, topic, client) } else { !kind.is_ping() }
+    pub fn needs_release(self, kind: PacketKind, topic: Option<&Topic>) -> bool {
+        if self.only_messages { is_of_message(kind, topic) } else { !kind.is_ping() }
     }
 
     /// Lets `packets` more packets pass.

@@ -349,7 +349,7 @@ impl<'a> Forwarder<'a> {
     fn show_held(&mut self, output: &QueueOutput) {
         let holds = *output == QueueOutput::Held && self.queue.waiting_bytes() > 0;
         if holds || self.holding {
-            let shown: Vec<Bytes> = self.queue.waiting().take(MAX_SHOWN_PACKETS).cloned().collect();
+            let shown: Vec<_> = self.queue.waiting_since().take(MAX_SHOWN_PACKETS).collect();
             self.cable.set_held(self.number, self.direction, if holds { &shown } else { &[] });
         }
         self.holding = holds;

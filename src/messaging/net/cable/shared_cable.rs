@@ -17,6 +17,9 @@ use crate::broker::transport::BridgeTls;
 use crate::cable::{Cable, CableCommand, CableState, Direction};
 use crate::net::transport::tls::Side;
 
+/// When a packet came to the cable, and its bytes.
+type HeldPacket = (Duration, Bytes);
+
 /// A shared cable. Clones are the same cable.
 #[derive(Debug, Clone)]
 pub struct SharedCable(Arc<Inner>);
@@ -27,7 +30,7 @@ struct Inner {
     /// A copy of the values that change rarely, so that readers do not lock the cable.
     status: watch::Sender<CableStatus>,
     /// The packets that a fault holds back, by connection number and direction.
-    held: Mutex<BTreeMap<(u64, Direction), Vec<Bytes>>>,
+    held: Mutex<BTreeMap<(u64, Direction), Vec<HeldPacket>>>,
     attempts: Mutex<AttemptCounter>,
     /// Whether each CONNECT is answered with "server unavailable".
     refuses: AtomicBool,
@@ -188,6 +191,13 @@ impl SharedCable {
 
     /// The first packets that wait at the cable, by connection number and direction.
     pub fn held(&self) -> BTreeMap<(u64, Direction), Vec<Bytes>> {
+        let without_times = |packets: Vec<_>| packets.into_iter().map(|(_, bytes)| bytes).collect();
+        self.held_since().into_iter().map(|(key, packets)| (key, without_times(packets))).collect()
+    }
+
+    /// As [`Self::held`], with the time at which each packet came to the cable.
+    #[doc(hidden)]
+    pub fn held_since(&self) -> BTreeMap<(u64, Direction), Vec<HeldPacket>> {
         self.0.held.lock().clone()
     }
 
@@ -228,7 +238,7 @@ impl SharedCable {
     }
 
     /// Replaces the held packets of one direction of a connection.
-    pub(super) fn set_held(&self, connection: u64, direction: Direction, packets: &[Bytes]) {
+    pub(super) fn set_held(&self, connection: u64, direction: Direction, packets: &[HeldPacket]) {
         let mut held = self.0.held.lock();
         let before = if packets.is_empty() {
             held.remove(&(connection, direction)).unwrap_or_default()

@@ -13,7 +13,7 @@ use tokio::net::ToSocketAddrs;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::query::QueryClient;
-use crate::mqtt::packet::{Publish, Subscribe, Unsubscribe};
+use crate::mqtt::packet::{Connect, Publish, Subscribe, Unsubscribe};
 use crate::mqtt::{ClientId, Filter, Packet, PacketId, QoS};
 
 /// The longest wait for the connection, and for the messages of one filter.
@@ -62,7 +62,8 @@ impl RetainedQuery {
     }
 
     async fn connect(&self, address: impl ToSocketAddrs) -> io::Result<QueryClient> {
-        let mut client = QueryClient::connect(address, &self.client_id).await?;
+        let connect = Connect::of_retained_query(ClientId::new(&self.client_id));
+        let mut client = QueryClient::open(address, connect).await?;
         match client.next().await? {
             Packet::ConnAck(_) => Ok(client),
             _ => Err(io::Error::other("the broker did not answer with CONNACK")),

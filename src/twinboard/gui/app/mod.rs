@@ -75,8 +75,9 @@ pub(crate) struct App {
     only_program: Option<NodeName>,
     /// Whether the Lab is the only window.
     is_one_window: bool,
-    /// Whether the button *A+*, which enlarges everything for a projector, was on in the last frame.
-    was_enlarged: Option<bool>,
+    /// Whether the button *A+*, which enlarges everything for a projector, was on in the last frame,
+    /// and whether the diagram of slow motion wanted the whole screen.
+    enlargement: Option<(bool, bool)>,
     /// Whether the Lab is the only window just because the enlarged windows do not fit on the screen.
     is_one_window_for_size: bool,
     geometries: Geometries,
@@ -109,7 +110,7 @@ impl App {
             lab: Lab::load(storage),
             only_program: None,
             is_one_window: one_window,
-            was_enlarged: None,
+            enlargement: None,
             is_one_window_for_size: false,
             geometries: Geometries::load(storage),
             quitting: false,
@@ -288,20 +289,20 @@ impl App {
         }
     }
 
-    /// If the screen has no room for all windows at the size of *A+*, the Lab is the only one until the size is normal again.
+    /// If the screen has no room for all windows at the size of *A+*, or beside the enlarged diagram of
+    /// slow motion, the Lab is the only one for that time.
     fn follow_enlargement(&mut self, ctx: &Context, snapshot: &Snapshot) {
-        let is_enlarged = theme::is_enlarged(ctx);
-        let was_enlarged = self.was_enlarged.replace(is_enlarged);
-        if was_enlarged.is_none_or(|was| was == is_enlarged) {
+        let now = (theme::is_enlarged(ctx), self.lab.wants_screen(ctx, snapshot));
+        if self.enlargement.replace(now).is_none_or(|before| before == now) {
             return;
         }
-        if std::mem::take(&mut self.is_one_window_for_size) {
+        let (is_enlarged, wants_screen) = now;
+        let has_no_room = wants_screen
+            || is_enlarged && !arrangement::can_separate(snapshot, self.geometries.screen);
+        if !has_no_room && std::mem::take(&mut self.is_one_window_for_size) {
             self.is_one_window = false;
             self.geometries.arrange(ctx, snapshot, &BTreeSet::new());
-        } else if is_enlarged
-            && !self.own_windows().is_empty()
-            && !arrangement::can_separate(snapshot, self.geometries.screen)
-        {
+        } else if has_no_room && !self.own_windows().is_empty() {
             self.is_one_window = true;
             self.is_one_window_for_size = true;
             self.geometries.place_lab(ctx, snapshot, true);
@@ -352,6 +353,15 @@ impl App {
                 ctx.request_repaint();
             }
             AppRequest::ToggleEnlarged => theme::toggle_enlarged(ctx),
+            AppRequest::Step(step) => {
+                let Some(cx) = &self.latest else { return };
+                let is_one_window = self.is_one_window;
+                self.lab.step_by_key(
+                    ctx,
+                    step,
+                    FrameContext { cx, outbox: &self.outbox, is_one_window },
+                );
+            }
             AppRequest::Help => {
                 self.lab.shows_help = true;
                 ctx.send_viewport_cmd_to(ViewportId::ROOT, ViewportCommand::Minimized(false));

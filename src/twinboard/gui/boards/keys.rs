@@ -1,5 +1,5 @@
 //! The keys that act on the system from every window: 1 to 6 click a sensor, C cuts or mends a
-//! bridge, and R restarts a part.
+//! bridge, R restarts a part, and N and B step in slow motion.
 
 use egui::{Event, Key, Ui};
 use twinboard_configuration::system::{Action, BridgeName, CableName, Command, NodeName};
@@ -7,7 +7,7 @@ use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::{CableState, ProgramView, RunState};
 use twinboard_messaging::cable::CableCommand;
 
-use crate::gui::context::outbox::Outbox;
+use crate::gui::context::outbox::{AppRequest, Outbox, Step};
 use crate::gui::widgets::dialog;
 
 const NUMBERS: [Key; 6] = [Key::Num1, Key::Num2, Key::Num3, Key::Num4, Key::Num5, Key::Num6];
@@ -46,6 +46,11 @@ pub(crate) fn handle(
             && let Some(command) = click(snapshot, node, number)
         {
             outbox.send(command);
+        }
+    }
+    for (key, step) in [(Key::N, Step::Next), (Key::B, Step::Break)] {
+        if is_pressed(ui, key) {
+            outbox.request(AppRequest::Step(step));
         }
     }
     if is_pressed(ui, Key::C) {

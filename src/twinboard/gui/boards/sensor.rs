@@ -124,6 +124,24 @@ impl SensorFace<'_> {
         label + &self.accuracy.remark()
     }
 
+    /// The accessible name outside the window of its program, which has this name.
+    pub(crate) fn label_in(&self, program: &str) -> String {
+        let sensor = self.sensor;
+        let title = sensor.name.title();
+        let now = if self.runs { sensor.words() } else { "nothing" };
+        let label = match (&sensor.of, self.old_since) {
+            (None, _) => format!("Click {title} of {program}, now {now}"),
+            (Some(_), None) if sensor.is_not_confirmed() => {
+                format!("{program} shows {title} as {now}; this is not confirmed")
+            }
+            (Some(_), None) => format!("{program} shows {title} as {now}"),
+            (Some(_), Some(_)) => {
+                format!("{program} shows {title} as {now}; this may be out of date")
+            }
+        };
+        label + &self.accuracy.remark()
+    }
+
     /// The value in words, or the state of a switch.
     fn value(&self) -> &str {
         self.sensor.text.as_deref().unwrap_or_else(|| state_text(self.sensor.state))

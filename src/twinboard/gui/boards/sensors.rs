@@ -1,7 +1,7 @@
 //! Draws the window of a program that has sensors: its own, and below them those whose states it
 //! has received, grouped by board. The captions and totals stay visible at every window size.
 
-use egui::{Align2, ScrollArea, Ui, pos2, vec2};
+use egui::{Align2, ScrollArea, Ui, Vec2, pos2, vec2};
 use twinboard_configuration::system::Command;
 use twinboard_execution::world::snapshot::ProgramView;
 use twinboard_messaging::program::SensorState;
@@ -9,15 +9,16 @@ use twinboard_messaging::program::SensorState;
 use super::program_window::{self, ProgramWindow};
 use super::sensor::SensorFace;
 use crate::gui::context::outbox::Outbox;
-use crate::gui::context::truth::Accuracies;
 use crate::gui::style::text::{how_many, times};
 use crate::gui::style::tokens::{Sizes, space};
 use crate::gui::style::{text, theme};
 use crate::gui::texts::names;
 use crate::gui::widgets::controls;
 
-/// The greatest height of a sensor, in points.
+/// The greatest height of a sensor, in points, before its window is enlarged.
 const MAX_HEIGHT: f32 = 200.0;
+/// In a larger window than this, the sensors and their texts grow with it; in points.
+const USUAL_SIZE: Vec2 = vec2(640.0, 440.0);
 /// The least width of a sensor, in points. Three of them fit into the narrowest window.
 const MIN_WIDTH: f32 = 88.0;
 /// The greatest number of sensors side by side.
@@ -58,28 +59,31 @@ pub(crate) fn least_height(program: &ProgramView, sizes: Sizes) -> f32 {
 pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let sizes = theme::sizes(ui);
     let groups = groups(window.program);
-    let accuracies = window.cx.accuracies();
     let all = ui.available_rect_before_wrap();
     let (body, totals) = all.split_top_bottom_at_y(all.bottom() - sizes.line());
     let body = body.with_max_y(body.bottom() - space::XS);
+    // Few steps keep the number of font sizes small.
+    let scale = (((body.size() / USUAL_SIZE).min_elem() * 4.0).floor() / 4.0).max(1.0);
+    let sizes = sizes.scaled(scale);
     let in_a_row = how_many(body.width() + space::XS, MIN_WIDTH + space::XS).min(IN_A_ROW);
     let (rows, between) = rows(&groups, in_a_row, sizes);
     // In a lower window, the sensors have fewer lines.
     let full = SensorFace::height(sizes, 3);
     // Room for a note is kept free, so that the sensors do not move when one comes.
-    let for_notes = (body.height() - between - rows * full).clamp(0.0, 2.0 * sizes.line());
+    let for_notes =
+        (body.height() - between - rows * full).clamp(0.0, 2.0 * theme::sizes(ui).line());
     let height = ((body.height() - between - for_notes) / rows)
         .floor()
-        .clamp(SensorFace::height(sizes, 1).max(sizes.target), MAX_HEIGHT);
+        .clamp(SensorFace::height(sizes, 1).max(sizes.target), MAX_HEIGHT * scale);
     controls::show_in(ui, "sensors", body, |ui| {
         ScrollArea::vertical().auto_shrink(false).min_scrolled_height(0.0).show(ui, |ui| {
             for (board, sensors) in &groups {
                 if let Some(board) = board {
-                    caption(ui, window, board, sensors);
+                    caption(ui, window, board, sensors, sizes);
                 }
                 for row in sensors.chunks(in_a_row) {
                     let columns = sensors.len().min(in_a_row);
-                    show_row(ui, window, accuracies, row, columns, height, outbox);
+                    show_row(ui, window, row, columns, height, sizes, outbox);
                 }
             }
             program_window::show_notes(ui, &program_window::notes(window));
@@ -89,9 +93,14 @@ pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
 }
 
 /// Shows the line above the sensors of another board: "Received from Board 1".
-fn caption(ui: &mut Ui, window: &ProgramWindow<'_>, board: &str, sensors: &[&SensorState]) {
+fn caption(
+    ui: &mut Ui,
+    window: &ProgramWindow<'_>,
+    board: &str,
+    sensors: &[&SensorState],
+    sizes: Sizes,
+) {
     let palette = theme::palette(ui);
-    let sizes = theme::sizes(ui);
     let board = text::capitalized(&names::board(&window.cx.system, board));
     let (texts, colour) = if sensors.iter().any(|sensor| window.old_since(sensor).is_some()) {
         let old =
@@ -113,10 +122,10 @@ fn caption(ui: &mut Ui, window: &ProgramWindow<'_>, board: &str, sensors: &[&Sen
 fn show_row(
     ui: &mut Ui,
     window: &ProgramWindow<'_>,
-    accuracies: &Accuracies,
     sensors: &[&SensorState],
     columns: usize,
     height: f32,
+    sizes: Sizes,
     outbox: &Outbox,
 ) {
     let (id, row) = ui.allocate_space(vec2(ui.available_width(), height));
@@ -128,9 +137,9 @@ fn show_row(
             sensor,
             clock: &window.cx.clock,
             old_since: window.old_since(sensor),
-            accuracy: &accuracies.get(&window.program.name, &sensor.name),
+            accuracy: &window.cx.accuracies().get(&window.program.name, &sensor.name),
             runs: true,
-            sizes: theme::sizes(ui),
+            sizes,
         };
         if face.show(ui, id.with(index), rect, &face.label()).clicked() {
             let program = window.program.name.clone();

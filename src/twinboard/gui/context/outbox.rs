@@ -33,10 +33,19 @@ pub(crate) enum AppRequest {
     ToggleWindows,
     /// Switch between the normal size and that for a projector.
     ToggleEnlarged,
+    /// Act on the packet that waits in slow motion.
+    Step(Step),
     /// Show the Lab's list of keys.
     Help,
     /// A request was not sent, because too many wait for the world.
     WorldIsBusy,
+}
+
+/// What the user does with the packet that waits in slow motion.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Step {
+    Next,
+    Break,
 }
 
 /// Sends requests. Every window has a clone.
@@ -74,6 +83,11 @@ impl Outbox {
 
     /// Sends a request to the world without waiting. If the channel is full, the Lab shows an error.
     pub(crate) fn send(&self, request: impl Into<Request>) {
+        self.try_send(request);
+    }
+
+    /// As [`Self::send`]. Returns whether the world has taken the request.
+    pub(crate) fn try_send(&self, request: impl Into<Request>) -> bool {
         let request = request.into();
         self.sent.fetch_add(1, Ordering::Relaxed);
         if let Request::Command(command) = &request {
@@ -99,12 +113,18 @@ impl Outbox {
             self.has_just_published.store(false, Ordering::Relaxed);
             *self.publisher() = None;
         }
+        self.send_unasked(request)
+    }
+
+    /// As [`Self::try_send`], for a request that does not count as something that the user has done.
+    pub(crate) fn send_unasked(&self, request: Request) -> bool {
         match self.world.try_send(request) {
-            Ok(()) => {}
+            Ok(()) => return true,
             Err(TrySendError::Full(_)) => self.request(AppRequest::WorldIsBusy),
             // The windows close by themselves after the world has ended.
             Err(TrySendError::Disconnected(_)) => tracing::debug!("the world has ended already"),
         }
+        false
     }
 
     /// The program that the user has last told to publish, unless a sensor was clicked since.
@@ -117,7 +137,7 @@ impl Outbox {
         self.has_just_published.load(Ordering::Relaxed)
     }
 
-    /// How many requests all windows have sent to the world.
+    /// How many requests all windows have sent to the world for the user.
     pub(crate) fn sent(&self) -> u64 {
         self.sent.load(Ordering::Relaxed)
     }

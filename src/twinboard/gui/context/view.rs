@@ -70,6 +70,10 @@ impl ViewContext {
         }
     }
 
+    pub(crate) fn snapshot(&self) -> &Arc<Snapshot> {
+        &self.snapshot
+    }
+
     fn borrowed(&self) -> &Borrowed<'_> {
         let cell = self.borrowed.get_or_init(|| {
             BorrowedCell::new(Arc::clone(&self.snapshot), |snapshot| Borrowed {

@@ -139,7 +139,7 @@ impl Lab {
             let is_shown =
                 if is_undelivered { is_lasting } else { last_command <= Some(fate.since) };
             // The diagram of slow motion says where the message is.
-            if !is_shown || self.slow_motion.is_stepping(cx) {
+            if !is_shown || self.slow_motion.is_stepping() {
                 continue;
             }
             let mut callout = callout(fate);
@@ -222,6 +222,9 @@ impl Lab {
         request: Request,
         FrameContext { cx, outbox, .. }: FrameContext<'_>,
     ) {
+        if matches!(request, Request::SlowMotion(_, true)) {
+            self.slow_motion.begin();
+        }
         match self.map.carry_out(request, outbox) {
             Some(Request::Switch(bridge, index, switch)) => {
                 self.line.failure =

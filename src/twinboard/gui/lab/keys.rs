@@ -4,7 +4,6 @@
 use egui::{Event, Key, Modifiers, Ui};
 
 use super::notice_line::Action;
-use super::stepping::StepAction;
 use super::{FrameContext, Lab};
 use crate::gui::boards::keys::{self, is_pressed};
 use crate::gui::editor::{SaveAction, Step};
@@ -25,11 +24,6 @@ impl Lab {
         }
         if is_pressed(ui, Key::S) {
             self.handle_action(ui, Action::Replay, frame);
-        }
-        for (key, action) in [(Key::N, StepAction::Next), (Key::B, StepAction::Break)] {
-            if is_pressed(ui, key) {
-                self.step_slowly(ui, action, frame);
-            }
         }
         let (node, cable) = match &self.map.selected {
             Some(Selection::Node(node)) => (Some(node), None),

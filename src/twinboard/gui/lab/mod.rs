@@ -86,6 +86,8 @@ pub(crate) struct Lab {
     /// The tab *Packets*.
     ladder: LadderView,
     slow_motion: SlowMotion,
+    /// Whether its diagram has the room of the map and of the tabs in this frame.
+    is_projected: bool,
     console: Console,
     pub editor: SystemEditor,
     map: Map,
@@ -209,9 +211,10 @@ impl Lab {
         // These are the places where a display shows another state than its sensor has.
         let wrong = truth::wrong_tiles(ui, cx);
         if !self.is_teaching() {
-            self.follow_slow_motion(ui, frame);
+            self.follow_slow_motion(ui.ctx(), frame);
             self.follow_fates(ui, frame, &wrong);
         }
+        self.is_projected = self.wants_screen(ui.ctx(), cx) && !self.slow_motion.shows_rows;
         self.update_verdict(ui, cx, &wrong);
         let notice = self.notice(ui, frame);
         // The failure is taken out, so that `keep_failure` can tell whether this frame has a new
@@ -222,7 +225,9 @@ impl Lab {
         let mut bars = regions::bars(ui, notice.as_ref(), has_time_bar);
         let request = self.header(ui, bars.header, frame);
         self.show_lesson(ui, &mut bars, frame);
-        if !self.show_walkthrough(ui, bars.body, cx) {
+        if self.is_projected {
+            self.show_projected(ui, bars.body, frame);
+        } else if !self.show_walkthrough(ui, bars.body, cx) {
             self.show_body(ui, &bars, frame);
         }
         if has_time_bar && let Some(status) = &cx.run_status {

@@ -289,7 +289,7 @@ impl Lab {
     /// What the line shows now, with the buttons for held packets.
     pub(super) fn notice(&mut self, ui: &Ui, frame: FrameContext<'_>) -> Option<Notice> {
         let notice = self.choose_notice(ui, frame)?;
-        Some(Notice { pinned: self.step_buttons(frame.cx), ..notice })
+        Some(Notice { pinned: self.step_buttons(), ..notice })
     }
 
     /// Chooses an urgent notice and what earlier starts have left, or

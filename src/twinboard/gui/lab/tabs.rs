@@ -89,6 +89,10 @@ impl Lab {
                 }
             }
         }
+        let beside_tabs = rect.with_min_x(left + space::M).with_max_x(rect.left() + room);
+        let margin = (rect.height() - theme::sizes(ui).control) / 2.0;
+        self.ladder.room_in_tab_bar =
+            (!theme::sizes(ui).is_touch()).then(|| beside_tabs.shrink2(vec2(0.0, margin)));
         if axis.is_some() {
             let button = if self.split.is_large {
                 Button::symbol(Icon::Minimize2, "Show the map again")
@@ -135,7 +139,7 @@ impl Lab {
                 Tab::Packets
                     if self.slow_motion.has_holding_cable() && !self.slow_motion.shows_rows =>
                 {
-                    self.slow_motion.show(ui, cx, outbox);
+                    self.show_handshake(ui, frame, false);
                 }
                 Tab::Packets => self.ladder.show(ui, cx),
                 Tab::Console => self.console.show(ui, cx, outbox),

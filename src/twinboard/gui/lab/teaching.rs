@@ -72,8 +72,13 @@ impl Lab {
     }
 
     /// Shows the handshake of the lesson in `body`. Returns false if the learner steps through none.
-    pub(super) fn show_walkthrough(&self, ui: &mut Ui, body: Rect, snapshot: &Snapshot) -> bool {
-        let Some(walkthrough) = self.lesson.as_ref().and_then(LessonPage::walkthrough) else {
+    pub(super) fn show_walkthrough(
+        &mut self,
+        ui: &mut Ui,
+        body: Rect,
+        snapshot: &Snapshot,
+    ) -> bool {
+        let Some(walkthrough) = self.lesson.as_mut().and_then(LessonPage::walkthrough) else {
             return false;
         };
         ui.painter().rect_filled(body.shrink(0.5), 0.0, theme::palette(ui).card);

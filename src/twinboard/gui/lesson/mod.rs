@@ -154,8 +154,8 @@ impl LessonPage {
     }
 
     /// The handshakes through which the learner is stepping. Their diagram takes the map's place.
-    pub(crate) fn walkthrough(&self) -> Option<&Walkthrough> {
-        self.page.playback.as_ref()?.walkthrough.as_ref()
+    pub(crate) fn walkthrough(&mut self) -> Option<&mut Walkthrough> {
+        self.page.playback.as_mut()?.walkthrough.as_mut()
     }
 
     /// The scenes that the map shows, each with how far its packet has come, from 0 to 1. After the

@@ -147,6 +147,8 @@ pub(crate) struct Map {
     pub has_windows: bool,
     /// The nodes whose switches had room in the last frame.
     pub with_switches: BTreeSet<NodeName>,
+    /// The boards as they were last arranged.
+    pub boards_from_left: Vec<HostName>,
     pub new_bridge: NewBridge,
     pub layout: Layout,
     pub traffic: Traffic,
@@ -189,6 +191,9 @@ impl Map {
             needs_programs: self.is_of_lesson(),
         };
         let places = self.layout.update(&cards, conditions);
+        let mut boards: Vec<_> = cards.boards.iter().zip(&places.boards).collect();
+        boards.sort_by(|(_, one), (_, other)| one.left().total_cmp(&other.left()));
+        self.boards_from_left = boards.into_iter().map(|(board, _)| board.id.clone()).collect();
         Arranged { height: places.height + reserved_height, cards, places }
     }
 

@@ -20,6 +20,7 @@ pub(super) mod own_clients;
 mod programs;
 mod remote;
 mod slow_motion;
+mod slow_motion_engines;
 mod stillness;
 mod switch_table;
 mod switches;

@@ -1,20 +1,24 @@
 //! Tests slow motion as a teacher uses it: *Next*, *Break here*, and what the diagram says then.
 //!
-//! The expected counts are those of MQTT 3.1.1, section 4.3, and of rumqttd's known loss. The test
-//! subscriber of `counting`, which counts for itself, must agree with them.
+//! The expected counts are those of MQTT 3.1.1, section 4.3. The test subscriber of `counting`, which
+//! counts for itself, must agree with them. `slow_motion_engines.rs` has the real brokers.
 
+use egui_kittest::kittest::{NodeT, Queryable};
 use twinboard_execution::trace::Event;
 use twinboard_execution::world::RunningWorld;
+use twinboard_messaging::cable::fault::Hold;
+use twinboard_messaging::cable::{CableCommand, Direction, Fault};
 
 use super::table::cell::{Cell, Example, Failure, Source};
 use super::table::other_engines;
 use super::truth::wait;
 use super::*;
+use crate::gui::app::arrangement::Screen;
 
 /// The Lab beside the three windows, on a screen of 1366x768.
-const BESIDE_WINDOWS: egui::Vec2 = vec2(1028.0, 724.0);
+pub(super) const BESIDE_WINDOWS: egui::Vec2 = vec2(1028.0, 724.0);
 
-fn files(example: Example, qos: u8, is_clean: bool) -> Folder {
+pub(super) fn files(example: Example, qos: u8, is_clean: bool) -> Folder {
     Cell { example, qos, is_clean, failure: Failure::None, source: Source::Click }.folder()
 }
 
@@ -26,6 +30,26 @@ fn simulated(mut folder: Folder, engine: &str) -> TestApp {
     app
 }
 
+pub(super) const SLOW_MOTION: &str = "Slow motion on bridge_to_broker1";
+
+pub(super) fn can_step(app: &TestApp) -> bool {
+    app.find("Next packet").is_some_and(|next| !next.accesskit_node().is_disabled())
+}
+
+/// Clicks *Next* until it stops, and returns how often.
+fn finish(app: &mut TestApp) -> usize {
+    let mut clicks = 0;
+    for _ in 0..20 {
+        wait(app, 2);
+        if !can_step(app) {
+            return clicks;
+        }
+        clicks += usize::from(waiting(app).is_some());
+        app.click("Next packet");
+    }
+    panic!("it does not stop: {:?}", app.names());
+}
+
 /// The dual board in slow motion, after a click on sensor 2.
 fn dual_board(qos: u8, engine: &str) -> TestApp {
     let mut app = simulated(files(Example::DualBoard, qos, false), engine);
@@ -34,40 +58,44 @@ fn dual_board(qos: u8, engine: &str) -> TestApp {
 }
 
 /// What a screen reader says about each step of the diagram.
-fn steps(app: &TestApp) -> Vec<String> {
+pub(super) fn steps(app: &TestApp) -> Vec<String> {
     let is_step = |name: &String| name.get(1..).is_some_and(|rest| rest.starts_with(" PUB"));
     app.names().into_iter().filter(is_step).collect()
 }
 
 /// The packet that waits in the diagram.
-fn waiting(app: &TestApp) -> Option<String> {
+pub(super) fn waiting(app: &TestApp) -> Option<String> {
     let step = steps(app).into_iter().find(|step| step.contains(", waits."))?;
     step.split([' ', ',']).nth(1).map(str::to_owned)
 }
 
-/// The Lab with `counting`, in simulated or in real time.
-struct Teacher {
-    app: TestApp,
-    live: Option<(RunningWorld, Arc<Snapshot>)>,
+/// The Lab, in simulated or in real time.
+pub(super) struct Teacher {
+    pub app: TestApp,
+    pub live: Option<(RunningWorld, Arc<Snapshot>)>,
 }
 
 impl Teacher {
+    /// Gives the world the commands, and the Lab the next snapshot, which it returns.
+    pub(super) fn advance(&mut self) -> Snapshot {
+        let Some((world, last)) = &mut self.live else {
+            self.app.frames(1);
+            return self.app.snapshot();
+        };
+        for command in self.app.take_commands() {
+            world.commands.send(command).expect("the world runs");
+        }
+        if let Ok(next) = world.snapshots.recv_timeout(Duration::from_millis(200)) {
+            *last = next;
+        }
+        self.app.update(last);
+        Snapshot::clone(last)
+    }
+
     #[track_caller]
-    fn wait_until(&mut self, is_reached: impl Fn(&TestApp, &Snapshot) -> bool) {
+    pub(super) fn wait_until(&mut self, is_reached: impl Fn(&TestApp, &Snapshot) -> bool) {
         for _ in 0..600 {
-            let snapshot = if let Some((world, last)) = &mut self.live {
-                for command in self.app.take_commands() {
-                    world.commands.send(command).expect("the world runs");
-                }
-                if let Ok(next) = world.snapshots.recv_timeout(Duration::from_millis(200)) {
-                    *last = next;
-                }
-                self.app.update(last);
-                Snapshot::clone(last)
-            } else {
-                self.app.frames(1);
-                self.app.snapshot()
-            };
+            let snapshot = self.advance();
             if is_reached(&self.app, &snapshot) {
                 return;
             }
@@ -106,9 +134,6 @@ impl Teacher {
     }
 }
 
-const BREAK_AT_PUBREL: &str = "PUBLISH PUBREC PUBREL! PUBREL PUBCOMP";
-const BREAK_AT_PUBCOMP: &str = "PUBLISH PUBREC PUBREL PUBCOMP! PUBREL PUBCOMP";
-
 /// The QoS, the packets, and how often the subscriber gets the message with persistent sessions.
 const BREAKS: [(u8, &str, u64); 8] = [
     (0, "PUBLISH", 1),
@@ -117,8 +142,8 @@ const BREAKS: [(u8, &str, u64); 8] = [
     (1, "PUBLISH PUBACK! PUBLISH PUBACK", 2),
     (2, "PUBLISH! PUBLISH PUBREC PUBREL PUBCOMP", 1),
     (2, "PUBLISH PUBREC! PUBLISH PUBREC PUBREL PUBCOMP", 1),
-    (2, BREAK_AT_PUBREL, 1),
-    (2, BREAK_AT_PUBCOMP, 1),
+    (2, "PUBLISH PUBREC PUBREL! PUBREL PUBCOMP", 1),
+    (2, "PUBLISH PUBREC PUBREL PUBCOMP! PUBREL PUBCOMP", 1),
 ];
 
 #[test]
@@ -141,45 +166,59 @@ fn a_clean_session_resumes_no_handshake() {
         let mut teacher =
             Teacher { app: simulated(files(Example::Counting, 2, true), engine), live: None };
         teacher.play(packets, count);
-        teacher.app.expect(&["has a new session"]);
-    }
-}
-
-fn break_in_real_time(engine: &str) {
-    for (qos, packets, count) in BREAKS {
-        let root = tempfile::tempdir().expect("a folder");
-        let world = other_engines::start(files(Example::Counting, qos, false), engine, root.path());
-        let first = world.snapshots.recv().expect("a first snapshot");
-        let mut teacher =
-            Teacher { app: TestApp::sized(&first, BESIDE_WINDOWS), live: Some((world, first)) };
-        // Towards plain rumqttd, the relay resends no PUBREL.
-        let (packets, count) = match (engine, packets) {
-            (other_engines::PLAIN_RUMQTTD, BREAK_AT_PUBREL) => ("PUBLISH PUBREC PUBREL!", 0),
-            (other_engines::PLAIN_RUMQTTD, BREAK_AT_PUBCOMP) => {
-                ("PUBLISH PUBREC PUBREL PUBCOMP!", 1)
-            }
-            _ => (packets, count),
-        };
-        teacher.play(packets, count);
-        teacher.live.expect("a world").0.end();
+        teacher.wait_until(|app, _| app.shows_part("has a new session"));
     }
 }
 
 #[test]
-#[ignore = "needs mosquitto"]
-fn the_diagram_agrees_with_real_mosquitto() {
-    break_in_real_time("mosquitto");
+fn a_clean_session_announces_no_resend() {
+    let mut app = simulated(files(Example::DualBoard, 2, true), "native");
+    app.click_all(&[SLOW_MOTION, "Click sensor 2 of *", "Next packet"]);
+    app.harness.key_press(Key::B);
+    for _ in 0..40 {
+        app.frames(1);
+        assert!(!app.shows_part("PUBLISH again") && !app.shows_part("recognizes"));
+    }
+    app.expect(&["has a new session"]);
+}
+
+fn with_change(mut folder: Folder, file: &str, old: &str, new: &str) -> Folder {
+    let text = folder.files.get_mut(file).expect("a file");
+    assert!(text.contains(old), "{old}");
+    *text = text.replace(old, new);
+    folder
+}
+
+/// The CONNACK of MQTT 3.1 has no Session Present flag.
+#[test]
+fn a_session_of_mqtt_3_1_is_resumed() {
+    let old = "\nrestart_timeout";
+    let new = "\nbridge_protocol_version mqttv31\nrestart_timeout";
+    let folder = with_change(files(Example::Counting, 2, false), "board1.conf", old, new);
+    let mut teacher = Teacher { app: simulated(folder, "mosquitto"), live: None };
+    teacher.play("PUBLISH PUBREC! PUBLISH PUBREC PUBREL PUBCOMP", 1);
+    teacher.app.expect(&["recognizes the resent PUBLISH"]);
+}
+
+/// [MQTT-4.3.3-9]
+#[test]
+fn an_error_in_a_pubrec_ends_the_handshake() {
+    let old = "\nrestart_timeout";
+    let new = "\nbridge_protocol_version mqttv50\nrestart_timeout";
+    let folder = with_change(files(Example::Counting, 2, false), "board1.conf", old, new);
+    let mut folder = with_change(folder, "board2.conf", "\npersistence true", "\nacl_file acl");
+    folder.files.insert("acl".to_owned(), "topic read count\n".to_owned());
+    let mut app = simulated(folder, "native");
+    app.click_all(&["Slow motion on bridge_to_broker2", "Publish a message of Counter"]);
+    app.click("Next packet");
+    app.expect(&["Board 2 says that it refuses the message"]);
+    app.click("Next packet");
+    app.expect(&["gives up the message", "has not accepted the message"]);
+    assert!(steps(&app).len() == 2 && !app.shows_part("must keep"), "{:?}", steps(&app));
 }
 
 #[test]
-#[ignore = "needs the built program"]
-fn the_diagram_agrees_with_real_rumqttd() {
-    break_in_real_time("rumqttd");
-    break_in_real_time(other_engines::PLAIN_RUMQTTD);
-}
-
-#[test]
-fn next_finishes_the_oldest_message_as_far_as_the_order_of_tcp_allows() {
+fn the_answer_of_card_2_passes_by_itself_as_far_as_the_order_of_tcp_allows() {
     let mut app = dual_board(2, "native");
     let since = app.snapshot().entries.last_number();
     let places = |app: &TestApp| ["Next packet", "Break here"].map(|name| app.place(name));
@@ -196,9 +235,8 @@ fn next_finishes_the_oldest_message_as_far_as_the_order_of_tcp_allows() {
         wait(&mut app, 1);
         assert_eq!(places(&app), first_places);
     }
-    app.expect(&["Card 2 monitor got it once.", "sensors/card1: done", "sensors/all: 2 of 4"]);
-    app.click_all(&["Next packet"; 3]);
-    app.expect(&["Card 1 monitor got it once.", "sensors/all: done"]);
+    app.expect(&["Card 2 monitor got it once.", "Message 1, Sensor 2 → KO: done"]);
+    assert!(!can_step(&app) && !app.shows_part("Message 2"));
 
     let snapshot = app.snapshot();
     let passed = snapshot.entries.since(since).filter_map(|entry| match &entry.event {
@@ -207,7 +245,7 @@ fn next_finishes_the_oldest_message_as_far_as_the_order_of_tcp_allows() {
         }
         _ => None,
     });
-    assert_eq!(passed.collect::<Vec<_>>().join(" "), "card1 card1 card1 all card1 all all all");
+    assert_eq!(passed.collect::<Vec<_>>().join(" "), "card1 card1 all card1 all card1 all all");
     app.click("Show the packets of all connections");
     assert!(app.shows_part("Board 2 -> Board 1: PUBLISH") && steps(&app).is_empty());
 }
@@ -216,26 +254,32 @@ fn next_finishes_the_oldest_message_as_far_as_the_order_of_tcp_allows() {
 fn the_message_is_delivered_at_the_step_that_says_so() {
     for (engine, at) in [("native", 0), ("mosquitto", 2)] {
         let mut app = dual_board(2, engine);
-        assert_eq!(steps(&app).iter().position(|step| step.contains("delivers it")), Some(at));
         for step in 0..4 {
+            let with_notes = steps(&app).into_iter().filter(|step| step.contains(" Board "));
+            assert_eq!(with_notes.count(), step, "a class can guess first");
             app.click("Next packet");
             let snapshot = app.snapshot();
             let (_, monitor) = snapshot.program(&program("card2_monitor")).expect("the monitor");
             let shows_ko = monitor.state.remote_sensors[1].state == Some(false);
             assert_eq!([shows_ko, app.shows_part("got it once.")], [step >= at; 2], "{engine}");
         }
+        assert_eq!(steps(&app).iter().position(|step| step.contains("delivers it")), Some(at));
     }
 }
 
 #[test]
 fn a_retained_copy_is_counted_apart() {
-    let mut app = dual_board(0, "mosquitto");
-    app.press(Key::B);
-    wait(&mut app, 8);
-    app.expect(&["Card 2 monitor did not get it.", "A retained copy of it is on its way."]);
-    app.click("Next packet");
-    app.expect(&["Board 1 sends a retained copy"]);
-    app.expect(&["Card 2 monitor got it only as a retained copy, once."]);
+    for (engine, is_clean) in [("mosquitto", false), ("native", true)] {
+        let mut app = simulated(files(Example::DualBoard, 0, is_clean), engine);
+        app.click_all(&[SLOW_MOTION, "Click sensor 2 of *"]);
+        app.press(Key::B);
+        wait(&mut app, 8);
+        app.expect(&[
+            "Sensor 2 → KO. Handshake",
+            "Card 2 monitor got it only as a retained copy, once.",
+        ]);
+        assert!(!can_step(&app));
+    }
 }
 
 #[test]
@@ -316,24 +360,232 @@ fn the_learner_of_four_packets_sets_the_pace() {
     app.frames(100);
     assert!(steps(&app) == first && app.shows("Message 1 of 4"));
     assert!(first[1].starts_with("2 PUBREC: connection broke"), "{first:#?}");
+    assert!(painted_at(&app, "1 PUBLISH").1 >= LAPTOP.y / 40.0);
     let mut finished = 0;
+    let mut clicks = 0;
     while app.shows("Next packet") {
+        clicks += 1;
         if app.shows_part("4 PUBCOMP, has passed") {
             app.expect(&["got it once."]);
             finished += 1;
         }
         app.click("Next packet");
     }
-    assert_eq!(finished, 4);
+    assert_eq!((finished, clicks), (4, 11));
     app.expect(&["is right"]);
+
+    app.click("Next");
+    app.write("Your answer", "1");
+    app.click("Answer");
+    app.frames(10);
+    let mut repeats = 0;
+    while app.shows("Next packet") {
+        repeats += usize::from(app.shows_part("delivers it again"));
+        assert!(!app.shows_part("delivers it again") || !app.shows_part("got it once."));
+        app.click("Next packet");
+    }
+    assert!(repeats > 0);
 }
 
 #[test]
-fn a_click_is_shown_before_the_copies_of_a_new_connection_but_not_before_an_older_click() {
+fn the_copies_of_a_new_connection_pass_and_an_older_click_comes_first() {
     let mut app = simulated(files(Example::DualBoard, 2, false), "mosquitto");
-    app.click_all(&["Slow motion on bridge_to_broker1", "Restart Board 2's broker on the map"]);
+    app.click_all(&[SLOW_MOTION, "Restart Board 2's broker on the map"]);
     app.frames(80);
-    app.expect(&["sensors/card1 (copy)"]);
+    assert!(app.snapshot().lab.held.is_empty() && !app.shows_part("Message 1"));
     app.click_all(&["Click sensor 2 of *", "Click sensor 3 of *"]);
-    app.expect(&["Handshake: Board 1 sends sensors/card1: sensor 2 KO"]);
+    app.expect(&["Sensor 2 → KO. Handshake: Board 1 sends sensors/card1: sensor 2 KO"]);
+}
+
+/// The fourth step of the README.
+#[test]
+fn next_stops_at_the_result_of_the_click() {
+    for engine in ["native", "mosquitto"] {
+        let mut app = dual_board(2, engine);
+        app.click_all(&["Next packet", "Break here"]);
+        assert_eq!(finish(&mut app), 4, "{engine}");
+        app.expect(&["Sensor 2 → KO. Handshake", "got it once", "recognizes the resent PUBLISH"]);
+        assert!(steps(&app).len() == 6 && app.snapshot().lab.held.is_empty(), "{engine}");
+    }
+}
+
+#[test]
+fn the_result_says_what_keeps_a_message_from_a_subscriber_beyond_the_hop() {
+    for (is_persistent, cause) in [(true, "queued for Card 2"), (false, "not queued for Card 2")] {
+        let mut app = simulated(files(Example::DualBoard, 2, false), "native");
+        if !is_persistent {
+            app.click("Persistent session of Card 2 monitor");
+            wait(&mut app, 5);
+        }
+        app.click_all(&["Stop Card 2 monitor on the map", SLOW_MOTION, "Click sensor 2 of *"]);
+        finish(&mut app);
+        app.expect(&[&format!("so far. It has reached Board 2. After that: {cause}")]);
+    }
+}
+
+#[test]
+fn each_click_has_its_own_title_also_with_an_equal_message() {
+    let mut app = dual_board(2, "native");
+    app.click_all(&["Click sensor 1 of *", "Click sensor 1 of *", "Click sensor 5 of *"]);
+    app.expect(&[
+        "Message 1, Sensor 2 → KO",
+        "Message 2, Sensor 1 → KO",
+        "Message 3, Sensor 1 → OK",
+    ]);
+    finish(&mut app);
+    app.expect(&["Message 4, Sensor 5 → KO: done"]);
+    assert!(!app.shows_part("Message 5"), "{:?}", app.names());
+}
+
+/// The place of a text that is painted once.
+fn painted_at(app: &TestApp, words: &str) -> (egui::Rect, f32) {
+    let found = app.harness.output().shapes.iter().find_map(|clipped| match &clipped.shape {
+        egui::Shape::Text(text) if text.galley.text().starts_with(words) => {
+            let rect = text.visual_bounding_rect();
+            let size = text.galley.job.sections[0].format.font_id.size;
+            clipped.clip_rect.contains_rect(rect).then_some((rect, size))
+        }
+        _ => None,
+    });
+    found.unwrap_or_else(|| panic!("{words} is not in view: {:?}", app.painted()))
+}
+
+#[test]
+fn each_board_stays_on_its_side() {
+    for (sensor, left, right) in
+        [(2, "Board 1 sends", "Board 2 receives"), (5, "Board 1 receives", "Board 2 sends")]
+    {
+        let mut app = simulated(files(Example::DualBoard, 2, false), "native");
+        app.click_all(&[SLOW_MOTION, &format!("Click sensor {sensor} of *")]);
+        assert!(painted_at(&app, left).0.right() < painted_at(&app, right).0.left());
+    }
+}
+
+#[test]
+fn the_message_of_another_client_is_stepped_and_its_answer_is_not() {
+    let mut app = simulated(files(Example::DualBoard, 2, false), "native");
+    app.click_all(&[SLOW_MOTION, "Console"]);
+    app.harness.event(egui::Event::Text(
+        r#"mosquitto_pub -h board1 -t sensors/card1 -q 2 -m '{"sensor_1":false}'"#.to_owned(),
+    ));
+    app.press(Key::Enter);
+    assert_eq!(finish(&mut app), 4);
+    app.expect(&["Handshake: Board 1 sends sensors/card1", "Card 2 monitor got it once."]);
+    assert!(app.snapshot().lab.held.is_empty());
+}
+
+#[test]
+fn the_lab_releases_nothing_that_a_script_holds() {
+    let mut lab = SimLab::builtin("dual-board");
+    let cable = CableName::new("bridge_to_broker1");
+    let command = CableCommand::Set(Fault::both(Hold::SLOW_MOTION));
+    lab.execute(Command::Cable { cable: cable.clone(), command }).click("card1_monitor", 2);
+    for direction in [Direction::In, Direction::Out] {
+        let command = CableCommand::Release { direction: Some(direction), packets: 1 };
+        lab.execute(Command::Cable { cable: cable.clone(), command });
+    }
+    let snapshot = lab.snapshot();
+    assert!(snapshot.lab.held.iter().any(|it| it.publish().is_some()), "the answer waits");
+    let mut app = TestApp::sized(&snapshot, BESIDE_WINDOWS);
+    app.frames(10);
+    assert!(app.take_commands().is_empty());
+}
+
+#[test]
+fn a_client_is_held_whatever_its_id() {
+    let mut lab = SimLab::builtin("counting");
+    lab.console("mosquitto_sub -h board2 -t count -i all-retained");
+    let command = CableCommand::Set(Fault::both(Hold::SLOW_MOTION));
+    lab.execute(Command::Cable { cable: CableName::new("mosquitto_sub 1"), command });
+    lab.execute(Command::Publish { program: program("counter"), count: 1 });
+    assert_eq!(lab.snapshot().lab.held.len(), 1);
+}
+
+/// The sizes are those of the Lab as the only window, which has a bar for the time here.
+#[test]
+fn with_a_plus_the_whole_handshake_and_all_sensors_are_in_view() {
+    for screen in [vec2(1280.0, 720.0), LAPTOP, DESKTOP] {
+        let mut app = simulated(files(Example::DualBoard, 2, false), "native");
+        app.press(Key::F5);
+        app.harness.set_size((screen - vec2(12.0, 44.0)) / 1.5);
+        app.frames(4);
+        app.click_all(&[SLOW_MOTION, "Click sensor 2 of *"]);
+        let sensors = |app: &TestApp| {
+            [1, 2, 3, 4, 5, 6].map(|number| app.place(&format!("Click sensor {number} of *")))
+        };
+        let first_places = sensors(&app);
+        app.click_all(&["Next packet", "Break here"]);
+        finish(&mut app);
+        for words in ["Sensor 2 → KO", "1 PUBLISH, id", "4 PUBCOMP", "Card 2 monitor got it once"]
+        {
+            let pixels = painted_at(&app, words).1 * 1.5;
+            assert!(pixels >= screen.y / 40.0, "{screen}: {words} has {pixels}");
+        }
+        let window = app.harness.ctx.content_rect();
+        assert!(
+            sensors(&app) == first_places
+                && first_places.iter().all(|it| window.contains_rect(*it))
+        );
+        assert_eq!(layout_faults::faults(&app.harness, layout_faults::MOUSE), [""; 0], "{screen}");
+        app.click_all(&["QoS 1 for sensors/card1"]);
+        wait(&mut app, 5);
+        app.click("Click sensor 2 of *");
+        wait(&mut app, 1);
+        app.expect(&["Sensor 2 → OK. Handshake"]);
+        assert_eq!(finish(&mut app), 2, "{:?}", app.names());
+        app.click(SLOW_MOTION);
+        assert!(app.find("Timeline").is_some());
+    }
+}
+
+#[test]
+fn the_enlarged_diagram_has_the_screen_to_itself() {
+    let title = "Board 2 - Global display";
+    let mut lab = SimLab::builtin("dual-board");
+    let mut app = TestApp::on(Screen::plain(DESKTOP), &lab.snapshot());
+    app.set_screen(Screen { size: DESKTOP, ..Screen::plain(DESKTOP / 1.5) });
+    app.press(Key::F5);
+    let cable = || CableName::new("bridge_to_broker1");
+    for (command, has_windows) in
+        [(CableCommand::Set(Fault::both(Hold::SLOW_MOTION)), false), (CableCommand::Mend, true)]
+    {
+        app.update(&lab.execute(Command::Cable { cable: cable(), command }).snapshot());
+        assert_eq!(app.shows(title), has_windows);
+    }
+}
+
+#[test]
+fn the_keys_step_in_the_window_of_a_program() {
+    let snapshot = dual_board(2, "native").snapshot();
+    for (key, commands) in [(Key::N, 1), (Key::B, 2)] {
+        let mut app = TestApp::window(&snapshot, "card1_monitor", vec2(400.0, 350.0));
+        app.press(key);
+        assert_eq!(app.take_commands().len(), commands);
+    }
+}
+
+#[test]
+fn a_maximized_display_fills_its_window_with_larger_names() {
+    let snapshot = SimLab::builtin("dual-board").snapshot();
+    let [usual, large] = [vec2(500.0, 550.0), DESKTOP]
+        .map(|size| TestApp::window(&snapshot, "global_display", size));
+    assert!(painted_at(&large, "Sensor 6").1 >= 2.0 * painted_at(&usual, "Sensor 6").1);
+    let last = large.harness.get_by_label_contains("Sensor 6: OK").rect();
+    assert!(last.bottom() > 0.9 * DESKTOP.y, "{last}");
+}
+
+#[test]
+fn a_laptop_has_room_for_six_rows_of_packets_without_those_of_the_bridge_itself() {
+    let mut lab = SimLab::builtin("dual-board");
+    for sensor in [1, 2, 3] {
+        lab.click("card1_monitor", sensor);
+    }
+    lab.cut("bridge_to_broker1").mend("bridge_to_broker1");
+    let mut app = TestApp::sized(&lab.snapshot(), BESIDE_WINDOWS);
+    app.click("Packets");
+    let times = app.painted().into_iter().filter(|text| text.starts_with("00:00:"));
+    assert!(times.count() >= 6, "{:?}", app.painted());
+    assert!(!app.shows_part("/state"), "{:?}", app.names());
+    app.click("Pings, logs");
+    assert!(app.shows_part("/state"));
 }

@@ -6,9 +6,9 @@ use twinboard_configuration::system::System;
 use twinboard_execution::run::story::payload_text;
 use twinboard_execution::trace::PacketEvent;
 use twinboard_execution::world::reading::handshake::{
-    Explanation, Handshake, Passage, ReceiverAction, Step, Summary,
+    Explanation, Handshake, Occasion, Passage, ReceiverAction, Step, Summary,
 };
-use twinboard_messaging::mqtt::{PacketKind, QoS};
+use twinboard_messaging::mqtt::{Packet, PacketKind, QoS};
 use twinboard_messaging::text::{capitalized, joined, listed, shortened, visible};
 
 use super::event_text::Level;
@@ -17,6 +17,7 @@ use super::names;
 /// So many subscribers with the same outcome are named.
 const MAX_NAMES: usize = 2;
 const MAX_TOPIC_CHARS: usize = 40;
+const MAX_STATE_CHARS: usize = 20;
 
 /// What stands beside an arrow.
 #[derive(Debug, Default)]
@@ -51,6 +52,13 @@ pub(crate) fn message(packet: &PacketEvent) -> String {
     format!("{}: {}", topic(packet), visible(payload.unwrap_or_default()))
 }
 
+/// "Sensor 2 → KO"; `None` unless the change of a sensor has caused the message.
+pub(crate) fn change(handshake: &Handshake) -> Option<String> {
+    let Some(Occasion::Change(sensor, state)) = &handshake.occasion else { return None };
+    let state = shortened(state, MAX_STATE_CHARS);
+    Some(visible(format!("{} → {state}", capitalized(&names::in_words(&sensor.title())))))
+}
+
 /// The text on an arrow, in ever fewer words.
 pub(crate) fn arrow(handshake: &Handshake, step: &Step) -> [String; 2] {
     let name = format!("{} {}", handshake.number_of(step.kind), step.kind);
@@ -62,6 +70,7 @@ pub(crate) fn arrow(handshake: &Handshake, step: &Step) -> [String; 2] {
     match step.passage {
         Passage::Broken => [format!("{name}: connection broke"), format!("{name} lost")],
         Passage::Dropped => [format!("{name}: dropped"), format!("{name} lost")],
+        _ if step.error.is_some() => [format!("{name} with an error"), name],
         _ => [format!("{name}{again}{id}"), name],
     }
 }
@@ -70,10 +79,19 @@ fn id_text(step: &Step) -> String {
     step.id.map(|id| format!("id {id}")).unwrap_or_default()
 }
 
+/// What stands beside a step, at the sender and at the receiver. Nothing does before its packet has
+/// left the cable, so that a class can guess first.
+pub(crate) fn notes(told: &Explanation, step: &Step) -> [Note; 2] {
+    if matches!(step.passage, Passage::Held(_) | Passage::ToCome) {
+        return Default::default();
+    }
+    [sender_note(step), receiver_note(step, told.summary == Summary::Refused)]
+}
+
 /// What the sender of the message must remember after a step.
-pub(crate) fn sender_note(step: &Step) -> Note {
+fn sender_note(step: &Step) -> Note {
     let id = id_text(step);
-    let is_lost = matches!(step.passage, Passage::Broken | Passage::Dropped);
+    let is_lost = step.passage.is_lost();
     Note::plain(match step.kind {
         PacketKind::PUBLISH if step.id.is_none() => "keeps nothing for a resend".to_owned(),
         PacketKind::PUBLISH if step.is_resend => "has no answer, so it resends".to_owned(),
@@ -83,26 +101,27 @@ pub(crate) fn sender_note(step: &Step) -> Note {
         PacketKind::PUBCOMP if is_lost => format!("must still keep {id}"),
         PacketKind::PUBCOMP => format!("may use {id} for a new message"),
         _ if is_lost => "does not know that it has arrived".to_owned(),
+        _ if step.error.is_some() => format!("gives up the message and {id}"),
         PacketKind::PUBREC => format!("needs only {id} from now on"),
         _ => format!("forgets the message and {id}"),
     })
 }
 
 /// What the receiver of the message does at a step.
-pub(crate) fn receiver_note(step: &Step) -> Note {
+fn receiver_note(step: &Step, is_refused: bool) -> Note {
     use ReceiverAction as A;
     let id = id_text(step);
     let Some(action) = step.action else {
-        return match step.passage {
-            Passage::Broken | Passage::Dropped if step.kind == PacketKind::PUBLISH => {
-                Note::plain("does not get this packet")
+        return Note::plain(match (step.kind, step.error) {
+            (PacketKind::PUBLISH, _) => "does not get this packet".to_owned(),
+            _ if step.passage.is_lost() => String::new(),
+            (_, Some(error)) => format!("answers \"{error}\""),
+            (PacketKind::PUBREC | PacketKind::PUBACK, None) if is_refused => {
+                "acknowledges it all the same".to_owned()
             }
-            Passage::Broken | Passage::Dropped => Note::default(),
-            _ if step.kind == PacketKind::PUBREC => {
-                Note::plain(format!("must keep {id}: a resend may come"))
-            }
-            _ => Note::default(),
-        };
+            (PacketKind::PUBREC, None) => format!("must keep {id} until the PUBREL"),
+            _ => String::new(),
+        });
     };
     match action {
         A::Delivers => Note::with("remembers no id, and ", "delivers it", Level::Good),
@@ -119,6 +138,10 @@ pub(crate) fn receiver_note(step: &Step) -> Note {
         A::KeepsOneCopy => {
             Note::with(format!("knows {id}, and "), "keeps only one copy", Level::Good)
         }
+        A::DeliversUnderNewId => {
+            Note::with(format!("does not know {id}, and "), "delivers it again", Level::Warn)
+        }
+        A::StoresUnderNewId => Note::plain(format!("does not know {id}, and stores it again")),
         A::ForgetsId => Note::plain(format!("forgets {id}: no resend can come")),
         A::DeliversAndForgetsId => {
             Note::with(format!("forgets {id}, and "), "delivers it", Level::Good)
@@ -133,6 +156,11 @@ pub(crate) fn receiver_note(step: &Step) -> Note {
 /// What a packet says to its receiver, in one sentence.
 pub(crate) fn meaning(system: &System, packet: &PacketEvent, kind: PacketKind) -> String {
     let [from, to] = ends(system, packet);
+    if let Some(Packet::PubAck(ack) | Packet::PubRec(ack)) = packet.packet()
+        && ack.reason.is_error()
+    {
+        return format!("{from} says that it refuses the message: {}.", ack.reason);
+    }
     match kind {
         PacketKind::PUBLISH => format!("{from} sends the message to {to}."),
         PacketKind::PUBACK => {
@@ -159,11 +187,12 @@ pub(crate) fn outcome(
     handshake: &Handshake,
     told: &Explanation,
 ) -> (String, Level) {
-    let mut actions = told.steps.iter().filter_map(|step| step.action);
-    let may_deliver = actions.any(|action| {
-        action.delivers()
-            || matches!(action, ReceiverAction::NotesId | ReceiverAction::DependsOnRestart)
-    });
+    let actions = || told.steps.iter().filter_map(|step| step.action);
+    let deliveries = actions().filter(|action| action.delivers()).count() as u64;
+    let may_deliver = deliveries > 0
+        || handshake.is_open() && told.summary != Summary::Refused
+        || actions()
+            .any(|it| matches!(it, ReceiverAction::NotesId | ReceiverAction::DependsOnRestart));
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (name, receipts) in &told.receipts {
         let is_missed = told.missed_by.contains(&receipts.subscriber);
@@ -176,6 +205,9 @@ pub(crate) fn outcome(
             (0, 0) if may_deliver && !is_missed => format!("{has} not got it so far"),
             (0, 0) => "did not get it".to_owned(),
             (0, copies) => format!("got it only as a retained copy, {}", times(copies)),
+            (live, 0) if live < deliveries && handshake.is_open() => {
+                format!("got it {}, and another copy is on its way", times(live))
+            }
             (live, 0) => format!("got it {}", times(live)),
             (live, copies) => {
                 format!("got it {}, and a retained copy {}", times(live), times(copies))
@@ -187,7 +219,8 @@ pub(crate) fn outcome(
         sentences.push(visible(names::unquoted(system, &sentence)));
     }
     let is_missing = groups.keys().any(|(counts, _)| *counts == (0, 0));
-    let level = if is_missing && !may_deliver {
+    let is_missed = groups.contains_key(&((0, 0), true));
+    let level = if is_missed || is_missing && !may_deliver {
         Level::Bad
     } else if groups.keys().any(|((live, retained), _)| *live > 1 || *live == 0 && *retained > 0) {
         Level::Warn
@@ -203,11 +236,27 @@ pub(crate) fn outcome(
 pub(crate) fn reason(system: &System, handshake: &Handshake, told: &Explanation) -> String {
     let [sender, receiver] = ends(system, &handshake.first);
     let qos = handshake.publish.qos;
+    if !told.later_causes.is_empty() {
+        let causes = told.later_causes.iter().map(|(name, cause)| cause.about(&name.to_string()));
+        let causes: Vec<_> = causes.take(MAX_NAMES).collect();
+        let text = format!("It has reached {receiver}. After that: {}.", causes.join("; "));
+        return visible(names::unquoted(system, &text));
+    }
     let reason = match told.summary {
-        Summary::Undisturbed if told.is_retained_copy => format!(
+        Summary::Undisturbed if handshake.is_retained_copy() => format!(
             "{sender} retains the message, and sends a copy for a new connection or subscription. No QoS forbids that."
         ),
         Summary::Undisturbed => purpose(qos).to_owned(),
+        Summary::Interrupted => {
+            "A packet was lost. Only a new connection with the same session can finish the handshake."
+                .to_owned()
+        }
+        Summary::NewId if told.steps.iter().any(|step| step.action == Some(ReceiverAction::StoresUnderNewId)) => format!(
+            "{sender} resends under a new packet id, so {receiver} stores a second copy. A copy is delivered only at its own PUBREL."
+        ),
+        Summary::NewId => format!(
+            "{sender} resends under a new packet id, which MQTT forbids, so {receiver} takes it for a new message."
+        ),
         Summary::NeverResent => {
             format!("QoS 0 has no acknowledgement, so {sender} never resends a lost PUBLISH.")
         }

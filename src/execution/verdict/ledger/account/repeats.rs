@@ -67,12 +67,27 @@ impl Ledger {
         }
         let is_copy =
             first.parent.is_none() && self.behind_bridge(&first.publisher_key()).is_some();
-        // Each copy explains one arrival.
-        if is_copy && delivery.arrivals <= 1 {
-            Some(self.cause_before(first, Reason::RetainedAgain))
+        let copy = if is_copy {
+            first
         } else {
-            None
-        }
+            self.way_back(message).find(|it| self.has_come_after_loss_with_qos0(it))?
+        };
+        // Each copy explains one arrival.
+        (delivery.arrivals <= 1).then(|| self.cause_before(copy, Reason::RetainedAgain))
+    }
+
+    /// Whether a bridge has brought a message although its PUBLISH with QoS 0 was lost. That is never
+    /// resent, so a retained copy has come.
+    fn has_come_after_loss_with_qos0(&self, message: &Message) -> bool {
+        let parent = message.parent.and_then(|key| self.messages.get(key));
+        parent.into_iter().flat_map(|parent| &parent.deliveries).any(|delivery| {
+            let is_lost = |entry: &Arc<Entry>| {
+                matches!(&entry.event, Event::Packet(packet) if !packet.outcome.arrived())
+            };
+            delivery.child == Some(message.key)
+                && delivery.qos == QoS::AtMostOnce
+                && delivery.packets.iter().any(is_lost)
+        })
     }
 
     /// Why the packet in `event` has brought a subscriber a message that it already had.

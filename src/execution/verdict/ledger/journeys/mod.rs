@@ -200,18 +200,15 @@ impl Journeys {
         self.key_of_message(message?.key)
     }
 
-    /// The newest of a broker's recent messages with this topic and payload.
-    pub(crate) fn last_with(
+    /// A broker's recent messages with this payload, newest first.
+    pub(crate) fn all_with(
         &self,
         broker: &Endpoint,
-        topic: &Topic,
         payload: &[u8],
-    ) -> Option<JourneyKey> {
-        let mut recent = self.messages.values().rev().take(RECENT);
-        let message = recent.find(|message| {
-            message.payload == payload && message.topic == *topic && message.broker == *broker
-        });
-        self.key_of_message(message?.key)
+    ) -> impl Iterator<Item = JourneyKey> {
+        let recent = self.messages.values().rev().take(RECENT);
+        let equal = recent.filter(move |it| it.payload == payload && it.broker == *broker);
+        equal.filter_map(|message| self.key_of_message(message.key))
     }
 
     /// Whether the last message that has come to a broker on this topic is a will message.

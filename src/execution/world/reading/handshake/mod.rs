@@ -3,23 +3,27 @@
 //!
 //! ```text
 //! trace, held packets --- reader ---> Handshake --- steps ---> what each side does with each packet
-//!                                               '-- outcome -> how often the subscribers got it
+//!                                               |-- outcome -> how often the subscribers got it
+//!                                               '-- occasion -> why its message was sent
 //! ```
 
+mod occasion;
 mod outcome;
 mod reader;
 mod steps;
 
 use std::time::Duration;
 
+pub use self::occasion::Occasion;
 pub use self::outcome::{Explanation, Summary};
 pub use self::reader::Reader;
 pub use self::steps::{ReceiverAction, Step};
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::packet::Publish;
-use twinboard_messaging::mqtt::{PacketId, PacketKind, QoS};
+use twinboard_messaging::mqtt::{PacketId, PacketKind, QoS, Reason};
 
 use crate::trace::PacketEvent;
+use crate::verdict::journey::JourneyKey;
 
 #[derive(Debug, Clone)]
 pub struct Handshake {
@@ -29,6 +33,15 @@ pub struct Handshake {
     pub publish: Publish,
     /// Its packets so far. There is at least one.
     pub transfers: Vec<Transfer>,
+    /// `None` while the ledger has not caught up with its message.
+    pub occasion: Option<Occasion>,
+    journey: Option<JourneyKey>,
+    /// The entry of the change of a sensor that its message carries.
+    change: Option<u64>,
+    /// Whether its PUBLISH came soon after a CONNACK or a subscription, as retained copies do.
+    follows_subscription: bool,
+    /// Whether a new connection has taken up its session since its last packet was lost.
+    is_resumed: bool,
     /// Why no further packet is expected, although the last one has not passed.
     stop: Option<Stop>,
     /// What has happened to the receiver since the last packet that reached it.
@@ -36,7 +49,7 @@ pub struct Handshake {
 }
 
 /// Stays the same when a held PUBLISH passes. It is valid only within one [`Reader`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HandshakeKey {
     connection: u64,
     direction: Direction,
@@ -50,6 +63,8 @@ pub struct Transfer {
     pub kind: PacketKind,
     pub id: Option<PacketId>,
     pub passage: Passage,
+    /// The reason code with which an acknowledgement refuses the message or its id.
+    pub error: Option<Reason>,
     /// The number and the time of its trace entry; `None` if it has not left its cable.
     pub entry: Option<(u64, Duration)>,
     connection: u64,
@@ -66,6 +81,12 @@ pub enum Passage {
     Held(usize),
     /// It has not been sent yet. Only a [`Step`] can be in this state.
     ToCome,
+}
+
+impl Passage {
+    pub fn is_lost(self) -> bool {
+        matches!(self, Self::Broken | Self::Dropped)
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -125,7 +146,7 @@ impl Handshake {
 
     /// Whether its last packet was lost. Only a new connection can continue it. [MQTT-4.4.0-1]
     pub fn is_interrupted(&self) -> bool {
-        matches!(self.last().passage, Passage::Broken | Passage::Dropped)
+        self.last().passage.is_lost()
     }
 
     pub fn is_open(&self) -> bool {
@@ -138,6 +159,11 @@ impl Handshake {
             Passage::Held(index) => Some(index),
             _ => None,
         })
+    }
+
+    /// Whether the held packet with this index is one of its own.
+    pub fn holds(&self, index: usize) -> bool {
+        self.transfers.iter().any(|transfer| transfer.passage == Passage::Held(index))
     }
 
     /// The packets that have not been sent yet.

@@ -4,9 +4,11 @@
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::{PacketKind, QoS};
 
-use super::{Handshake, Passage, ReceiverAction, Step, Stop};
-use crate::verdict::account::{Outcome, Receipts, SubscriberAccount, SubscriberId, SubscriberName};
-use crate::verdict::journey::{Hop, HopState, Journey};
+use super::{Handshake, Occasion, Passage, ReceiverAction, Step, Stop};
+use crate::verdict::account::{
+    Cause, Outcome, Reason, Receipts, SubscriberAccount, SubscriberId, SubscriberName, Wait,
+};
+use crate::verdict::journey::{HopState, Journey};
 use crate::world::Snapshot;
 
 /// All that the diagram of a handshake says.
@@ -17,23 +19,28 @@ pub struct Explanation {
     pub receipts: Vec<(SubscriberName, Receipts)>,
     /// The subscribers that have missed the message.
     pub missed_by: Vec<SubscriberId>,
+    /// Why subscribers lack the message although this hop has delivered it to their broker.
+    pub later_causes: Vec<(SubscriberName, Cause)>,
     pub summary: Summary,
-    /// Whether the sender sends the message because it retains it.
-    pub is_retained_copy: bool,
-    /// Whether such a copy of it is still on its way over the same hop.
+    /// Whether a retained copy of it is still on its way over the same hop.
     pub is_copy_pending: bool,
 }
 
-/// The fact that decides how often a handshake delivers its message.
+/// The fact that decides how often a handshake delivers its message, as far as its packets have
+/// passed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Summary {
     Undisturbed,
+    /// A packet was lost, and nothing has been resent yet.
+    Interrupted,
     /// The PUBLISH was lost, and has QoS 0.
     NeverResent,
     /// The sender resends a PUBLISH of which the receiver has nothing.
     PublishResent,
     ResendRecognized,
     ResendNotRecognized,
+    /// The sender has resent the PUBLISH under another packet id.
+    NewId,
     /// The sender had the PUBREC, and so resends only the PUBREL.
     PubrelResent,
     LostByReceiver,
@@ -46,14 +53,13 @@ pub enum Summary {
 impl Handshake {
     /// `others` are the handshakes among which a retained copy of its message may be.
     pub fn explain(&self, snapshot: &Snapshot, others: &[Self]) -> Explanation {
-        let journey = self.journey(snapshot);
+        let journey = self.journey.and_then(|key| snapshot.lab.journeys.get(key));
         let is_refused = self.stop == Some(Stop::Refused)
             || journey.as_ref().is_some_and(|journey| self.is_refused_in(journey));
         let steps = self.steps(snapshot, is_refused);
-        let is_retained_copy = journey.as_ref().is_some_and(|journey| self.is_copy_in(journey));
-        let is_copy_pending = self.pending_copy(snapshot, others).is_some();
+        let is_copy_pending = others.iter().any(|other| self.awaits_copy(snapshot, other));
         // The account does not count the copy that each subscription of a client brings.
-        let is_counted = !is_retained_copy || self.first.receiver().as_board().is_some();
+        let is_counted = !self.is_retained_copy() || self.first.receiver().as_board().is_some();
         let receipts = match &journey {
             Some(journey) if is_counted => self.receipts(snapshot, journey),
             _ => Vec::new(),
@@ -64,60 +70,49 @@ impl Handshake {
         let misses = exceptions.filter(|(_, it)| it.outcome() == Outcome::Missed);
         Explanation {
             missed_by: misses.map(|(subscriber, _)| subscriber.id).collect(),
+            later_causes: self.later_causes(snapshot, &steps, &receipts),
             summary: self.summary(&steps),
             steps,
             receipts,
-            is_retained_copy,
             is_copy_pending,
         }
     }
 
-    /// The one of `others` that is about to deliver a retained copy of its message.
-    pub fn pending_copy<'a>(&self, snapshot: &Snapshot, others: &'a [Self]) -> Option<&'a Self> {
-        let mut equal = others.iter().filter(|other| {
-            other.key != self.key && other.is_open() && self.has_message_of(&other.first)
+    fn later_causes(
+        &self,
+        snapshot: &Snapshot,
+        steps: &[Step],
+        receipts: &[(SubscriberName, Receipts)],
+    ) -> Vec<(SubscriberName, Cause)> {
+        let has_delivered = self.first.receiver().as_board().is_some()
+            && steps.iter().filter_map(|step| step.action).any(ReceiverAction::delivers);
+        let Some(key) = self.journey.filter(|_| has_delivered) else { return Vec::new() };
+        let lab = &snapshot.lab;
+        let unserved = receipts.iter().filter(|(_, it)| it.live == 0 && it.retained == 0);
+        let causes = unserved.filter_map(|(name, receipts)| {
+            let subscriber =
+                lab.account.subscribers.iter().find(|it| it.id == receipts.subscriber)?;
+            let mut counted = lab.journeys.exceptions(key, &lab.account);
+            let counted = counted.find(|(other, _)| other.id == subscriber.id).map(|(_, it)| it);
+            let cause =
+                &counted.or(subscriber.exceptions.iter().find(|it| it.example == key))?.cause;
+            (cause.reason != Reason::Wait(Wait::InFlight)).then(|| (name.clone(), cause.clone()))
         });
-        equal.find(|other| {
-            let has_delivered = other.steps(snapshot, false).iter().any(|step| {
-                step.passage == Passage::Passed && step.action.is_some_and(ReceiverAction::delivers)
-            });
-            !has_delivered && other.is_retained_copy(snapshot)
-        })
+        causes.collect()
     }
 
-    pub fn is_retained_copy(&self, snapshot: &Snapshot) -> bool {
-        self.publish.retain
-            && self.journey(snapshot).is_some_and(|journey| self.is_copy_in(&journey))
+    /// Whether `other` is about to deliver a retained copy of its message.
+    fn awaits_copy(&self, snapshot: &Snapshot, other: &Self) -> bool {
+        let delivers = |step: &Step| step.action.is_some_and(ReceiverAction::delivers);
+        other.key != self.key
+            && other.is_retained_copy()
+            && other.is_open()
+            && self.has_message_of(&other.first)
+            && !other.steps(snapshot, false).iter().any(delivers)
     }
 
-    /// The ledger has not seen a held PUBLISH. It is taken for the sender's last equal message.
-    fn journey(&self, snapshot: &Snapshot) -> Option<Journey> {
-        let journeys = &snapshot.lab.journeys;
-        let key = match self.entries().next() {
-            Some(number) => journeys.key_of(snapshot.entries.get(number)?)?,
-            None => journeys.last_with(
-                self.first.sender(),
-                self.first.topic()?,
-                &self.publish.payload,
-            )?,
-        };
-        journeys.get(key)
-    }
-
-    fn is_copy_in(&self, journey: &Journey) -> bool {
-        if !self.publish.retain || self.first.sender().as_board().is_none() {
-            return false;
-        }
-        let first = self.entries().next().unwrap_or(u64::MAX);
-        // A bridge gets the retain flag with live messages, too.
-        let mut publishes = journey.hops.iter().flat_map(Hop::publishes);
-        let was_sent_before =
-            publishes.any(|(entry, packet)| entry.number < first && self.has_message_of(packet));
-        let is_whole_hop = journey.hop_with(first).is_some_and(|hop| {
-            hop.is_retained
-                && hop.publishes().all(|(entry, _)| self.entries().any(|own| own == entry.number))
-        });
-        was_sent_before && !self.publish.dup || is_whole_hop
+    pub fn is_retained_copy(&self) -> bool {
+        self.occasion == Some(Occasion::RetainedCopy)
     }
 
     fn is_refused_in(&self, journey: &Journey) -> bool {
@@ -151,7 +146,8 @@ impl Handshake {
 
     fn summary(&self, steps: &[Step]) -> Summary {
         let has = |action| steps.iter().any(|step| step.action == Some(action));
-        let resends = |kind| steps.iter().any(|step| step.is_resend && step.kind == kind);
+        let passed = || steps.iter().filter(|step| step.passage == Passage::Passed);
+        let resends = |kind| passed().any(|step| step.is_resend && step.kind == kind);
         if has(ReceiverAction::Refuses) {
             Summary::Refused
         } else if self.stop == Some(Stop::EndedByRelay) {
@@ -164,6 +160,8 @@ impl Handshake {
             Summary::LostByReceiver
         } else if has(ReceiverAction::DependsOnRestart) {
             Summary::ReceiverRestarted
+        } else if has(ReceiverAction::DeliversUnderNewId) || has(ReceiverAction::StoresUnderNewId) {
+            Summary::NewId
         } else if has(ReceiverAction::DeliversAgain) {
             Summary::ResendNotRecognized
         } else if has(ReceiverAction::SkipsDelivery) || has(ReceiverAction::KeepsOneCopy) {
@@ -172,6 +170,8 @@ impl Handshake {
             Summary::PubrelResent
         } else if resends(PacketKind::PUBLISH) {
             Summary::PublishResent
+        } else if steps.iter().any(|step| step.passage.is_lost()) {
+            Summary::Interrupted
         } else {
             Summary::Undisturbed
         }

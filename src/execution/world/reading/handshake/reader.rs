@@ -6,10 +6,12 @@ use std::time::Duration;
 use twinboard_configuration::system::{Action, CableName, NodeName, System, Target};
 use twinboard_messaging::cable::fault::is_of_message;
 use twinboard_messaging::cable::{Direction, PacketOutcome};
-use twinboard_messaging::mqtt::packet::{Ack, Publish};
+use twinboard_messaging::mqtt::packet::{Ack, ProtocolLevel, Publish};
 use twinboard_messaging::mqtt::{Packet, PacketKind};
 
-use super::{Handshake, HandshakeKey, Passage, ReceiverHistory, Stop, Transfer, goes_forward};
+use super::{
+    Handshake, HandshakeKey, Passage, ReceiverHistory, Stop, Transfer, goes_forward, occasion,
+};
 use crate::trace::{Entry, Event, PacketEvent};
 use crate::world::Snapshot;
 
@@ -17,6 +19,8 @@ use crate::world::Snapshot;
 const MAX_HANDSHAKES: usize = 200;
 /// A handshake that breaks again and again keeps its first and its last packets, so many in all.
 const MAX_TRANSFERS: usize = 40;
+/// A broker sends its retained copies within this time after a CONNACK or a subscription.
+const COPY_TIME: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone)]
 pub struct Reader {
@@ -27,7 +31,19 @@ pub struct Reader {
     handshakes: Vec<Handshake>,
     /// How many handshakes have begun in each direction of each open connection.
     begun: BTreeMap<(u64, Direction), u64>,
+    /// The open connections that have begun or subscribed since the first entry.
+    connections: BTreeMap<u64, Opening>,
     next_entry: u64,
+}
+
+/// What the first packets of a connection have shown.
+#[derive(Debug, Clone, Copy, Default)]
+struct Opening {
+    /// Whether its CONNECT asks for a session in MQTT 3.1, whose CONNACK has no Session Present flag.
+    resumes_silently: bool,
+    is_retained_query: bool,
+    /// When its last CONNACK, SUBSCRIBE or SUBACK has passed.
+    subscribed_at: Option<Duration>,
 }
 
 fn acknowledgement(packet: &Packet) -> Option<&Ack> {
@@ -47,6 +63,7 @@ impl Reader {
             only: None,
             handshakes: Vec::new(),
             begun: BTreeMap::new(),
+            connections: BTreeMap::new(),
             next_entry: since,
         }
     }
@@ -66,10 +83,17 @@ impl Reader {
         for entry in snapshot.entries.since(self.next_entry) {
             self.record(entry, &snapshot.system);
         }
+        occasion::find_all(&mut self.handshakes, snapshot);
         let mut ahead = self.clone();
-        for (index, packet) in snapshot.lab.held.iter().enumerate() {
+        // The snapshot has them queue by queue.
+        let mut held: Vec<_> = snapshot.lab.held.iter().enumerate().collect();
+        held.sort_by_key(|(_, packet)| packet.received_at);
+        for (index, packet) in held {
             ahead.add(packet, Passage::Held(index), None);
         }
+        occasion::find_all(&mut ahead.handshakes, snapshot);
+        // A PUBLISH may pass before an older one of the other direction.
+        ahead.handshakes.sort_by_key(|handshake| handshake.first.received_at);
         ahead.handshakes
     }
 
@@ -82,6 +106,7 @@ impl Reader {
             }
             self.record(entry, &snapshot.system);
         }
+        occasion::find_all(&mut self.handshakes, snapshot);
         self.with_entry(number)
     }
 
@@ -123,6 +148,7 @@ impl Reader {
 
     fn end_connection(&mut self, number: u64, system: &System) {
         self.begun.retain(|(connection, _), _| *connection != number);
+        self.connections.remove(&number);
         for handshake in self.handshakes.iter_mut().filter(|it| it.last().connection == number) {
             handshake.interrupt();
             if handshake.to_come().first() == Some(&PacketKind::PUBREL)
@@ -142,18 +168,35 @@ impl Reader {
             kind: packet.kind(),
             id: acknowledgement(packet).map(|ack| ack.id),
             passage,
+            error: acknowledgement(packet).map(|ack| ack.reason).filter(|it| it.is_error()),
             entry,
             connection: event.connection.number,
             receiver_history: ReceiverHistory::Undisturbed,
         };
         if let Packet::Publish(publish) = packet {
             self.add_publish(event, publish, Transfer { id: publish.packet_id, ..transfer });
-        } else if let Some(ack) = acknowledgement(packet) {
-            self.add_acknowledgement(event, ack, transfer);
-        } else if let Packet::ConnAck(answer) = packet
-            && !answer.reason.is_error()
-        {
-            self.begin_connection(event, answer.session_present);
+        } else if acknowledgement(packet).is_some() {
+            self.add_acknowledgement(event, transfer);
+        } else if let Some((_, at)) = entry.filter(|_| passage == Passage::Passed) {
+            self.follow_opening(event, packet, at);
+        }
+    }
+
+    fn follow_opening(&mut self, event: &PacketEvent, packet: &Packet, at: Duration) {
+        let opening = self.connections.entry(event.connection.number).or_default();
+        match packet {
+            Packet::Connect(connect) => {
+                opening.resumes_silently =
+                    connect.level == ProtocolLevel::V31 && !connect.clean_start;
+                opening.is_retained_query = connect.is_of_retained_query();
+            }
+            Packet::ConnAck(answer) if !answer.reason.is_error() => {
+                opening.subscribed_at = Some(at);
+                let is_resumed = answer.session_present || opening.resumes_silently;
+                self.begin_connection(event, is_resumed);
+            }
+            Packet::Subscribe(_) | Packet::SubAck(_) => opening.subscribed_at = Some(at),
+            _ => {}
         }
     }
 
@@ -166,6 +209,7 @@ impl Reader {
         for handshake in earlier {
             // After a silent cut, the old connection has not ended yet.
             handshake.interrupt();
+            handshake.is_resumed = is_session_present;
             if !is_session_present {
                 handshake.stop = Some(Stop::SessionLost);
                 handshake.note(ReceiverHistory::SessionLost);
@@ -187,9 +231,10 @@ impl Reader {
                 earlier.stop = Some(Stop::IdReused);
             }
         }
+        let opening = self.connections.get(&transfer.connection).copied().unwrap_or_default();
         let is_wanted = match &self.only {
             Some(only) => only.publish().is_some_and(|only| only.payload == publish.payload),
-            None => is_of_message(transfer.kind, event.topic(), event.connection.client.as_ref()),
+            None => is_of_message(transfer.kind, event.topic()) && !opening.is_retained_query,
         };
         if !is_wanted {
             return;
@@ -206,12 +251,19 @@ impl Reader {
             first: event.clone(),
             publish: publish.clone(),
             transfers: vec![transfer],
+            occasion: None,
+            journey: None,
+            change: None,
+            follows_subscription: opening
+                .subscribed_at
+                .is_some_and(|at| event.received_at < at + COPY_TIME),
+            is_resumed: false,
             stop: None,
             receiver_history: ReceiverHistory::Undisturbed,
         });
     }
 
-    fn add_acknowledgement(&mut self, event: &PacketEvent, ack: &Ack, transfer: Transfer) {
+    fn add_acknowledgement(&mut self, event: &PacketEvent, transfer: Transfer) {
         let fitting = self.handshakes.iter_mut().filter(|handshake| {
             handshake.last().id == transfer.id
                 && handshake.is_on_way_of(event, transfer.kind)
@@ -222,7 +274,7 @@ impl Reader {
             fitting.min_by_key(|handshake| handshake.to_come().first() != Some(&transfer.kind));
         let Some(handshake) = best else { return };
         handshake.push(transfer);
-        if ack.reason.is_error() && transfer.kind < PacketKind::PUBREL {
+        if transfer.error.is_some() && transfer.kind < PacketKind::PUBREL {
             handshake.stop = Some(Stop::Refused);
         }
     }
@@ -277,6 +329,7 @@ impl Handshake {
         }
         self.transfers.push(transfer);
         self.stop = None;
+        self.is_resumed = false;
     }
 
     fn note(&mut self, history: ReceiverHistory) {
@@ -290,6 +343,7 @@ impl Handshake {
         {
             self.push(Transfer { kind, passage: Passage::Broken, entry: None, ..*self.last() });
         }
+        self.is_resumed = false;
         self.note(ReceiverHistory::Reconnected);
     }
 }

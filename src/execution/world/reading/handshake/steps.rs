@@ -1,12 +1,14 @@
-//! Says what the receiver does with each packet of a [`Handshake`], also with those to come.
+//! Says what the receiver has done with each packet of a [`Handshake`] that has reached it.
 //!
-//! MQTT leaves a choice with QoS 2 [MQTT 3.1.1, figure 4.3], and no packet shows what a receiver
-//! remembers. So this follows from its engine. What the subscribers got is counted in `outcome.rs`.
+//! That follows from the packets: their ids, their reason codes, and the sessions of their
+//! connections. But MQTT leaves a choice with QoS 2 [MQTT 3.1.1, figure 4.3], and no packet shows at
+//! which one a receiver delivers, so that follows from its engine. What the subscribers got is counted
+//! in `outcome.rs`.
 
 use twinboard_configuration::conf::Engine;
 use twinboard_configuration::system::{NodeName, Role};
 use twinboard_messaging::broker::settings::differences::Difference;
-use twinboard_messaging::mqtt::{PacketId, PacketKind, QoS};
+use twinboard_messaging::mqtt::{PacketId, PacketKind, QoS, Reason};
 
 use super::{Handshake, Passage, ReceiverHistory, Transfer, goes_forward};
 use crate::trace::Endpoint;
@@ -18,10 +20,11 @@ pub struct Step {
     pub kind: PacketKind,
     pub id: Option<PacketId>,
     pub passage: Passage,
+    pub error: Option<Reason>,
     pub entry: Option<u64>,
     /// Whether the sender has sent this PUBLISH or PUBREL before.
     pub is_resend: bool,
-    /// `None` for a packet that the receiver sends, or does not get.
+    /// `None` for a packet that the receiver sends, or has not got.
     pub action: Option<ReceiverAction>,
 }
 
@@ -38,6 +41,8 @@ pub enum ReceiverAction {
     StoresWithConnection,
     SkipsDelivery,
     KeepsOneCopy,
+    DeliversUnderNewId,
+    StoresUnderNewId,
     // At a PUBREL:
     ForgetsId,
     DeliversAndForgetsId,
@@ -55,6 +60,7 @@ impl ReceiverAction {
             Self::Delivers
                 | Self::DeliversAgain
                 | Self::NotesIdAndDelivers
+                | Self::DeliversUnderNewId
                 | Self::DeliversAndForgetsId
         )
     }
@@ -95,6 +101,8 @@ struct Receiver {
     qos: QoS,
     method: Method,
     knows_id: bool,
+    /// The id of the last PUBLISH.
+    id: Option<PacketId>,
     has_delivered: bool,
     is_in_doubt: bool,
 }
@@ -109,15 +117,18 @@ impl Receiver {
             ReceiverHistory::SessionLost => self.knows_id = false,
         }
         let is_publish = transfer.kind == PacketKind::PUBLISH;
-        let action = if is_publish { self.at_publish() } else { self.at_pubrel() };
+        let action = if is_publish { self.at_publish(transfer.id) } else { self.at_pubrel() };
+        self.id = transfer.id;
         self.knows_id = is_publish && self.qos == QoS::ExactlyOnce;
         self.has_delivered |= action.delivers() || action == ReceiverAction::DependsOnRestart;
         self.is_in_doubt = false;
         action
     }
 
-    fn at_publish(&self) -> ReceiverAction {
+    fn at_publish(&self, id: Option<PacketId>) -> ReceiverAction {
         match self.method {
+            Method::Id if self.knows_id && id != self.id => ReceiverAction::DeliversUnderNewId,
+            _ if self.knows_id && id != self.id => ReceiverAction::StoresUnderNewId,
             _ if self.has_delivered && !self.knows_id => ReceiverAction::DeliversAgain,
             _ if self.qos < QoS::ExactlyOnce => ReceiverAction::Delivers,
             Method::Id | Method::Unknown if self.is_in_doubt => ReceiverAction::DependsOnRestart,
@@ -148,14 +159,14 @@ impl Handshake {
             qos: self.publish.qos,
             method: Method::of(snapshot, self.first.receiver()),
             knows_id: false,
+            id: None,
             has_delivered: false,
             is_in_doubt: false,
         };
         let mut steps: Vec<Step> = Vec::new();
         for transfer in self.transfers.iter().copied().chain(self.expected_transfers()) {
-            let Transfer { kind, id, passage, .. } = transfer;
-            let is_lost = matches!(passage, Passage::Broken | Passage::Dropped);
-            let action = if is_lost || !goes_forward(kind) {
+            let Transfer { kind, id, passage, error, .. } = transfer;
+            let action = if passage != Passage::Passed || !goes_forward(kind) {
                 None
             } else if !is_refused {
                 Some(receiver.receive(&transfer))
@@ -167,25 +178,21 @@ impl Handshake {
             let is_resend = goes_forward(kind) && steps.iter().any(|step| step.kind == kind)
                 || steps.is_empty() && self.publish.dup;
             let entry = transfer.entry.map(|(number, _)| number);
-            steps.push(Step { kind, id, passage, entry, is_resend, action });
+            steps.push(Step { kind, id, passage, error, entry, is_resend, action });
         }
         steps
     }
 
+    /// After a lost packet, only the next connection shows whether any others follow.
     fn expected_transfers(&self) -> impl Iterator<Item = Transfer> {
-        self.to_come().iter().enumerate().map(|(index, kind)| {
-            let receiver_history = if index == 0 && self.is_interrupted() {
-                self.receiver_history.max(ReceiverHistory::Reconnected)
-            } else {
-                ReceiverHistory::Undisturbed
-            };
-            Transfer {
-                kind: *kind,
-                passage: Passage::ToCome,
-                entry: None,
-                receiver_history,
-                ..*self.last()
-            }
+        let is_known = !self.is_interrupted() || self.is_resumed;
+        let kinds = if is_known { self.to_come() } else { &[] };
+        kinds.iter().map(|&kind| Transfer {
+            kind,
+            id: None,
+            passage: Passage::ToCome,
+            entry: None,
+            ..*self.last()
         })
     }
 }

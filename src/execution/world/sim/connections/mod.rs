@@ -146,8 +146,8 @@ impl SimConnections {
         let mut by_cable: BTreeMap<_, HeldPackets> = BTreeMap::new();
         for (number, connection) in &self.all {
             for direction in Direction::BOTH {
-                let waiting = connection.queues[direction as usize].waiting();
-                let waiting: Vec<_> = waiting.cloned().collect();
+                let waiting = connection.queues[direction as usize].waiting_since();
+                let waiting: Vec<_> = waiting.collect();
                 if !waiting.is_empty() {
                     let held = by_cable.entry(&connection.cable).or_default();
                     held.push(((*number, direction), waiting));

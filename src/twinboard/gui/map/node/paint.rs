@@ -388,18 +388,6 @@ impl NodeCard {
     /// A click is the same as in the program's own window. If the program does not run, it selects the program.
     fn show_sensor(&self, canvas: &mut Canvas<'_>, shown: &ShownSensor, rect: Rect) {
         let ShownSensor { state: sensor, old_since, accuracy } = shown;
-        let title = sensor.name.title();
-        let now = if self.runs { sensor.words() } else { "nothing" };
-        let label = match (&sensor.of, old_since) {
-            (None, _) => format!("Click {title} of {}, now {now}", self.name),
-            (Some(_), None) if sensor.is_not_confirmed() => {
-                format!("{} shows {title} as {now}; this is not confirmed", self.name)
-            }
-            (Some(_), None) => format!("{} shows {title} as {now}", self.name),
-            (Some(_), Some(_)) => {
-                format!("{} shows {title} as {now}; this may be out of date", self.name)
-            }
-        } + &accuracy.remark();
         let face = SensorFace {
             sensor,
             clock: &canvas.cx.clock,
@@ -408,6 +396,7 @@ impl NodeCard {
             runs: self.runs,
             sizes: canvas.look.sizes,
         };
+        let label = face.label_in(&self.name);
         if !face.show(canvas.ui, canvas.id(&self.part).with(&sensor.name), rect, &label).clicked() {
             return;
         }

@@ -228,7 +228,8 @@ impl<'a> Diagram<'a> {
         }
     }
 
-    /// Draws the arrows of a row. The label of the first may use the room that the others leave.
+    /// Draws the arrows of a row. If no label of the first is as short as its arrow, it may use the
+    /// room that the others leave.
     fn draw_hops(
         &self,
         canvas: &RowPainter<'_>,
@@ -250,10 +251,21 @@ impl<'a> Diagram<'a> {
                     text.push_str(will);
                 }
             }
-            let room = if index == 0 { free } else { Rangef::new(from, to).as_positive() };
-            let label =
-                text::longest(canvas.painter, &texts, canvas.font.clone(), room.span() - 8.0);
-            let centre = f32::midpoint(from, to);
+            let arrow = Rangef::new(from, to).as_positive();
+            let view = canvas.painter.clip_rect().x_range();
+            let room = match index {
+                0 if view.contains(arrow.center()) => free.intersection(view),
+                0 => free,
+                _ => arrow,
+            };
+            let fitting = text::fitting(canvas.painter, &texts, &canvas.font, arrow.span() - 8.0);
+            let label = fitting.unwrap_or_else(|| {
+                let shortest = texts.pop().unwrap_or_default();
+                let last_level = shortest.rsplit_once('/').map(|(_, level)| format!("…/{level}"));
+                let texts: Vec<_> = [shortest].into_iter().chain(last_level).collect();
+                text::longest(canvas.painter, &texts, canvas.font.clone(), room.span() - 8.0)
+            });
+            let centre = arrow.center();
             canvas.label_above(centre, room, label.text(), colour);
             let half = label.size().x / 2.0 + space::S;
             if centre > f32::midpoint(start, end) {

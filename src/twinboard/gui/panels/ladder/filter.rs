@@ -21,8 +21,8 @@ pub(crate) struct RowFilter {
     pub unfolded: BTreeSet<u64>,
     /// The columns between which hops may share a row; none if the rows are only text.
     pub columns: Vec<Endpoint>,
-    /// Whether PINGREQ and PINGRESP are shown.
-    pub pings: bool,
+    /// Whether pings, `$SYS` messages, and the log lines of other brokers are shown.
+    pub background: bool,
     /// Whether the commits of brokers are marked.
     pub commits: bool,
     /// Whether an HTTP request is shown as the MQTT packets that carry it.
@@ -43,7 +43,7 @@ impl RowFilter {
     /// Lets everything have a row that is not folded into a message.
     pub(crate) fn show_all_kinds(&mut self) {
         self.words.clear();
-        self.pings = true;
+        self.background = true;
         self.mqtt_of_http = true;
     }
 
@@ -73,6 +73,7 @@ impl RowFilter {
             // Commands explain what happens to the packets after them.
             event if event.is_command() => return true,
             Event::Packet(packet) => !packet.outcome.arrived() || self.shows_kind(packet),
+            Event::EngineSays { .. } => self.background || !self.words.is_empty(),
             Event::Broker { event, .. } => !is_visible_in_packets(event),
             _ => true,
         };
@@ -85,7 +86,9 @@ impl RowFilter {
     }
 
     fn shows_kind(&self, packet: &PacketEvent) -> bool {
-        self.pings || !packet.packet().is_some_and(|packet| packet.kind().is_ping())
+        let is_ping = packet.packet().is_some_and(|packet| packet.kind().is_ping());
+        let is_about_broker = packet.topic().is_some_and(|it| it.as_str().starts_with("$SYS/"));
+        self.background || !(is_ping || is_about_broker && self.words.is_empty())
     }
 }
 

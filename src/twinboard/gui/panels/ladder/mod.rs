@@ -55,6 +55,8 @@ use lucide_icons::Icon;
 
 /// The width of the column for the buttons that unfold messages, in heights of a button.
 const FOLD_COLUMN: f32 = 3.0;
+/// The width that all buttons and the filter need in one row, in points.
+const CONTROLS_WIDTH: f32 = 620.0;
 
 const FILTER_HINT: &str = "Show only rows with these words: names of nodes, topics, or kinds of \
                            packets.\nPUBLISH    sensors/#    -$SYS (without this word)\n\
@@ -62,6 +64,8 @@ const FILTER_HINT: &str = "Show only rows with these words: names of nodes, topi
 
 #[derive(Debug, Default)]
 pub(crate) struct LadderView {
+    /// What the names of the tabs leave of their bar. Its controls stand there if they fit.
+    pub room_in_tab_bar: Option<Rect>,
     /// The text of the filter.
     words: String,
     filter: RowFilter,
@@ -123,7 +127,13 @@ impl LadderView {
         if !self.show_handshake(ui, cx) {
             return;
         }
-        self.show_controls(ui, cx);
+        match self.room_in_tab_bar.filter(|room| room.width() >= CONTROLS_WIDTH) {
+            Some(room) => controls::show_in(ui, "controls", room, |ui| {
+                ui.set_clip_rect(room.expand(space::XS));
+                self.show_controls(ui, cx);
+            }),
+            None => self.show_controls(ui, cx),
+        }
         if self.is_finding_place() {
             controls::remark(ui, "Reading the packets…");
             return;
@@ -183,7 +193,7 @@ impl LadderView {
             let hint = "Stop scrolling. Otherwise, the diagram scrolls to each new row.\n\
                         Scrolling up also stops it, and scrolling to the end resumes it.";
             self.is_held ^= Button::choice("Hold", self.is_held).hint(hint).clicked(ui);
-            let RowFilter { each_packet, commits, pings, .. } = &mut self.filter;
+            let RowFilter { each_packet, commits, background, .. } = &mut self.filter;
             for (shown, text, hint) in [
                 (
                     each_packet,
@@ -195,7 +205,11 @@ impl LadderView {
                     "Disk writes",
                     "Mark with a square when a broker has saved its state on its disk",
                 ),
-                (pings, "Pings", "Show PINGREQ and PINGRESP"),
+                (
+                    background,
+                    "Pings, logs",
+                    "Show PINGREQ and PINGRESP, $SYS messages, and the logs of other brokers",
+                ),
             ] {
                 *shown ^= Button::choice(text, *shown).hint(hint).clicked(ui);
             }

@@ -59,7 +59,12 @@ impl LadderView {
         }
         let told = &handshake.explain(cx, &[]);
         let current = told.steps.iter().position(|step| step.entry == Some(entry.number));
-        HandshakeDiagram { system: &cx.system, handshake, told, current }.show(ui);
+        let column = |end| self.columns.iter().position(|column| column == end);
+        let ends = column(handshake.first.sender()).zip(column(handshake.first.receiver()));
+        let is_mirrored = ends.is_some_and(|(sender, receiver)| sender > receiver);
+        let system = &cx.system;
+        HandshakeDiagram { system, handshake, told, current, is_mirrored, is_large: false }
+            .show(ui);
     }
 
     /// Shows the fields at the right or at the bottom of `ui`.

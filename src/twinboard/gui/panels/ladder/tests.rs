@@ -174,7 +174,7 @@ fn words_and_switches_filter_the_rows() {
         (0..rows.len()).filter_map(|row| rows.number(row)).collect::<Vec<_>>()
     };
     assert_eq!(rows("", |_| {}), [1, 2, 3, 4, 5, 6, 7, 8, 10]);
-    assert_eq!(rows("", |filter| filter.pings = true).len(), 10);
+    assert_eq!(rows("", |filter| filter.background = true).len(), 10);
     assert_eq!(rows("", |filter| filter.each_packet = false), [1, 5, 10]);
     assert_eq!(rows("CARD1 publish", |_| {}), [1, 10]);
     assert_eq!(rows("a/#", |_| {}), [1, 2, 3, 4, 10]);

@@ -39,7 +39,11 @@ pub(super) fn hop_texts(hop: &PacketEvent, first: &PacketEvent, is_repeat: bool)
     let facts = facts.join(", ");
     if std::ptr::eq(hop, first) {
         let message = handshake_text::message(hop);
-        vec![format!("{message}, {facts}"), format!("{topic}, {facts}"), topic]
+        let whole = format!("{message}, {facts}");
+        // The content matters more than the QoS, but less than a resend or a fault.
+        let is_usual = facts == publish.qos.to_string();
+        let shorter = [is_usual.then_some(message), Some(format!("{topic}, {facts}")), Some(topic)];
+        [whole].into_iter().chain(shorter.into_iter().flatten()).collect()
     } else if hop.topic() == first.topic() {
         vec![facts, publish.qos.to_string()]
     } else {

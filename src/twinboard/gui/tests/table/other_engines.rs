@@ -47,14 +47,26 @@ pub(in crate::gui::tests) fn has_settled(snapshot: &Snapshot, published: u64) ->
 }
 
 /// Starts a system on an engine, with its data below `root`.
-pub(in crate::gui::tests) fn start(mut folder: Folder, engine: &str, root: &Path) -> RunningWorld {
-    if engine == PLAIN_RUMQTTD {
-        for text in folder.files.values_mut() {
-            *text = text.replace("\npersistence true", "\npersistence false");
+pub(in crate::gui::tests) fn start(folder: Folder, engine: &str, root: &Path) -> RunningWorld {
+    start_on(folder, [engine; 2], root)
+}
+
+/// The same with an engine for each of the two boards.
+pub(in crate::gui::tests) fn start_on(
+    mut folder: Folder,
+    engines: [&str; 2],
+    root: &Path,
+) -> RunningWorld {
+    let mut choices = Vec::new();
+    for (board, mut engine) in ["board1", "board2"].into_iter().zip(engines) {
+        if engine == PLAIN_RUMQTTD {
+            let conf = folder.files.get_mut(&format!("{board}.conf")).expect("a config file");
+            *conf = conf.replace("\npersistence true", "\npersistence false");
+            engine = "rumqttd";
         }
-        return start(folder, "rumqttd", root);
+        choices.push(format!("{board}={engine}").parse().expect("an engine"));
     }
-    let opened = folder.open_with("host", &[engine.parse().expect("an engine")]);
+    let opened = folder.open_with("host", &choices);
     let system = System::build("lab", opened.expect("valid files")).expect("a system");
     let options = Options {
         data: Data::new(Some(root), "lab").expect("a root is given"),
