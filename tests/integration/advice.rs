@@ -139,7 +139,7 @@ const EXAMPLES: [(&str, &str, &str); 18] = [
 
 /// The same for advice that leaves a choice, with the text that a person replaces, and its replacement.
 #[rustfmt::skip]
-const CHOICES: [(&str, &str, &str, &str, &str); 17] = [
+const CHOICES: [(&str, &str, &str, &str, &str); 18] = [
     ("mistake", "topic t out 1\ncleansesion false", "", "sesion", "session"),
     ("empty-prefix", "topic \"\" out 1 here \"\"", "", "here \"\"", "here there"),
     ("service", "topic t out 1", "connection c\naddress x.s1.eu.hivemq.cloud:8883\nbridge_tls_use_os_certs true\ntopic u out 1", "topic u", "try_private false\nnotifications false\nremote_username u\nremote_password p\ntopic u"),
@@ -147,6 +147,7 @@ const CHOICES: [(&str, &str, &str, &str, &str); 17] = [
     ("one-way-peer", "peer true\ntopic # in 2", "#.", "#.", "connection back\naddress localhost:1883\npeer true\ntopic # in 2"),
     ("same-client-id", "clientid x\ntopic t out 1\nconnection two\naddress localhost:1884\nremote_clientid x\ntopic u out 1", "", "remote_clientid x", "remote_clientid y"),
     ("cluster", "topic t out 1\ncluster_node a\ncluster_secret one", "cluster_node b\ncluster_secret two", "secret two", "secret one"),
+    ("stale-state", "notification_topic t\ntopic t out 1", "", "notification_topic t", "notification_topic link"),
     ("undone", "topic t in 1\ntopic t out 1", "", "topic t out 1", ""),
     ("split-group", "topic count out 2", "", "{name = 'far', kind = 'tally', topic = '$share/g/count'}", ""),
     ("idle-rule", "topic cuont out 2", "", "cuont", "count"),
@@ -303,4 +304,53 @@ fn line_numbers_are_those_of_the_file_on_the_disk() {
         let files = [("mosquitto.conf", &*main), ("conf.d/a.conf", &format!("{bridge}{rules}\n"))];
         assert_says(&answer(&files, &["check"]), &[expected], &[]);
     }
+}
+
+#[test]
+fn no_rule_is_advised_for_the_state_of_a_bridge() {
+    let bridge = "listener 1883\nconnection up\naddress hub\nnotification_topic shed/link\n";
+    for (rule, is_forwarded) in [("topic data/# out 1", false), ("topic shed/# out 1", true)] {
+        let files = [("edge.conf", &*format!("{bridge}{rule}\n"))];
+        assert!(
+            !answer(&files, &["check", "--topic", "shed/link"]).contains("add `topic shed/link")
+        );
+        assert_eq!(answer(&files, &["check"]).contains("[stale-state]"), is_forwarded);
+    }
+}
+
+#[test]
+fn a_stray_slash_gets_no_rule_for_a_service() {
+    let bridge = "connection azure\naddress example.azure-devices.net:8883\nremote_clientid pump\n\
+                  try_private false\nnotifications false\ntopic devices/pump/messages/events/# out 1\n";
+    let said =
+        answer(&[("bridge.conf", bridge)], &["check", "--topic", "/devices/pump/messages/events/"]);
+    assert!(said.contains("correct the topic") && !said.contains("add `topic"), "{said}");
+}
+
+#[test]
+fn a_file_is_copied_into_the_folder_of_an_installed_package() {
+    for install in
+        ["apk add --no-cache mosquitto", "apt-get update && apt-get install -y mosquitto"]
+    {
+        let dockerfile = format!(
+            "FROM base\nRUN {install}\nCOPY mosquitto.conf /etc/mosquitto\n\
+             CMD [\"mosquitto\", \"-c\", \"/etc/mosquitto/mosquitto.conf\"]\n"
+        );
+        let files = [
+            ("Dockerfile", &*dockerfile),
+            ("mosquitto.conf", "listener 1883\nallow_anonymous true\n"),
+            ("compose.yml", "services:\n  hub:\n    build: .\n"),
+        ];
+        let said = answer(&files, &["check"]);
+        assert!(said.contains("mosquitto.conf") && !said.contains("error["), "{said}");
+    }
+}
+
+#[test]
+fn the_fix_for_the_retain_flag_that_keeps_the_queue_comes_first() {
+    let compose = "services:\n  broker:\n    image: eclipse-mosquitto:2.0.21\n    volumes:\n      \
+                   - ./mosquitto.conf:/mosquitto/config/mosquitto.conf\n";
+    let conf = "listener 1883\nconnection up\naddress 10.1.2.3\ntry_private false\ntopic a in 1\n";
+    let said = answer(&[("compose.yaml", compose), ("mosquitto.conf", conf)], &["check"]);
+    assert!(said.contains("fix: if the remote broker is mosquitto, remove `try_private"), "{said}");
 }

@@ -8,6 +8,7 @@ use twinboard_messaging::mqtt::{Direction, QoS, Topic};
 use super::fix::baseline::with_confs;
 use super::fix::preview::{NewFindings, Previews};
 use super::fix::{BridgeOption, Change, Fix, Proof, proposals};
+use super::near_rule;
 use super::routing::Walker;
 use super::system::{Link, System};
 use crate::conf::advice::new_rule::BridgeEnds;
@@ -60,6 +61,16 @@ impl<'a> Offers<'a> {
         published: Option<QoS>,
     ) -> Option<String> {
         let Previews { system, links, .. } = &self.previews;
+        let link = &links[missing.link];
+        if link.publishes_state_on(&missing.topic) {
+            return Some("add no rule: the bridge publishes its state at both brokers".to_owned());
+        }
+        // A service accepts few topics, so a new rule would put the wrong one behind its prefix.
+        if link.service().is_some()
+            && near_rule::hint(link, missing.direction, &missing.topic).is_some()
+        {
+            return Some("correct the topic in its publisher".to_owned());
+        }
         let changes = changes(system, links, missing, published)?;
         let (fix, confs) = Fix::new(system, links, &changes);
         let fixed = with_confs(system, confs);

@@ -264,6 +264,14 @@ impl Node {
 }
 
 impl<'a> Link<'a> {
+    /// Whether the bridge publishes on this topic at both brokers whether it is connected.
+    pub(crate) fn publishes_state_on(&self, topic: &twinboard_messaging::mqtt::Topic) -> bool {
+        let bridge = self.settings;
+        bridge.notifications
+            && !bridge.notifications_local_only
+            && bridge.notification_topic() == *topic
+    }
+
     /// The file and the line of a line number of the bridge.
     pub fn at(&self, line: usize) -> (&'a str, usize) {
         self.conf.at(line)

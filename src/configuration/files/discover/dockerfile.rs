@@ -238,6 +238,11 @@ impl Stage {
                 let made: Vec<_> = words.map(|folder| self.path(folder)).collect();
                 self.folders.extend(made);
             }
+            // The packages of Alpine, Debian and Fedora make the folder of their config file.
+            let has = |word| part.split_whitespace().any(|other| other == word);
+            if has("mosquitto") && (has("add") || has("install")) {
+                self.folders.push(PathBuf::from("/etc/mosquitto"));
+            }
         }
         if let Some(effect) = Startup::of(command, false).effect {
             let what = format!("the build runs commands that may {}", effect_text(effect));

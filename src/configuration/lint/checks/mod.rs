@@ -19,7 +19,7 @@ use self::losses::{
     burst, default_qos, memory_only, never_queued, no_session, older_mosquitto, qos_cap,
     retain_flag, retained_deletes, second_address,
 };
-use self::rules::{dead_rule, idle_rule, odd_name, prefix_slash, shadowed, undone};
+use self::rules::{dead_rule, idle_rule, odd_name, prefix_slash, shadowed, stale_state, undone};
 use super::{Check, Finding, Severity};
 use crate::compat::markers;
 
@@ -43,6 +43,7 @@ pub static CHECKS: &[&Check] = &[
     &split_group::CHECK,
     &dead_rule::CHECK,
     &idle_rule::CHECK,
+    &stale_state::CHECK,
     &default_qos::CHECK,
     &qos_cap::CHECK,
     &no_session::CHECK,

@@ -298,7 +298,7 @@ impl Fix {
                 "; first create the folder in `persistence_location`"
             }
             Some(Location::WorkingFolder) if adds_persistence => {
-                "; a system service also needs `persistence_location /var/lib/mosquitto/`"
+                "; a service's main file also needs `persistence_location /var/lib/mosquitto/`"
             }
             Some(_) if adds_persistence => {
                 "; a service or a container also needs a writable `persistence_location`"

@@ -46,6 +46,14 @@ fn how_to_keep_flag(system: &System, link: &Link<'_>) -> Correction {
              bridge with MQTT 5, and for that a newer mosquitto here",
         );
     }
+    let (expiry, seconds) = BridgeOption::SessionExpiry.line();
+    let needs_expiry = !link.settings.cleansession && link.settings.session_expiry_s == 0;
+    if needs_expiry && !link.conf.may_know(expiry) {
+        return Correction::by_hand(
+            "if the remote broker is mosquitto, remove `try_private false`; others need \
+             `bridge_protocol_version mqttv50`, and then queue nothing during a cut",
+        );
+    }
     let set = |option, value: &str| {
         Correction::set(
             link.lines.options.get(option),
@@ -54,21 +62,13 @@ fn how_to_keep_flag(system: &System, link: &Link<'_>) -> Correction {
         )
     };
     let mut fix = set("bridge_protocol_version", "mqttv50");
-    let (expiry, seconds) = BridgeOption::SessionExpiry.line();
-    let needs_expiry = !link.settings.cleansession && link.settings.session_expiry_s == 0;
-    if needs_expiry && link.conf.may_know(expiry) {
+    if needs_expiry {
         fix = fix.and(set(expiry, &seconds));
     }
     if needs_maximum {
         fix = fix.and(set("bridge_receive_maximum", "20"));
     }
-    let more = if fix.actions.len() > 1 {
-        ", and this one must be mosquitto 2.1"
-    } else if needs_expiry {
-        ", and then queues nothing for the bridge during a cut"
-    } else {
-        ""
-    };
+    let more = if fix.actions.len() > 1 { ", and this one must be mosquitto 2.1" } else { "" };
     fix.followed_by(&format!("; the remote broker must accept MQTT 5{more}"))
 }
 

@@ -5,4 +5,5 @@ pub(super) mod idle_rule;
 pub(super) mod odd_name;
 pub(super) mod prefix_slash;
 pub(super) mod shadowed;
+pub(super) mod stale_state;
 pub(super) mod undone;
