@@ -27,6 +27,31 @@ fn without_a_display_the_demo_plays_and_leaves_no_files() {
 }
 
 #[test]
+fn without_a_display_the_error_has_the_command_for_the_same_system_and_engine() {
+    for (args, command) in [
+        (&["cluster"][..], "twinboard run cluster"),
+        (&["--engine", "rumqttd"], "twinboard run dual-board --engine rumqttd"),
+        (&["sim", "counting", "--windows"], "twinboard sim counting"),
+    ] {
+        let home = tempfile::tempdir().expect("a folder");
+        let output = twinboard(home.path()).args(args).output().expect("it starts");
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(1), "{error}");
+        assert!(error.trim_end().ends_with(&format!("without windows: {command}")), "{error}");
+    }
+}
+
+#[test]
+fn the_help_names_the_built_in_systems_and_the_manual() {
+    let home = tempfile::tempdir().expect("a folder");
+    let output = twinboard(home.path()).arg("--help").output().expect("it starts");
+    let help = String::from_utf8_lossy(&output.stdout);
+    let manual = "assets/manual/README.md";
+    assert!(help.contains("dual-board, ") && help.contains(manual), "{help}");
+    assert!(Path::new(env!("CARGO_MANIFEST_DIR")).join(manual).is_file());
+}
+
+#[test]
 fn run_warns_that_it_uses_the_data_of_the_windows_and_leaves_a_note_for_them() {
     let home = tempfile::tempdir().expect("a folder");
     let data = home.path().join(".local/share/twinboard/dual-board");

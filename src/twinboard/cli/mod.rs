@@ -58,7 +58,7 @@ use crate::gui;
 /// with sensors to click, and a Lab window in which you can cause faults. Without a display, it
 /// plays the demo of the dual board in the terminal.
 #[derive(Debug, Parser)]
-#[command(version, args_conflicts_with_subcommands = true, after_help = AFTER_HELP)]
+#[command(version, args_conflicts_with_subcommands = true, after_help = after_help())]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
@@ -66,7 +66,12 @@ struct Cli {
     windows: windows::Windows,
 }
 
-const AFTER_HELP: &str = "\
+fn after_help() -> String {
+    let systems = twinboard_configuration::conf::builtin::NAMES.join(", ");
+    format!("Built-in systems:\n  {systems}\n\n{EXAMPLES}\n\n{}", gui::WHERE_THE_MANUAL_IS)
+}
+
+const EXAMPLES: &str = "\
 Examples:
   twinboard                          open the windows of the dual board
   twinboard cluster                  open another built-in system
@@ -218,10 +223,26 @@ pub fn run() -> ExitCode {
         tracing::debug!(%error, "the limit of open files stays as it is");
     }
     let cli = parse_or_exit();
-    dispatch(cli, offset).unwrap_or_else(|error| {
+    let other_command = without_windows(&cli);
+    dispatch(cli, offset).unwrap_or_else(|mut error| {
+        if let Some(command) = other_command.filter(|_| error.is::<gui::DisplayError>()) {
+            error = anyhow::anyhow!("{error:#}. To run without windows: {command}");
+        }
         report_error(&error);
         ExitCode::FAILURE
     })
+}
+
+/// The command line that runs the same system on the same engines, and needs no display.
+fn without_windows(cli: &Cli) -> Option<String> {
+    let words = if cli.command.is_none() {
+        cli.windows.words_of_run()?
+    } else {
+        let typed = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
+        let (flags, rest): (Vec<_>, _) = typed.partition(|word| word == "--windows");
+        (!flags.is_empty()).then_some(rest)?
+    };
+    Some(format!("twinboard {}", shlex::try_join(words.iter().map(String::as_str)).ok()?))
 }
 
 fn start_log() {

@@ -22,6 +22,7 @@ use clap::Args;
 use crossbeam_channel::Sender;
 use time::{OffsetDateTime, UtcOffset};
 use twinboard_configuration::conf::EngineOverride;
+use twinboard_configuration::conf::builtin;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::files::folder::transaction::real;
 use twinboard_configuration::files::save::draft::Draft;
@@ -64,6 +65,17 @@ pub(crate) struct Windows {
     /// on standard input set its sensors, and it prints its states in the same form
     #[arg(long, value_name = "NAME", conflicts_with = "fresh")]
     program: Option<String>,
+}
+
+impl Windows {
+    /// The arguments with which `run` plays the same system; none for a single program.
+    pub(super) fn words_of_run(&self) -> Option<Vec<String>> {
+        let system = self.scenario.scenario.as_deref().unwrap_or(builtin::NAMES[0]);
+        let engines = self.scenario_args.engine.iter();
+        let engines = engines.flat_map(|engine| ["--engine".to_owned(), engine.to_string()]);
+        let words = ["run", system].map(str::to_owned).into_iter().chain(engines);
+        self.program.is_none().then(|| words.collect())
+    }
 }
 
 /// Opens the windows, and waits until the Lab is closed.

@@ -60,6 +60,10 @@ pub use crate::compat::windows::run;
 pub(crate) use editor::keeper::{DataKeeper, FoundDraft, NotStarted};
 pub use editor::{Disk, Source};
 
+/// For `--help`, and for the Lab's help.
+pub(crate) const WHERE_THE_MANUAL_IS: &str =
+    "The manual begins at assets/manual/README.md, in a clone and in the folder of a package.";
+
 /// The environment variable with the first theme: Dark, Light or System.
 pub const THEME: &str = "TWINBOARD_THEME";
 

@@ -17,16 +17,10 @@ const OPENGL_ADVICE: &str = if cfg!(target_os = "linux") {
 #[derive(Debug, Error)]
 pub enum DisplayError {
     /// No environment variable names a display.
-    #[error(
-        "there is no display: neither WAYLAND_DISPLAY nor DISPLAY is set. \
-         To run without windows: twinboard run dual-board"
-    )]
+    #[error("there is no display: neither WAYLAND_DISPLAY nor DISPLAY is set")]
     NoDisplay,
     /// A display is named, but it cannot be used.
-    #[error(
-        "the display could not be used: {0}. \
-         To run without windows: twinboard run dual-board"
-    )]
+    #[error("the display could not be used: {0}")]
     Unusable(String),
 }
 
@@ -54,7 +48,7 @@ impl DisplayError {
 /// macOS need that.
 ///
 /// # Errors
-/// [`DisplayError`]; its text names the command that needs no display.
+/// [`DisplayError`].
 pub fn display_available() -> Result<(), DisplayError> {
     let needs_name = cfg!(all(unix, not(target_os = "macos")));
     if needs_name && !["WAYLAND_DISPLAY", "WAYLAND_SOCKET", "DISPLAY"].into_iter().any(is_set) {
@@ -129,12 +123,5 @@ mod tests {
         check("winit EventLoopError: os error at /a/b.rs:788: no X server", "no X server");
         check("glutin error: no config: none found", "glutin error: no config: none found");
         check("at /a/b.rs:788", "at /a/b.rs:788");
-    }
-
-    #[test]
-    fn errors_name_the_command_without_windows() {
-        for error in [DisplayError::NoDisplay, DisplayError::Unusable(String::from("why"))] {
-            assert!(error.to_string().ends_with("twinboard run dual-board"), "{error}");
-        }
     }
 }

@@ -70,7 +70,7 @@ impl Lab {
         // The part that a click in the inspector selects.
         let mut next = None;
         if let Some(part) = selected {
-            let close = Button::symbol(Icon::X, "Close the inspector");
+            let close = Button::symbol(Icon::X, "Close the details");
             let corner = ui.max_rect().right_top();
             let place = Align2::RIGHT_TOP.anchor_size(corner, close.size(ui));
             if self.has_inspector_pane

@@ -115,7 +115,7 @@ fn failover_hint(snapshot: &Snapshot) -> Option<String> {
     let step = "switch off the board that serves the clients, and watch the other one take over.";
     Some(match snapshot.programs().find(|(_, program)| program.state.is_at_limit()) {
         Some((_, counter)) => format!(
-            "{} has finished. Let it continue with the button on its card. Then {step}",
+            "{} has finished. Let it continue with its button on the map. Then {step}",
             names::part(&snapshot.system, counter.name.as_str())
         ),
         None => capitalized(step),
@@ -141,7 +141,7 @@ fn message_hint(snapshot: &Snapshot) -> MessageHint {
         (Some(program), _) => MessageHint {
             text: if parts::has_any(&snapshot.system) {
                 format!(
-                    "Click a sensor of {}. If you see none, click its card first.",
+                    "Click a sensor of {}. If you see none, click its name first.",
                     name(program)
                 )
             } else {
@@ -153,7 +153,7 @@ fn message_hint(snapshot: &Snapshot) -> MessageHint {
         },
         (None, Some((host, counter))) => MessageHint {
             text: if map::has_program_cards(snapshot) {
-                format!("Click \"Publish\" on the card of {}.", name(counter))
+                format!("Click \"Publish\" on {}.", name(counter))
             } else {
                 format!(
                     "In {}, click \"{}\", and let it publish a message.",

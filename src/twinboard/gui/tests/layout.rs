@@ -98,8 +98,8 @@ impl Walk {
             }
         }
         // Beside the inspector, the columns of the packets scroll sideways.
-        if app.find("Close the inspector").is_some() {
-            app.click("Close the inspector");
+        if app.find("Close the details").is_some() {
+            app.click("Close the details");
         }
         for tab in ["Topics", "Timeline", "Packets", "Console", "Files"] {
             app.click(tab);

@@ -194,7 +194,7 @@ fn a_hint_names_only_buttons_that_are_there() {
         let mut app = TestApp::playing(name, LAPTOP);
         app.frames(20);
         if name == "redundant-tree" {
-            app.expect(&["Click \"Publish\" on the card of Shop"]);
+            app.expect(&["Click \"Publish\" on Shop"]);
             app.click("Publish a message of Shop");
         } else {
             app.press(Key::Num1);

@@ -82,7 +82,7 @@ fn reset_returns_to_the_original_system_and_can_be_undone() {
         }
     };
     let original = state(&mut app);
-    app.click_all(&["Click sensor 2*", "Add board", "Sensor board", "Close the inspector"]);
+    app.click_all(&["Click sensor 2*", "Add board", "Sensor board", "Close the details"]);
     app.drag(app.place("Select Board 1: *").center(), app.place("Select Board 2: *").center());
     let changed = state(&mut app);
     assert!(

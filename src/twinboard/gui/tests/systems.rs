@@ -56,7 +56,7 @@ fn a_balancer_shows_the_health_of_its_brokers_and_where_the_clients_went() {
     ]);
     app.select("Balancer");
     app.expect(&["Parent, 1st choice", "health checks fail", "Clients: "]);
-    app.click("Close the inspector");
+    app.click("Close the details");
     assert!(!app.shows_part("Parent, 1st choice"));
 }
 
@@ -81,7 +81,7 @@ fn a_standby_shows_its_takeover_and_who_delivered_the_numbers() {
     app.click("Kill Primary's broker");
     app.frames(100);
     app.expect(&["Has taken over"]);
-    app.click("Close the inspector");
+    app.click("Close the details");
     let painted = app.painted();
     assert!(
         ["from Primary", "from Backup"]
