@@ -95,14 +95,14 @@ pub(crate) fn engine_of(snapshot: &Snapshot, program: &ProgramView) -> String {
 }
 
 /// All states that are lost now. A loss ends when its sensor changes, or comes back unchanged after
-/// another start.
+/// another start. A state that an edit has made impossible is not lost.
 pub fn lost_states(snapshot: &Snapshot) -> Vec<LostState> {
     let programs = snapshot.programs().filter(|(_, program)| program.setup.is_built_in());
     let sensors = programs.flat_map(|(host, program)| {
         let sensors = program.state.own_sensors.iter();
         sensors.map(move |state| Sensor { snapshot, host, program, state })
     });
-    sensors.filter_map(|sensor| sensor.loss()).collect()
+    sensors.filter_map(|sensor| sensor.loss().filter(|loss| sensor.can_show(&loss.was))).collect()
 }
 
 /// One of a program's own sensors.
@@ -123,6 +123,10 @@ impl Sensor<'_> {
             Some((Origin::Restored | Origin::Assumed, at)) => self.loss_at_restore(at),
             Some((Origin::Clicked | Origin::Measured | Origin::Live, _)) => None,
         }
+    }
+
+    fn can_show(&self, words: &str) -> bool {
+        self.program.setup.sensors.get(self.state.place).is_none_or(|sensor| sensor.can_show(words))
     }
 
     /// The changes to a known state, newest first.

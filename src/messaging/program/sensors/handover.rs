@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use super::{Sensor, Values};
+use super::Sensor;
 use crate::mqtt::Topic;
 use crate::program::{Event, ProgramState, SensorState, Setup};
 
@@ -86,11 +86,5 @@ fn value_of(sensor: &Sensor, shown: &SensorState) -> Option<Value> {
     if let Some(message) = &shown.message {
         return Some(message.value.clone());
     }
-    match &sensor.values {
-        Values::Switch => shown.state.map(Value::Bool),
-        Values::Range { .. } => shown.text.as_ref()?.split(' ').next()?.parse().ok(),
-        Values::List(all) => {
-            all.iter().find(|value| shown.text.as_deref() == Some(&sensor.text_of(value))).cloned()
-        }
-    }
+    shown.state.and_then(|_| sensor.value_shown_as(shown.words()))
 }

@@ -73,6 +73,26 @@ impl Sensor {
         format!("{text}{space}{}", self.unit)
     }
 
+    /// The value that is shown as these [words](SensorState::words).
+    pub(super) fn value_shown_as(&self, words: &str) -> Option<Value> {
+        match &self.values {
+            Values::Switch => matches!(words, "OK" | "KO").then(|| Value::Bool(words == "OK")),
+            Values::Range { .. } => words.split(' ').next()?.parse().ok(),
+            Values::List(all) => all.iter().find(|value| self.text_of(value) == words).cloned(),
+        }
+    }
+
+    /// Whether it can show these [words](SensorState::words). Those of an earlier state may be
+    /// impossible after an edit of its values or its unit.
+    #[doc(hidden)]
+    pub fn can_show(&self, words: &str) -> bool {
+        match self.value_shown_as(words) {
+            Some(_) if self.values == Values::Switch => true,
+            Some(value) => self.has(&value) && self.text_of(&value) == words,
+            None => self.values.is_any(),
+        }
+    }
+
     /// The values that it can have, in words, if `wanted` is none of them.
     pub(in crate::program) fn refuses(&self, wanted: &Value) -> Option<String> {
         if self.value_for(wanted).is_some() {

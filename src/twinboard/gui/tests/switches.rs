@@ -1,6 +1,8 @@
 //! Tests the edits of the dual board in the window: its switches, its sensors and its ports.
 
 use egui_kittest::kittest::Queryable;
+use twinboard_configuration::files::edit::SensorText;
+use twinboard_configuration::system::System;
 
 use super::switch_table::{CARD1, CARD2, DISPLAY, tiles};
 use super::*;
@@ -92,6 +94,39 @@ fn an_added_sensor_reaches_all_and_a_renamed_one_keeps_its_state_and_its_key() {
         app.frames(1);
         tiles(&app.snapshot(), DISPLAY) == "KOOOOO"
     }));
+}
+
+#[test]
+fn other_values_or_another_unit_of_a_sensor_raise_no_alarm() {
+    type Edit = fn(&mut Folder) -> Result<(), String>;
+    fn values(folder: &mut Folder, program: &str, at: usize, text: &str) -> Result<(), String> {
+        let sensor = SensorText { values: text.to_owned(), ..folder.sensors(program).remove(at) };
+        folder.edit_sensor(program, at, &sensor)
+    }
+    let edits: [(&str, Edit); 6] = [
+        ("a switch becomes a range", |folder| values(folder, "water", 1, "10 to 40")),
+        ("a switch becomes a list", |folder| values(folder, "water", 1, "on, off")),
+        ("a range becomes a switch", |folder| values(folder, "water", 0, "")),
+        ("a range moves", |folder| values(folder, "water", 0, "1000 to 2000")),
+        ("a list changes", |folder| values(folder, "panel", 0, "summer, winter")),
+        ("a unit changes", |folder| folder.set_sensor_key("water", 0, "unit", "gal")),
+    ];
+    for (what, edit) in edits {
+        let mut folder = Folder::builtin("greenhouse").expect("a built-in scenario");
+        for (program, at) in [("water", 0), ("climate", 0), ("climate", 1)] {
+            folder.set_sensor_key(program, at, "every", "").expect("a sensor");
+        }
+        let mut lab = SimLab::of(&folder);
+        lab.toggle("water", "pump").toggle("water", "level").toggle("panel", "mode");
+        edit(&mut folder).expect(what);
+        let system = System::build(&folder.name, folder.open("host").expect("a scenario"));
+        lab.execute(Command::ChangeSystem(Arc::new(system.expect("a system")), Arc::new(folder)));
+        for moment in ["after the edit", "after a restart"] {
+            let app = TestApp::new(&lab.snapshot());
+            assert_eq!(app.verdict_level(), Level::Good, "{what}, {moment}: {:?}", app.names());
+            lab.act("water", Action::Restart).act("panel", Action::Restart);
+        }
+    }
 }
 
 #[test]
