@@ -22,13 +22,14 @@ const MARK: &str = "# Twinboard writes this program anew, as long as this line i
 pub type SensorId = (String, String);
 
 /// A sensor that its board publishes.
-struct PublishedSensor {
-    board: String,
+pub(super) struct PublishedSensor {
+    pub board: String,
+    program: String,
     name: String,
     /// The sensor's table in `scenario.toml`.
     keys: InlineTable,
     /// The topic on which its board publishes it.
-    topic: Topic,
+    pub topic: Topic,
     /// The format of the payload, if it is not the default.
     payload: Option<Value>,
 }
@@ -36,6 +37,11 @@ struct PublishedSensor {
 impl PublishedSensor {
     fn id(&self) -> SensorId {
         (self.board.clone(), self.name.clone())
+    }
+
+    /// Whether its values are OK and KO.
+    pub(super) fn is_switch(&self) -> bool {
+        ["values", "range"].iter().all(|key| !self.keys.contains_key(key))
     }
 
     /// The entry for this sensor in the `sensors` of a display, which calls it `label`.
@@ -92,6 +98,13 @@ impl Folder {
             .filter_map(|board| text(board, "name"))
             .map(|board| (board.to_owned(), shown(&document, &all, board)))
             .collect()
+    }
+
+    /// The own sensor of a program with this index, if the program publishes it.
+    pub(super) fn published_sensor(&self, program: &str, at: usize) -> Option<PublishedSensor> {
+        let name = self.sensors(program).into_iter().nth(at)?.name;
+        let all = published_sensors(&self.document().ok()?);
+        all.into_iter().find(|sensor| sensor.program == program && sensor.name == name)
     }
 
     /// Lets each display follow a change of the sensors or the bridges.
@@ -215,10 +228,7 @@ pub(super) fn is_generated(document: &DocumentMut, program: &str) -> bool {
 
 /// Whether a board of the system publishes a sensor with OK and KO on this topic.
 pub(super) fn has_switch(document: &DocumentMut, topic: &Topic) -> bool {
-    published_sensors(document).iter().any(|sensor| {
-        sensor.topic == *topic
-            && ["values", "range"].iter().all(|key| !sensor.keys.contains_key(key))
-    })
+    published_sensors(document).iter().any(|sensor| sensor.topic == *topic && sensor.is_switch())
 }
 
 fn is_marked(program: &Table) -> bool {
@@ -279,6 +289,7 @@ fn read_sensor(
     };
     Some(PublishedSensor {
         board: text(board, "name")?.to_owned(),
+        program: text(program, "name")?.to_owned(),
         name,
         keys: sensor.clone(),
         topic: Topic::parse(&topic).ok()?,

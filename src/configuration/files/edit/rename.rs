@@ -14,9 +14,23 @@ use crate::conf::scenario::Board;
 use crate::files::folder::Folder;
 
 impl Folder {
-    /// Changes a sensor as [`Folder::change_sensor`] does, and updates all references to its name.
+    /// Changes a sensor as [`Folder::change_sensor`] does, and updates all references to it.
     #[doc(hidden)]
     pub fn edit_sensor(
+        &mut self,
+        program: &str,
+        at: usize,
+        new: &SensorText,
+    ) -> Result<(), String> {
+        let before = self.published_sensor(program, at);
+        self.change_and_rename(program, at, new)?;
+        match before.zip(self.published_sensor(program, at)) {
+            Some((before, after)) => self.update_tiles(&before, &after),
+            None => Ok(()),
+        }
+    }
+
+    fn change_and_rename(
         &mut self,
         program: &str,
         at: usize,

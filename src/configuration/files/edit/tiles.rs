@@ -3,13 +3,14 @@
 //! In `scenario.toml`, a tile is an entry in the program's `sensors`. For example, the JSON key
 //! `AM2301.Temperature` on `tele/plug/SENSOR` becomes a tile called `Temperature`.
 
+use toml_edit::visit_mut::{VisitMut, visit_inline_table_mut};
 use toml_edit::{Array, InlineTable, Item, Table};
 use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::program::Setup;
 use twinboard_messaging::program::sensors::{DISPLAY, SENSORS};
 use twinboard_messaging::text::{shortened, visible};
 
-use super::displays::is_generated;
+use super::displays::{PublishedSensor, is_generated};
 use super::presets::write_out;
 use super::tables::{add_program, find_program, push, set, text};
 use crate::files::folder::Folder;
@@ -81,6 +82,43 @@ impl Folder {
             }
             Ok(())
         })
+    }
+
+    /// Lets the tiles that read the topic of a sensor follow an edit of that sensor.
+    pub(super) fn update_tiles(
+        &mut self,
+        before: &PublishedSensor,
+        after: &PublishedSensor,
+    ) -> Result<(), String> {
+        self.edit_scenario(|document| {
+            TileUpdate { before, after }.visit_document_mut(document);
+            Ok(())
+        })
+    }
+}
+
+/// Walks through `scenario.toml`, and gives the tiles for a sensor its new topic and kind of values.
+struct TileUpdate<'a> {
+    before: &'a PublishedSensor,
+    after: &'a PublishedSensor,
+}
+
+impl VisitMut for TileUpdate<'_> {
+    fn visit_inline_table_mut(&mut self, table: &mut InlineTable) {
+        let Self { before, after } = *self;
+        let is_tile = text(table, "of") == Some(&before.board)
+            && text(table, "topic") == Some(before.topic.as_str())
+            && !table.contains_key("key");
+        if !is_tile {
+            return visit_inline_table_mut(self, table);
+        }
+        set(table, "topic", after.topic.as_str().into());
+        if after.is_switch() && text(table, "values") == Some("any") {
+            table.remove("values");
+            table.fmt();
+        } else if before.is_switch() && !after.is_switch() {
+            set(table, "values", "any".into());
+        }
     }
 }
 

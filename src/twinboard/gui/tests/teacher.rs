@@ -52,6 +52,32 @@ fn the_sensor_of_a_new_board_is_offered_to_the_display() {
 }
 
 #[test]
+fn the_tile_for_a_new_board_follows_the_values_and_the_name_of_its_sensor() {
+    let mut app = dual_board();
+    app.click_all(&["Add board", "Sensor board", "Show it on Global display"]);
+    app.select("Board 3 sensors");
+    for (field, text) in [
+        ("Values of sensor sensor7", "dry, wet"),
+        ("Name of sensor sensor7", "soil"),
+        ("Values of sensor soil", "10 to 40"),
+        ("Values of sensor soil", " "),
+    ] {
+        app.write(field, text);
+        app.press(Key::Enter);
+        app.frames(20);
+        let is_sensor = |name: &String| name.starts_with("Click ") && name.contains("of Board 3");
+        let sensor = app.names().into_iter().find(is_sensor).expect("its sensor");
+        app.click(&sensor);
+        app.frames(5);
+        let snapshot = app.snapshot();
+        let (_, display) = snapshot.program(&program("global_display")).expect("the display");
+        let (_, owner) = snapshot.programs().find(|(host, _)| host.title == "Board 3").expect("it");
+        let shown = display.state.remote_sensors[6].words();
+        assert_eq!(shown, owner.state.own_sensors[0].words(), "{field}: {text}");
+    }
+}
+
+#[test]
 fn the_last_sentence_of_a_demo_ends_with_the_next_command() {
     let mut app = TestApp::playing("redundant-tree", LAPTOP);
     app.click("Play demo");
