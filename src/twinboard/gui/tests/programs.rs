@@ -377,3 +377,15 @@ fn an_empty_log_says_where_the_packets_are() {
     app.click_all(&["Select Board 1's broker*", "Log"]);
     assert!(app.shows_part("No recent lines. The tab Packets shows"));
 }
+
+#[test]
+fn a_log_begins_anew_at_a_reset() {
+    let mut lab = SimLab::builtin("dual-board");
+    let lines_about_stranger = |lab: &mut SimLab| {
+        let mut app = TestApp::new(&lab.snapshot());
+        app.click_all(&["Select Board 1's broker*", "Log"]);
+        app.names().iter().filter(|name| name.contains("stranger")).count()
+    };
+    assert_ne!(lines_about_stranger(lab.console("mosquitto_pub -t stranger -m 1")), 0);
+    assert_eq!(lines_about_stranger(lab.execute(Command::FreshStart)), 0);
+}

@@ -201,7 +201,8 @@ fn log(ui: &mut Ui, cx: &ViewContext, host: &HostView) {
         }
         _ => false,
     };
-    let last: Vec<_> = cx.trace.iter().rev().filter(is_of_broker).take(MAX_LOG).collect();
+    let since_reset = cx.trace.iter().rev().take_while(|it| !matches!(it.event, Event::Fresh));
+    let last: Vec<_> = since_reset.filter(is_of_broker).take(MAX_LOG).collect();
     if last.is_empty() {
         controls::remark(
             ui,
